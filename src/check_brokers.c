@@ -17,11 +17,11 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "pipeline/pipeline.h"
-#include "pipeline/schemas.h"
-#include "sink/transaction.h"
-#include "topics/topics_clusters.h"
-#include "topics/topics_patterns.h"
+#include "parts/sql/pipeline.h"
+#include "parts/sql/schemas.h"
+#include "core/transaction.h"
+#include "parts/clusters/clusters.h"
+#include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -5,8 +5,8 @@
 #include "config/config_tools.h"
 #include "kafka/group_offsets.h"
 #include "ledger/ledger.h"
-#include "recovery/ownership.h"
-#include "topics/topics_clusters.h"
+#include "core/ownership.h"
+#include "parts/clusters/clusters.h"
 
 #include <errno.h>
 #include <inttypes.h>

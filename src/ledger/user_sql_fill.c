@@ -7,7 +7,7 @@
  *                       INSERT                   the others
  *
  * Types and NOT NULL are checked beforehand. A record that breaks a CHECK or another UNIQUE makes
- * the INSERT fail, and the record is looked for then (pipeline/bad_records.c). */
+ * the INSERT fail, and the record is looked for then (parts/sql/bad_records.c). */
 #include "ledger/user_sql_internal.h"
 
 #include "base/log.h"

@@ -1,6 +1,6 @@
 /* The server of http.listen, asked over its socket while the main thread goes on exchanging what it
  * answers. */
-#include "status/http.h"
+#include "parts/status/http.h"
 
 #include "base/mem.h"
 

@@ -5,7 +5,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "ledger/ledger_status.h"
-#include "plan/input_lag.h"
+#include "parts/status/input_lag.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Outputs read back on the mock cluster. */
 #include "support_mock.h"
 
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 #include "base/wait.h"
 
 #include <stdlib.h>

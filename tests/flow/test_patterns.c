@@ -3,7 +3,7 @@
 
 #include "config/config_inputs.h"
 #include "config/config_list.h"
-#include "topics/topics_patterns.h"
+#include "parts/patterns/patterns.h"
 #include "base/mem.h"
 
 #include <stdio.h>

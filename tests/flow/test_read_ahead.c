@@ -2,9 +2,9 @@
 #include "support_mock.h"
 
 #include "base/wait.h"
-#include "pipeline/read_ahead.h"
-#include "source/source_internal.h"
-#include "source/source_probe.h"
+#include "parts/sql/read_ahead.h"
+#include "core/source_internal.h"
+#include "parts/slow/slow_probe.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "kafka/record_headers.h"
 #include "protocol/packed_headers.h"
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 
 #include <stdlib.h>
 #include <string.h>

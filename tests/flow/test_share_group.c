@@ -3,7 +3,7 @@
 #include "support_mock.h"
 
 #include "kafka/group_offsets.h"
-#include "sink/transaction.h"
+#include "core/transaction.h"
 
 #include <poll.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Ranges read exactly, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "source/source.h"
+#include "core/source.h"
 #include "base/wait.h"
 
 #include <poll.h>

@@ -2,8 +2,8 @@
 #include "support_mock.h"
 
 #include "kafka/client_reaper.h"
-#include "source/source.h"
-#include "source/source_internal.h"
+#include "core/source.h"
+#include "core/source_internal.h"
 #include "base/wait.h"
 
 #include <poll.h>

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "config/config_list.h"
-#include "topics/topics_inputs.h"
+#include "core/topics_inputs.h"
 
 #include <stdio.h>
 #include <stdlib.h>

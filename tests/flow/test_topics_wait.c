@@ -5,12 +5,12 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "config/config_names.h"
-#include "topics/topics_clusters.h"
-#include "topics/topics_create.h"
-#include "topics/topics_held.h"
-#include "topics/topics_leaders.h"
-#include "topics/topics_losses.h"
-#include "topics/topics_wait.h"
+#include "parts/clusters/clusters.h"
+#include "parts/create/create.h"
+#include "parts/held/held.h"
+#include "core/topics_leaders.h"
+#include "core/topics_outputs.h"
+#include "core/topics_wait.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "config/config_list.h"
 #include "config/config_names.h"
 #include "kafka/topic_sides.h"
-#include "topics/topics_clusters.h"
+#include "parts/clusters/clusters.h"
 
 #include <string.h>
 

@@ -3,8 +3,8 @@
 #include "support_ledger.h"
 
 #include "base/mem.h"
-#include "pipeline/bad_records.h"
-#include "pipeline/pipeline.h"
+#include "parts/sql/bad_records.h"
+#include "parts/sql/pipeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

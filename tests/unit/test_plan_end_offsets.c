@@ -1,6 +1,6 @@
 /* Where the inputs end, as the next plan knows it. */
-#include "plan/open_transactions.h"
-#include "plan/plan_end_offsets.h"
+#include "core/open_transactions.h"
+#include "core/plan_ends.h"
 #include "support_batch.h"
 
 #include <setjmp.h>

@@ -3,7 +3,7 @@
 
 #include "config/config_renew.h"
 #include "ledger/ledger.h"
-#include "plan/plan_limits.h"
+#include "core/plan_limits.h"
 #include "runtime/runtime.h"
 
 #define CAP          "rate.max.per.partition = 10\n"

@@ -1,5 +1,5 @@
 /* Which offsets a plan takes of each input partition. */
-#include "plan/plan_ranges.h"
+#include "core/plan_ranges.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

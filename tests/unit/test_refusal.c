@@ -1,6 +1,6 @@
 /* What an output topic's settings tell about a record before it is sent. That the brokers judge in
  * the same way is shown by tests/broker/test_content.py. */
-#include "sink/refusal.h"
+#include "parts/aside/refusal.h"
 
 #include "config_case.h"
 

@@ -8,7 +8,7 @@
 #include "base/wait.h"
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -18,9 +18,9 @@
 #include "ledger/filled_tables.h"
 #include "ledger/ledger_repair.h"
 #include "ledger/ledger_scratch.h"
-#include "pipeline/pipeline.h"
+#include "parts/sql/pipeline.h"
 #include "recover/cluster.h"
-#include "topics/topics_inputs.h"
+#include "core/topics_inputs.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
  *
  * Here they are only marked in the ledger, which gets older ones back from their error topic
  * (retry_errors.c). The next start puts them through the SQL before it reads anything else
- * (job/stage_retry.c). */
+ * (parts/sql/stage_retry.c). */
 #include "recover/command_line.h"
 
 #include "base/mem.h"

@@ -2,7 +2,7 @@
  * below the job's next offset, such records are others than the job has read. They end the log. */
 #include "recover/input_cut.h"
 
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 
 enum { FIRST_WINDOW = 1000, WIDER = 8 };
 

@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
-#include "pipeline/route.h"
-#include "recovery/output_reader.h"
+#include "kafka/route.h"
+#include "core/output_reader.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 #include "ledger/ledger.h"
 #include "recover/last_copied.h"
 #include "runtime/runtime.h"
-#include "sink/transaction.h"
+#include "core/transaction.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "ledger/ledger_repair.h"
 #include "recover/losses.h"
-#include "topics/topics_definition.h"
+#include "core/topics_definition.h"
 
 /* Records of one input partition that one lost output partition misses. */
 struct replay_gap {

@@ -18,8 +18,8 @@
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
 #include "ledger/ledger_repair.h"
-#include "pipeline/route.h"
-#include "recovery/output_reader.h"
+#include "kafka/route.h"
+#include "core/output_reader.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,10 +9,10 @@
 
 #include "base/mem.h"
 #include "base/wait.h"
-#include "pipeline/relay.h"
-#include "sink/transaction.h"
-#include "source/source.h"
-#include "topics/topics_clusters.h"
+#include "core/relay.h"
+#include "core/transaction.h"
+#include "core/source.h"
+#include "parts/clusters/clusters.h"
 
 #include <inttypes.h>
 #include <poll.h>

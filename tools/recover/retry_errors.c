@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "kafka/record_headers.h"
 #include "ledger/ledger_retry.h"
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

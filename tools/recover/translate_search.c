@@ -16,7 +16,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
 #include "ledger/ledger_repair.h"
-#include "recovery/output_reader.h"
+#include "core/output_reader.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,0 +1,204 @@
+/* The producer of a delivery.
+ *
+ * A batch that was planned by the settlement before it may be handed over while the disk still
+ * writes that plan (R0):
+ *
+ *     committed ─► the producer takes records, and holds them ─► on the disk ─► they go out, and
+ *                      └ it can't be written: the process ends                the mark may begin */
+#include "core/delivery_producer.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "parts/clusters/clusters.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum { ABORT_MS = 3000 };
+
+static void origin(void *arg, const void *cookie, struct record_origin *origin_out)
+{
+    struct delivery *delivery = arg;
+    const struct outbox_record *record = cookie;
+
+    if (delivery->active->plan.is_staged) {
+        *origin_out = (struct record_origin){.offset = record - delivery->active->outbox.items};
+        return;
+    }
+    relay_origin(delivery->relay, cookie, origin_out);
+}
+
+static void release(void *arg, void *cookie)
+{
+    struct delivery *delivery = arg;
+
+    if (delivery->active->plan.is_staged) {
+        return; /* the outbox lives until the batch is settled */
+    }
+    if (cookie == delivery->lone_message) {
+        delivery->lone_message = NULL; /* its sender goes on with it */
+    } else {
+        rd_kafka_message_destroy(cookie);
+    }
+}
+
+/* No request may be larger than the least that an output topic takes; 0 = unknown. */
+static size_t largest_request(const struct topics *topics)
+{
+    const struct definition *definition = topics_definition_in_force(topics);
+    size_t least = 0;
+
+    for (size_t i = 0; i < definition->output_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, definition->outputs[i].topic);
+
+        if (info != NULL && info->max_message_bytes > 0 &&
+            (least == 0 || (size_t)info->max_message_bytes < least)) {
+            least = (size_t)info->max_message_bytes;
+        }
+    }
+    return least;
+}
+
+static bool make(struct delivery *delivery, bool transactional, struct err *err)
+{
+    struct producer_options options = {
+        .config = delivery->runtime->config,
+        .outputs = &delivery->topics->outputs,
+        .batch_bytes_max = largest_request(delivery->topics),
+        .transactional = transactional,
+        .transactional_id = delivery->runtime->transactional_id,
+        .careful = delivery->active->producers_replaced > 1,
+    };
+
+    assert(delivery->producer == NULL);
+    return producer_new(&options, &delivery->producer, err);
+}
+
+bool delivery_producer_connect(struct delivery *delivery, struct err *err)
+{
+    struct producer_owner owner = {
+        .origin = origin,
+        .release = release,
+        .arg = delivery,
+        .keeps_input = !delivery->active->plan.is_staged,
+    };
+
+    if (delivery->producer == NULL && !make(delivery, false, err)) {
+        return false;
+    }
+    producer_begin_batch(delivery->producer, &delivery->active->delivered, &owner);
+    return true;
+}
+
+bool delivery_producer_fence(struct delivery *delivery, struct err *err)
+{
+    struct runtime *runtime = delivery->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+
+    if (delivery->incarnation_used &&
+        !runtime_new_incarnation(runtime, delivery->active->producers_replaced > 1, err)) {
+        return false;
+    }
+    delivery->incarnation_used = false;
+    if (!make(delivery, true, err)) {
+        return false;
+    }
+    delivery->transaction = transaction_new(delivery->producer, runtime->config->group_id);
+    if (!transaction_init(delivery->transaction, &patience, err)) {
+        delivery_producer_end(delivery, false);
+        return false;
+    }
+    delivery->incarnation_used = true; /* before that it can't write */
+    log_debug("earlier producers are fenced");
+    return !failpoint("transaction-after-init") || err_set(err, ERR_FAILED, 0, "failpoint");
+}
+
+void delivery_producer_end(struct delivery *delivery, bool orderly)
+{
+    if (delivery->transaction != NULL && orderly) {
+        transaction_abort(delivery->transaction, ABORT_MS);
+    }
+    transaction_free(delivery->transaction);
+    delivery->transaction = NULL;
+    producer_free(delivery->producer);
+    delivery->producer = NULL;
+}
+
+static void keep_suspect(struct delivery *delivery, const struct suspect *added)
+{
+    size_t at = 0;
+
+    while (at < delivery->suspect_count && (delivery->suspects[at].range != added->range ||
+                                            delivery->suspects[at].output != added->output)) {
+        at++;
+    }
+    if (at == delivery->suspect_count) {
+        delivery->suspects[delivery->suspect_count++] = *added;
+        return;
+    }
+    if (delivery->suspects[at].from > added->from) {
+        delivery->suspects[at].from = added->from;
+    }
+    if (delivery->suspects[at].until < added->until) {
+        delivery->suspects[at].until = added->until;
+    }
+}
+
+void delivery_producer_purge(struct delivery *delivery)
+{
+    struct suspect *added;
+    size_t count;
+
+    producer_purge(delivery->producer);
+    added = producer_copy_suspects(delivery->producer, &count);
+    delivery->suspects =
+        mem_grow(delivery->suspects, delivery->suspect_count + count, sizeof(*delivery->suspects));
+    for (size_t i = 0; i < count; i++) {
+        keep_suspect(delivery, &added[i]);
+    }
+    free(added);
+}
+
+bool delivery_producer_renew(struct delivery *delivery, struct err *err)
+{
+    if (producer_check(delivery->producer, err)) {
+        return true;
+    }
+    if (!producer_is_drained(delivery->producer)) {
+        return false;
+    }
+    log_debug("replacing the producer, every answer of which is known");
+    delivery_producer_end(delivery, false);
+    return delivery_producer_connect(delivery, err);
+}
+
+bool delivery_producer_sync(struct delivery *delivery, bool wait, struct err *err)
+{
+    bool synced = false;
+
+    if (!delivery->unsynced) {
+        return true;
+    }
+    if (failpoint("settle-before-sync")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    if (!ledger_synced(delivery->runtime->ledger, wait, &synced, err)) {
+        return false;
+    }
+    if (synced) {
+        delivery->unsynced = false;
+        if (delivery->producer != NULL) {
+            producer_release(delivery->producer);
+        }
+    }
+    return true;
+}
+
+bool delivery_producer_check_cluster(const struct delivery *delivery, struct err *err)
+{
+    return delivery->producer == NULL ||
+           topics_clusters_check_producer(delivery->topics, producer_handle(delivery->producer),
+                                          err);
+}

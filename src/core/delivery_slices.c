@@ -1,0 +1,200 @@
+/* The slices of a transactional batch.
+ *
+ * A large or slow batch must neither hold readers up for long nor outlive the transaction's
+ * time-out, so it is cut into transactions. A slice's mark says of each range up to where it is
+ * committed, and how many records that were. */
+#include "core/delivery_slices.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "core/topics_there.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SLICE_RECORDS_MAX = 500000 };
+
+bool delivery_slice_open(struct delivery *delivery, struct err *err)
+{
+    if (delivery->active->complete || transaction_is_open(delivery->transaction)) {
+        return true;
+    }
+    if (producer_is_tainted(delivery->producer)) {
+        return err_set(err, ERR_PRODUCER, 0,
+                       "a request of the last transaction had no clean answer, and a late copy of "
+                       "it could act on the next");
+    }
+    delivery->slice_sent = delivery->sent;
+    delivery->slice_ms = clock_now_ms(&delivery->runtime->clock);
+    if (delivery->positions != NULL) {
+        size_t count = delivery->active->plan.range_count;
+
+        delivery->slice_from = mem_grow(delivery->slice_from, count, sizeof(*delivery->slice_from));
+        memcpy(delivery->slice_from, delivery->positions, count * sizeof(*delivery->slice_from));
+    }
+    return transaction_begin(delivery->transaction, err);
+}
+
+bool delivery_slice_full(const struct delivery *delivery)
+{
+    uint64_t sent = delivery->sent - delivery->slice_sent;
+
+    if (delivery->transaction == NULL || delivery->active->complete) {
+        return false; /* no slice is open */
+    }
+    return delivery->interrupted || sent >= SLICE_RECORDS_MAX ||
+           (sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=
+                            producer_turn_ms(delivery->runtime->config));
+}
+
+/* Up to where the range has gone into this transaction and those before it. */
+static int64_t position_of(const struct delivery *delivery, size_t range)
+{
+    const struct taken *taken = &delivery->taken;
+    bool is_sent = taken->range != range || taken->at == taken->count;
+
+    if (delivery->active->plan.is_staged) {
+        return delivery->active->plan.ranges[range].until; /* its SQL has read all of it */
+    }
+    return is_sent && reader_range_is_done(delivery->reader, range)
+               ? delivery->active->plan.ranges[range].until
+               : delivery->positions[range];
+}
+
+void delivery_cut(struct delivery *delivery)
+{
+    struct batch *batch = &delivery->active->plan;
+
+    for (size_t r = 0; r < batch->range_count; r++) {
+        int64_t until = position_of(delivery, r);
+
+        if (until < batch->ranges[r].until) {
+            batch->ranges[r].until = until;
+            delivery->reader->epochs[r] = -1; /* records behind it were read too */
+        }
+    }
+}
+
+/* How many of the range's records the batch has delivered; of a staged batch, how much of the
+ * outbox. */
+static int64_t records_of(const struct delivery *delivery, int64_t range)
+{
+    const struct active_batch *active = delivery->active;
+
+    if (active->plan.is_staged) {
+        return delivered_committed_until(&active->delivered, 0, 0);
+    }
+    return range >= 0 ? active_batch_records(active, (size_t)range) : 0;
+}
+
+/* The offsets of our input partitions of the definition (T1, the order in a transaction). `gone`:
+ * also of those that brokers said aren't there. */
+static size_t add_offsets(const struct delivery *delivery, bool gone, struct group_offset *offsets)
+{
+    const struct topics *topics = delivery->topics;
+    const struct batch *batch = &delivery->active->plan;
+    size_t count = 0;
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+        int64_t range = batch_find_range(batch, input->topic, input->partition);
+
+        if (!topics_reads_input(topics, &batch->definition, input) ||
+            (!gone && topics_is_gone(topics, input))) {
+            continue;
+        }
+        offsets[count++] = (struct group_offset){
+            .topic = input->topic,
+            .partition = input->partition,
+            .offset = range >= 0 ? position_of(delivery, (size_t)range) : input->next_offset,
+            .text.records = records_of(delivery, range),
+        };
+    }
+    return count;
+}
+
+/* The group takes no offset of a topic that is gone. But a transaction without any offset has no
+ * mark, and after a kill a SQL pipeline's records would be sent again. So when all topics are gone,
+ * they are tried. */
+static struct group_offset *offsets_of(const struct delivery *delivery, size_t *count_out)
+{
+    struct group_offset *offsets = mem_array(delivery->topics->inputs.count, sizeof(*offsets));
+
+    *count_out = add_offsets(delivery, false, offsets);
+    if (*count_out == 0) {
+        *count_out = add_offsets(delivery, true, offsets);
+    }
+    return offsets;
+}
+
+/* ERR_DECISION: the transaction has records of a topic that is hidden from the job's user by now.
+ * Without their offset they would be sent again after a kill. */
+static bool check_hidden(const struct delivery *delivery, struct err *err)
+{
+    const struct batch *batch = &delivery->active->plan;
+
+    for (size_t r = 0; delivery->slice_from != NULL && r < batch->range_count; r++) {
+        const char *topic = batch->definition.inputs[batch->ranges[r].input].topic;
+        const struct topic_info *info =
+            topic_sides_find(&delivery->topics->metadata, SIDE_INPUTS, topic);
+
+        if (delivery->positions[r] > delivery->slice_from[r] && info != NULL && info->is_hidden) {
+            return topic_metadata_refuse_hidden(topic, err);
+        }
+    }
+    return true;
+}
+
+static bool commit(struct delivery *delivery, bool last, struct err *err)
+{
+    const struct runtime *runtime = delivery->runtime;
+    const struct active_batch *active = delivery->active;
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+    struct mark_text text = {
+        .delivery = DELIVERY_TRANSACTIONAL,
+        .batch = active->plan.number,
+        .slice = active->slices + 1,
+        .slices = last ? active->slices + 1 : 0,
+        .hold = delivery->topics->shards.shared ? MARK_HELD : MARK_ALONE,
+    };
+    struct group_offset *offsets;
+    size_t count;
+    bool ok;
+
+    /* A record whose offset is left out would be sent again after a kill. */
+    if (!topics_make_sure(delivery->topics, err) || !check_hidden(delivery, err)) {
+        return false;
+    }
+    offsets = offsets_of(delivery, &count);
+    memcpy(text.uuid, runtime->identity->uuid, UUID_SIZE);
+    memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);
+    ok = transaction_commit(delivery->transaction, offsets, count, &text, &patience, err);
+    free(offsets);
+    return ok;
+}
+
+bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
+{
+    struct active_batch *active = delivery->active;
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+
+    if (active->complete) {
+        return true;
+    }
+    if (!producer_drain(delivery->producer, &patience, err)) {
+        return false;
+    }
+    if (failpoint("deliver-last-acked")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    if (!commit(delivery, last, err)) {
+        return false;
+    }
+    active->slices++;
+    group_mark_committed(delivery->mark);
+    log_debug("batch %" PRId64 ": slice %" PRId64 " committed%s", active->plan.number,
+              active->slices, last ? ", the last one" : "");
+    return true;
+}

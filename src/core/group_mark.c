@@ -1,0 +1,106 @@
+/* The mark in the job's Kafka group. */
+#include "core/group_mark.h"
+
+#include "base/mem.h"
+#include "base/wait.h"
+#include "core/topics_there.h"
+
+#include <stdlib.h>
+
+enum {
+    MARK_MS = 100,
+    OCCUPIED_MS = 5000,  /* how often a mark is tried while consumers are in the group */
+    FIRST_MS = 500,      /* the same, while the job waits for it (O5) */
+    FIRST_MS_MAX = 3000, /* … if it may go on without the mark */
+};
+
+void group_mark_write(struct group_mark *mark)
+{
+    const struct topics *topics = mark->topics;
+    struct group_offset *offsets = mem_array(topics->inputs.count, sizeof(*offsets));
+    size_t count = 0;
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (definition_find_input(&topics->definition, input->topic) < 0 ||
+            topics_is_gone(topics, input)) {
+            continue; /* the group would refuse its offset */
+        }
+        offsets[count++] = (struct group_offset){.topic = input->topic,
+                                                 .partition = input->partition,
+                                                 .offset = topics_settled_until(topics, input)};
+    }
+    group_offsets_begin(mark->writer, mark->runtime->identity->settled, offsets, count);
+    mark->written_ms = clock_now_ms(&mark->runtime->clock);
+    mark->owed = false;
+    free(offsets);
+}
+
+static int64_t age_ms(const struct group_mark *mark)
+{
+    return clock_now_ms(&mark->runtime->clock) - mark->written_ms;
+}
+
+void group_mark_write_owed(struct group_mark *mark, bool at_once)
+{
+    bool occupied = group_offsets_occupied(mark->writer);
+
+    if (!group_offsets_idle(mark->writer)) {
+        return;
+    }
+    mark->owed |= occupied;
+    if (mark->owed && (occupied ? age_ms(mark) >= (mark->is_first ? FIRST_MS : OCCUPIED_MS)
+                                : at_once || mark->written_ms == 0 || age_ms(mark) >= MARK_MS)) {
+        group_mark_write(mark);
+    }
+}
+
+bool group_mark_wait(struct group_mark *mark, struct err *err)
+{
+    while (!group_offsets_idle(mark->writer) && age_ms(mark) >= MARK_MS) {
+        if (!loop_turn(&mark->runtime->loop, err)) {
+            return false;
+        }
+        if (!group_offsets_idle(mark->writer)) {
+            loop_wait(&mark->runtime->loop, WAIT_SLICE_MS);
+        }
+    }
+    return true;
+}
+
+bool group_mark_write_first(struct group_mark *mark, struct err *err)
+{
+    const struct config *config = mark->runtime->config;
+    struct loop *loop = &mark->runtime->loop;
+    int64_t end_ms = wait_now_ms() + FIRST_MS_MAX;
+
+    mark->owed = true; /* it is written by the loop */
+    while (mark->owed || !group_offsets_idle(mark->writer) ||
+           group_offsets_occupied(mark->writer)) {
+        if (!mark->must_be_first &&
+            (group_offsets_occupied(mark->writer) || wait_now_ms() >= end_ms)) {
+            break;
+        }
+        if (group_offsets_occupied(mark->writer)) {
+            wait_tell("group '%s' has members: processes of this job leave it some seconds after "
+                      "their end, others must be ended",
+                      config->group_id);
+        }
+        if (!loop_turn(loop, err)) {
+            return false;
+        }
+        if (stop_requested(&loop->stop)) {
+            return err_set(err, ERR_STOPPED, 0, "asked to stop while group '%s' had members",
+                           config->group_id);
+        }
+        loop_wait(loop, WAIT_SLICE_MS);
+    }
+    mark->is_first = false;
+    return true;
+}
+
+void group_mark_committed(struct group_mark *mark)
+{
+    mark->written_ms = clock_now_ms(&mark->runtime->clock);
+}

@@ -1,0 +1,45 @@
+/* The mark in the job's Kafka group: the settled offsets, with a text that says who settled them
+ * (O2). It shows lag monitors how far the job is, and an old copy of the ledger that it is old.
+ *
+ * Idempotent mode writes a mark after each settled batch, at most one in 100 ms. In transactional
+ * mode each transaction carries its mark; then only `written_ms` is kept here. Main thread. */
+#ifndef GROUP_MARK_H
+#define GROUP_MARK_H
+
+#include "kafka/group_offsets.h"
+#include "core/topics.h"
+
+struct group_mark {
+    struct runtime *runtime;
+    const struct topics *topics;
+    struct group_offsets *writer;
+    int64_t written_ms; /* job clock: when the last mark was begun or committed; 0 = none by this
+                           process in this mode */
+    bool owed;          /* batches were settled since the last mark was begun */
+    bool is_first;      /* some partitions have no mark of idempotent mode: call
+                           group_mark_write_first (O5) */
+    bool must_be_first; /* … but marks of transactions */
+};
+
+/* Begins to write the mark of the last settled batch. The writer must be idle. */
+void group_mark_write(struct group_mark *mark);
+
+/* The same, if it is owed and no mark is under way: once the last one is 100 ms old, or `at_once`.
+ * While consumers are in the group it is tried every 5 s. The settled batch must be on the disk.
+ * Call it often. */
+void group_mark_write_owed(struct group_mark *mark, bool at_once);
+
+/* O5: idempotent mode begins. Writes the mark and waits for it. While the group has members it
+ * can't be written. It waits for their end where transactions have gone on so far. Else it goes on
+ * without the mark, also after 3 s without an answer. Nothing may be under way. ERR_STOPPED: asked
+ * to stop. */
+MUST_CHECK bool group_mark_write_first(struct group_mark *mark, struct err *err);
+
+/* Transactional mode: a transaction has committed the mark. */
+void group_mark_committed(struct group_mark *mark);
+
+/* Waits for a mark that has been under way for more than 100 ms (O2): so the group's offsets are
+ * never more than 200 ms and one batch behind the ledger. */
+MUST_CHECK bool group_mark_wait(struct group_mark *mark, struct err *err);
+
+#endif

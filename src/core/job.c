@@ -1,0 +1,563 @@
+/* A running job: the order of things.
+ *
+ *     lock, ledger, clients ─► ready ─► start.c (asked and judged; a batch in doubt is read back)
+ *                                          │
+ *            ┌─────────────────────────────┘
+ *            ▼
+ *     wait for the tick ─► plan ─► deliver ─────────► settle ─► mark ─┐
+ *            ▲                        │   ▲             │             │
+ *            │                 broken ▼   │ read back   └ the next plan joins when its tick is due
+ *            │                     recovery                           │
+ *            └────────────────────────────────────────────────────────┘
+ *
+ * Every wait ends early for a stop. Graceful: the batch under way is finished, and no other is
+ * planned. Forced: out at once. The batch stays unsettled, and the next start finishes it: nothing
+ * is lost. */
+#include "core/job.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "core/job_internal.h"
+#include "parts/members/sharing.h"
+#include "kafka/client.h"
+#include "kafka/client_reaper.h"
+#include "kafka/membership.h"
+#include "core/plan_ends.h"
+#include "core/plan_limits.h"
+#include "core/until_end.h"
+#include "core/header_check.h"
+#include "core/watch.h"
+#include "core/keeper_ledger.h"
+#include "core/keeper_group.h"
+#include "core/delivery_producer.h"
+#include "parts/held/held_ranges.h"
+#include "parts/acls/acls.h"
+#include "parts/held/topics_stuck.h"
+#include "core/topics_outputs.h"
+#include "core/topics_there.h"
+#include "core/topics_wait.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { CLOSE_MARK_MS = 5000 };
+
+/* ---- start and end ---- */
+
+/* What a delivery tells the job. */
+
+static void plan_ahead(void *arg)
+{
+    plan_end_offsets_ask(&((struct job *)arg)->planner);
+}
+
+static int work_ahead(void *arg)
+{
+    return stage_next_step(arg);
+}
+
+static bool read_gaps(void *arg, struct err *err)
+{
+    return late_writes_look(&((struct job *)arg)->recovery, false, err);
+}
+
+/* Each part learns of those below it. */
+static void link_parts(struct job *job)
+{
+    struct runtime *runtime = &job->runtime;
+    struct active_batch *active = &job->active;
+    struct topics *topics = &job->topics;
+
+    *topics = (struct topics){.runtime = runtime, .config = job->options->config, .active = active};
+    job->status = (struct status){.runtime = runtime, .active = active};
+    job->reader = (struct reader){.runtime = runtime, .topics = topics, .active = active};
+    job->mark = (struct group_mark){.runtime = runtime, .topics = topics};
+    job->delivery = (struct delivery){
+        .runtime = runtime,
+        .topics = topics,
+        .active = active,
+        .reader = &job->reader,
+        .mark = &job->mark,
+        .events = {.all_sent = plan_ahead,
+                   .meanwhile = work_ahead,
+                   .gap_seen = read_gaps,
+                   .arg = job},
+    };
+    job->planner = (struct planner){
+        .runtime = runtime, .topics = topics, .active = active, .reader = &job->reader};
+    job->recovery = (struct recovery){
+        .runtime = runtime, .topics = topics, .active = active, .delivery = &job->delivery};
+}
+
+/* Two processes can't work with one ledger. Whoever starts a second one may want them to share. */
+static bool refuse_second(const struct config *config, struct err *err)
+{
+    const struct err locked = *err;
+
+    return config->group_share
+               ? err_wrap(err, "each process that shares the job needs a ledger of its own: "
+                               "start it in another folder, or set another ledger.path")
+               : err_set(err, ERR_LOCKED, 0,
+                         "%s; if several processes shall do the job: oncesink-sharing(7)",
+                         locked.text);
+}
+
+static bool open_ledger(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct ledger_options options = {
+        .path = runtime->config->ledger_path,
+        .job = runtime->config->job_name,
+        .create = true,
+        .stopped = patience.stopped,
+        .stopped_arg = patience.arg,
+    };
+    bool found;
+
+    if (!ledger_open(&options, &runtime->ledger, err)) {
+        return err->kind == ERR_LOCKED && refuse_second(runtime->config, err);
+    }
+    runtime->identity = ledger_identity(runtime->ledger);
+    job->topics.shards.shared = runtime->config->group_share;
+    if (runtime->config->group_share) {
+        runtime->transactional_id = runtime_member_id(runtime, runtime->identity->uuid);
+    }
+    /* Set before the next calls, which may wait for a lock. */
+    runtime->loop.batch_active = runtime->identity->settled < runtime->identity->batch;
+    clock_init(&runtime->clock, &CLOCK_SYSTEM, runtime->identity->last_ms);
+    runtime->began_ms = wait_now_ms();
+    runtime->clock_began_ms = clock_now_ms(&runtime->clock);
+    job->planner.planned_ms = runtime->clock_began_ms;
+    if (!ledger_unsettled(runtime->ledger, &job->active.plan, &found, err) ||
+        !runtime_draw_incarnation(runtime, err) ||
+        !ledger_start(runtime->ledger, runtime->incarnation, clock_wall_ms(&runtime->clock), err) ||
+        !plan_limits_open(&job->planner, err)) {
+        return false;
+    }
+    if (found) {
+        active_batch_find(&job->active);
+    }
+    if (!stage_open(job, err) || !reload_note_start(job, err)) {
+        return false;
+    }
+    return !failpoint("start-after-ledger") || err_set(err, ERR_FAILED, 0, "failpoint");
+}
+
+/* The service manager needn't wait for threads, too: the service is up, and tells its reason. */
+static bool is_stopped_without_threads(void *arg)
+{
+    struct job *job = arg;
+    struct patience patience = loop_patience(&job->runtime.loop, -1);
+
+    if (job->status.notify.phase == SD_NOTIFY_STARTING) {
+        status_ready(&job->status);
+    }
+    return patience.stopped(patience.arg);
+}
+
+static bool make_clients(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    rd_kafka_t *admin;
+
+    job->thread_patience =
+        (struct patience){.timeout_ms = -1, .stopped = is_stopped_without_threads, .arg = job};
+    if (!job->options->until_end) { /* somebody waits for its end */
+        client_wait_for_threads(&job->thread_patience);
+    }
+    if (!client_new_admins(runtime->config, runtime->admin, err)) {
+        return false;
+    }
+    admin = runtime->admin[SIDE_INPUTS]; /* the group is there */
+    provenance_job(runtime->config->job_name, runtime->job_hash);
+    job->topics.brokers = broker_settings_new(admin, runtime->config->delivery);
+    job->mark.writer = group_offsets_new(admin, runtime->config->group_id, runtime->identity->uuid,
+                                         runtime->incarnation, runtime->identity->batch,
+                                         config_path(runtime->config));
+    if (runtime->identity->from_schema_3) {
+        group_offsets_leave_out_records(job->mark.writer); /* who reads the marks knows six parts */
+    }
+    return sharing_open(job, err);
+}
+
+/* Every message goes back to its consumer before that ends. */
+static void close_job(struct job *job)
+{
+    client_wait_for_threads(NULL);
+    delivery_producer_end(&job->delivery, true);
+    delivery_close(&job->delivery);
+    stage_close(job);
+    reader_close(&job->reader);
+    read_ahead_drop(&job->ahead);
+    membership_free(job->delivery.membership);
+    output_reader_free(job->recovery.reader);
+    group_offsets_free(job->mark.writer);
+    plan_close(&job->planner);
+    topics_close(&job->topics);
+    client_free_admins(job->runtime.admin);
+    client_reaper_wait();
+    free(job->runtime.transactional_id);
+    user_sql_close(job->sql);
+    ledger_close(job->runtime.ledger);
+    active_batch_deinit(&job->active);
+}
+
+/* ---- a batch ---- */
+
+/* The user may have relaxed on.bad.record or on.data.loss since the batch was planned. Today's
+ * values apply, so that the batch can go on. */
+static bool apply_policies(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct definition *definition = &job->active.plan.definition;
+    const struct config *config = runtime->config;
+
+    if (definition->on_bad_record == config->on_bad_record &&
+        definition->on_data_loss == config->on_data_loss) {
+        return true;
+    }
+    definition->on_bad_record = config->on_bad_record;
+    definition->on_data_loss = config->on_data_loss;
+    return ledger_event(runtime->ledger, EVENT_RECOVERY, job->active.plan.number,
+                        clock_wall_ms(&runtime->clock), err,
+                        "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
+                        job->active.plan.number);
+}
+
+/* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
+static bool hold_topic(struct job *job, const struct err *err)
+{
+    return !definition_is_sql(&job->active.plan.definition) && topics_hold_stuck(&job->topics, err);
+}
+
+/* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
+ * stands still. */
+static bool replace_producer(struct job *job, bool is_held, struct err *err)
+{
+    bool transactional = active_batch_is_transactional(&job->active);
+    struct patience patience = loop_patience(&job->runtime.loop, -1);
+    bool is_missing = !is_held && client_errors_is_missing((rd_kafka_resp_err_t)err->cause);
+
+    if (is_held ||
+        (job->delivery.producer != NULL && producer_is_broken_by_content(job->delivery.producer))) {
+        log_debug("%s; replacing the producer", err->text);
+    } else {
+        log_warning("%s; the outcome of what is on its way is unknown: replacing the producer and "
+                    "reading %s",
+                    err->text, transactional ? "the mark" : "the outputs back");
+    }
+    if (!delivery_producer_sync(&job->delivery, true, err)) {
+        return false;
+    }
+    active_batch_move(&job->active, MOVE_FAIL);
+    /* Is it still there, and may we see it? Else the group doesn't tell of it. */
+    if (is_held && !topic_sides_refresh(&job->topics.metadata, &patience, err)) {
+        return false;
+    }
+    /* Nothing can be read back from an output that was deleted: a person is told, and has time. */
+    if ((is_missing && !topics_wait(&job->topics, err)) || !topics_make_sure(&job->topics, err)) {
+        return false;
+    }
+    if (!(transactional ? transactional_producer_replace(&job->recovery, err)
+                        : recovery_replace_producer(&job->recovery, err))) {
+        return false;
+    }
+    delivery_end(&job->delivery);
+    /* A transaction that failed doesn't say that a permission is missing. */
+    return topics_losses_met(&job->topics, err) &&
+           (!transactional || topics_acls_check_again(&job->topics, err));
+}
+
+/* Other processes have the batch's partitions now, or its topics stand still. */
+static bool has_lost_all(const struct job *job)
+{
+    return !definition_is_sql(&job->active.plan.definition) &&
+           batch_planned(&job->active.plan) == 0;
+}
+
+/* Until every record is acknowledged, through as many producers as that takes. */
+static bool deliver_batch(struct job *job, struct err *err)
+{
+    bool transactional = active_batch_is_transactional(&job->active);
+
+    for (;;) {
+        bool is_held;
+
+        if (job->active.phase == PHASE_READ &&
+            !(job->active.plan.is_staged ? stage_refill(job, err)
+                                         : held_ranges_leave_out(&job->delivery, err))) {
+            return false;
+        }
+        active_batch_move(&job->active, MOVE_DELIVER);
+        job->progress_ms = wait_now_ms();
+        if (job->active.recovered && failpoint("recover-deliver")) {
+            return err_set(err, ERR_FAILED, 0, "failpoint");
+        }
+        /* The producer first: a new one has a new incarnation, which the headers name. */
+        if ((!transactional || transactional_producer_ready(&job->recovery, err)) &&
+            (has_lost_all(job) ||
+             (delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err)))) {
+            active_batch_move(&job->active, MOVE_ACKNOWLEDGE);
+            return late_writes_step(&job->recovery, job->active.recovered, err);
+        }
+        is_held = hold_topic(job, err);
+        if ((err_action(err->kind) != ERR_REPLACE && !is_held) ||
+            (!replace_producer(job, is_held, err) &&
+             !(job->active.phase == PHASE_READ && hold_topic(job, err)))) {
+            return false;
+        }
+    }
+}
+
+/* Every record is acknowledged. A batch whose headers are lost is settled all the same: recovery
+ * couldn't find it. */
+static bool check_and_settle(struct job *job, bool join, struct err *err)
+{
+    struct err lost;
+    bool kept;
+
+    if (has_lost_all(job)) {
+        settle_nothing(job);
+        return true;
+    }
+    if (!delivery_producer_check_cluster(&job->delivery, err)) {
+        return false;
+    }
+    kept = header_check(&job->recovery, &lost);
+    if (!kept && lost.kind != ERR_DECISION) {
+        *err = lost;
+        return false;
+    }
+    if (!settle_batch(job, join && kept, err)) {
+        return false;
+    }
+    if (!kept) {
+        *err = lost;
+    }
+    return kept;
+}
+
+/* ---- the loop ---- */
+
+/* The batch that was in doubt was finished in the mode that it was planned in; what follows is in
+ * today's. A mark on its way must not arrive after the first transaction (T7). */
+static bool change_mode(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    bool transactional = topics_is_transactional(&job->topics);
+
+    if (transactional == (job->active.plan.definition.delivery == DELIVERY_TRANSACTIONAL)) {
+        return true;
+    }
+    log_notice("delivery.mode is %s from now on", transactional ? "transactional" : "idempotent");
+    settle_write_mark(job, true);
+    while (!group_offsets_idle(job->mark.writer)) {
+        if (!loop_turn(&runtime->loop, err)) {
+            return false;
+        }
+        loop_wait(&runtime->loop, JOB_SLICE_MS);
+    }
+    delivery_producer_end(&job->delivery, false);
+    if (transactional) {
+        late_writes_stop(
+            &job->recovery); /* gaps between a transaction's records are aborted ones */
+    }
+    job->mark.written_ms = 0;
+    job->mark.is_first = job->mark.must_be_first = true;
+    return true;
+}
+
+/* The batch that an earlier process left. The rest of the start belongs to today's definition. */
+static bool finish_recovered(struct job *job, struct err *err)
+{
+    if (!apply_policies(job, err) || !deliver_batch(job, err) ||
+        !check_and_settle(job, false, err)) {
+        return false;
+    }
+    reader_close(&job->reader);
+    return reader_open(&job->reader, err) && change_mode(job, err);
+}
+
+static bool store_places(void *arg, struct err *err)
+{
+    return topics_store_places(arg, err);
+}
+
+/* Transactions have gone on so far, maybe of other ledgers, too: what they left in the outputs lies
+ * below the places. Once the mark says otherwise, nothing but the ledger tells so. */
+static bool begin_idempotent(struct job *job, struct err *err)
+{
+    if (!runtime_transaction(&job->runtime, store_places, &job->topics, err)) {
+        return false;
+    }
+    topics_places_stored(&job->topics);
+    return group_mark_write_first(&job->mark, err);
+}
+
+static bool begin_ticks(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    int64_t interval_ms = runtime->config->batch_interval_ms;
+
+    tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
+    topics_recheck_soon(&job->topics);
+    if (!start_refresh(job, err) || (job->mark.is_first && !topics_is_transactional(&job->topics) &&
+                                     !begin_idempotent(job, err))) {
+        return false;
+    }
+    if (!job->planner.until_end) {
+        return true;
+    }
+    if (!until_end_begin(&job->planner, err)) {
+        return false;
+    }
+    tick_init_at_once(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock),
+                      runtime->identity->last_ms);
+    return true;
+}
+
+static bool stage(struct job *job, struct err *err)
+{
+    if (job->active.phase == PHASE_PLANNED && definition_is_sql(&job->active.plan.definition) &&
+        !stage_batch(job, err)) {
+        return false;
+    }
+    stage_next_plan(job);
+    return true;
+}
+
+static bool loop(struct job *job, struct err *err)
+{
+    bool done = false;
+
+    status_started(&job->status);
+    if ((job->active.phase == PHASE_READ && !finish_recovered(job, err)) ||
+        !begin_ticks(job, err)) {
+        return false;
+    }
+    while (!done) {
+        if (job->active.phase == PHASE_IDLE) {
+            if (!job_idle(job, &done, err) && !topics_hold_stuck(&job->topics, err)) {
+                return false;
+            }
+        } else if (!stage(job, err) || !deliver_batch(job, err) ||
+                   !check_and_settle(job, true, err) || !job_keep_ledger_small(job, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the way out ---- */
+
+/* The last mark, as far as that goes within its time: the next start writes it again if need be. */
+static void finish_mark(struct job *job)
+{
+    struct runtime *runtime = &job->runtime;
+    struct group_mark *mark = &job->mark;
+    int64_t end_ms = clock_now_ms(&runtime->clock) + CLOSE_MARK_MS;
+    struct err err;
+
+    while (mark->writer != NULL && !group_offsets_occupied(mark->writer) &&
+           (mark->owed || !group_offsets_idle(mark->writer)) &&
+           clock_now_ms(&runtime->clock) < end_ms && !stop_forced(&runtime->loop.stop)) {
+        stop_serve(&runtime->loop.stop);
+        status_turn(&job->status);
+        settle_write_mark(job, true);
+        if (!group_offsets_step(mark->writer, &err)) {
+            log_error("%s", err.text);
+            return;
+        }
+        if (!group_offsets_idle(mark->writer)) {
+            loop_wait(&runtime->loop, JOB_SLICE_MS);
+        }
+    }
+}
+
+static void note_end(struct job *job, enum ledger_event_kind kind, const char *how)
+{
+    struct runtime *runtime = &job->runtime;
+    int64_t batch = job->active.phase == PHASE_IDLE ? 0 : job->active.plan.number;
+    struct err err;
+
+    if (!ledger_event(runtime->ledger, kind, batch, clock_wall_ms(&runtime->clock), &err, "%s",
+                      how)) {
+        log_warning("the stop could not be noted in the ledger: %s", err.text);
+    }
+}
+
+/* What ended the loop becomes the process's outcome, in log and ledger. */
+static bool conclude(struct job *job, bool ok, struct err *err)
+{
+    const struct ledger_identity *identity = job->runtime.identity;
+
+    batch_log_end(&job->log, clock_now_ms(&job->runtime.clock));
+    ok = topics_losses_met(&job->topics, err) && ok;
+    if (!ok && err->kind == ERR_STOPPED && stop_forced(&job->runtime.loop.stop)) {
+        err->kind = ERR_FORCED;
+    }
+    if (ok || err->kind == ERR_STOPPED) { /* stopped while waiting, with nothing under way */
+        finish_mark(job);
+        sharing_end(job);
+        sharing_leave(job);
+        note_end(job, EVENT_STOP, "stopped");
+        return true;
+    }
+    if (err->kind == ERR_FORCED && job->topics.shards.shared) {
+        log_warning("%s; whoever has the partitions next goes on with them", err->text);
+    } else if (err->kind == ERR_FORCED && identity->settled == identity->batch) {
+        log_warning("%s, between batches: everything is settled", err->text);
+    } else if (err->kind == ERR_FORCED) {
+        log_warning("%s; batch %" PRId64 " is unsettled: the next start finishes it", err->text,
+                    identity->batch);
+    }
+    if (err->kind != ERR_LEDGER && err->kind != ERR_LEDGER_FULL) {
+        note_end(job, err->kind == ERR_DECISION ? EVENT_REFUSAL : EVENT_STOP, err->text);
+    }
+    return false;
+}
+
+bool job_run(const struct job_options *options, struct err *err)
+{
+    static const struct ledger_identity NOT_OPEN;
+    struct job *job = mem_zero(sizeof(*job));
+    struct runtime *runtime = &job->runtime;
+    const struct config *config = options->config;
+    bool ok;
+
+    job->options = options;
+    runtime->config = config;
+    runtime->identity = &NOT_OPEN;
+    clock_init(&runtime->clock, &CLOCK_SYSTEM, 0);
+    link_parts(job);
+    job->planner.until_end = options->until_end;
+    job->topics.needs_all = options->until_end;
+    status_open(&job->status);
+    job_tasks_add_first(job);
+    ok = stop_init(&runtime->loop.stop, config->shutdown_graceful, config->shutdown_timeout_ms,
+                   err) &&
+         open_ledger(job, err) && status_listen(&job->status, err) && make_clients(job, err);
+    if (ok) {
+        job_tasks_add(job);
+        log_notice("ready: job '%s', ledger %s (%.12s, batch %" PRId64 "), start %s%s",
+                   config->job_name, config->ledger_path, runtime->identity->uuid,
+                   runtime->identity->batch, runtime->incarnation,
+                   job->active.phase == PHASE_IN_DOUBT ? ", a batch is in doubt" : "");
+        status_ready(&job->status);
+        ok = start_run(job, err) && loop(job, err);
+    }
+    if (runtime->ledger != NULL) {
+        ok = conclude(job, ok, err);
+    }
+    if (ok) {
+        log_notice("stopped: everything is settled up to batch %" PRId64,
+                   runtime->identity->settled);
+    }
+    status_ended(&job->status, ok, err);
+    close_job(job);
+    free(job);
+    return ok;
+}

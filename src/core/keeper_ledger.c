@@ -1,0 +1,292 @@
+/* Idempotent mode: the outputs tell what has arrived.
+ *
+ *     at start                          in the running process
+ *     the ledger's places               the producer is purged and destroyed (R2)
+ *            └──────────────┬───────────────────┘
+ *                   outputs judged (R8)
+ *                           │
+ *             ┌─► log ends asked → read to there ─┐   until the settle time has passed since the
+ *             └───────────────────────────────────┘   beginning and the last of ours (R3, R4)
+ *                           │
+ *            delivered: per source and output partition the highest offset found
+ *                           │
+ *            the rest is sent, each partition's first record alone; late_writes.c watches (R5) */
+#include "core/keeper_ledger.h"
+
+#include "core/watch.h"
+#include "core/delivery_producer.h"
+#include "parts/positions/positions.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "core/output_scan.h"
+#include "base/mem.h"
+#include "kafka/list_offsets.h"
+#include "base/wait.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    LOOK_SLICE_MS = 40,
+    SETTLE_MS = 1000,
+    SETTLE_REPLICATED_MS = 3000,
+};
+
+/* ---- the settle wait with the read-back in it ---- */
+
+static int64_t settle_ms(const struct recovery *recovery)
+{
+    const struct topics *topics = recovery->topics;
+    int64_t set_ms = recovery->runtime->config->recovery_settle_ms;
+
+    if (set_ms >= 0) {
+        return set_ms;
+    }
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topics->outputs.items[i].topic);
+
+        if (info != NULL && info->replicas > 1) {
+            return SETTLE_REPLICATED_MS;
+        }
+    }
+    return SETTLE_MS;
+}
+
+/* Look at the clock before asking for the end offsets: then the last read covers everything that
+ * arrived until the settle wait (R3) was over. Time in which the machine slept doesn't count: what
+ * a dead process has left to the system to send goes on only when it wakes up. */
+static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    bool told = false;
+
+    for (;;) {
+        bool over = verdict_settle_wait_is_over(wait_now_ms(), began_ms, scan->last_ours_ms,
+                                                settle_ms(recovery));
+        int64_t found = scan->found;
+
+        if (!output_scan_extend(scan, err) || !output_scan_read(scan, err)) {
+            return false;
+        }
+        if (over || scan->found != found) {
+            log_debug("recovery: %" PRId64 " records found%s", scan->found,
+                      over ? ", the settle wait is over" : "");
+        }
+        if (over && scan->found == found && scan->hidden < 0) {
+            return output_scan_check_compaction(scan, err);
+        }
+        if (over && scan->hidden >= 0 && !told) {
+            log_warning("output '%s'[%d] has records that can't be read yet, because a replica is "
+                        "slow; waiting for them, as they may be ours",
+                        scan->spans[scan->hidden].topic, (int)scan->spans[scan->hidden].partition);
+            told = true;
+        }
+        if (over && scan->hidden >= 0) {
+            wait_tell_brokers("output '%s'[%d]: a replica is slow", scan->spans[scan->hidden].topic,
+                              (int)scan->spans[scan->hidden].partition);
+        }
+        if (!over || scan->hidden >= 0) {
+            loop_wait(&recovery->runtime->loop, LOOK_SLICE_MS);
+        }
+        if (!loop_turn(&recovery->runtime->loop, err)) {
+            return false;
+        }
+    }
+}
+
+/* The outputs were looked through, or the mark tells what they have. `recovered`: requests of the
+ * dead producer may still arrive, so the first record of each partition travels alone (R5). */
+static void after_look(const struct output_scan *scan, bool recovered)
+{
+    struct recovery *recovery = scan->recovery;
+    struct outputs *outputs = &recovery->topics->outputs;
+    int64_t wall_ms = clock_wall_ms(&recovery->runtime->clock);
+
+    for (size_t i = 0; i < scan->count; i++) {
+        outputs_looked_through(&outputs->items[scan->outputs[i]], scan->spans[i].until, wall_ms);
+    }
+    if (topics_is_transactional(recovery->topics)) {
+        return; /* nothing that comes late can be there */
+    }
+    for (size_t i = 0; recovered && i < outputs->count; i++) {
+        outputs->items[i].alone = true;
+    }
+    late_writes_watch(recovery, recovered ? 0 : settle_ms(recovery));
+}
+
+static bool note_found(struct recovery *recovery, const struct output_scan *scan, struct err *err)
+{
+    struct active_batch *active = recovery->active;
+    const struct runtime *runtime = recovery->runtime;
+    int64_t planned = batch_planned(&active->plan);
+
+    active_batch_move(active, MOVE_READ_BACK);
+    active->found_delivered += positions_left(recovery->topics); /* only counted yet */
+    log_info("recovery of batch %" PRId64 ": %" PRId64 " of at most %" PRId64
+             " records were delivered; delivering the rest",
+             active->plan.number, active->found_delivered, planned);
+    return ledger_event(runtime->ledger, EVENT_RECOVERY, active->plan.number,
+                        clock_wall_ms(&runtime->clock), err,
+                        "batch %" PRId64 ": found %" PRId64 " of at most %" PRId64
+                        " records delivered, %" PRId64 " twice",
+                        active->plan.number, active->found_delivered, planned, scan->doubled);
+}
+
+bool recovery_connect(struct recovery *recovery, struct err *err)
+{
+    const struct definition *definition = &recovery->active->plan.definition;
+
+    if (!output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < definition->output_count; i++) {
+        output_reader_expect(recovery->reader, definition->outputs[i].topic);
+    }
+    return true;
+}
+
+bool recovery_look(struct recovery *recovery, struct err *err)
+{
+    bool in_doubt = recovery->active->phase == PHASE_IN_DOUBT;
+    bool is_told = topics_is_transactional(recovery->topics) || (!in_doubt && recovery->is_told);
+    struct output_scan scan;
+    bool ok;
+
+    if (in_doubt && failpoint("recover-begin")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    output_scan_init(&scan, recovery, SCAN_BATCH);
+    ok = (in_doubt || positions_check_topics(recovery->topics, err)) &&
+         output_scan_choose(&scan, false, err);
+    if (ok && scan.count > 0 && !is_told) {
+        ok = in_doubt ? wait_and_read(&scan, recovery->runtime->began_ms, err)
+                      : output_scan_read(&scan, err);
+    }
+    if (ok && scan.count > 0) {
+        after_look(&scan, in_doubt);
+    }
+    ok = ok && (!in_doubt || note_found(recovery, &scan, err));
+    if (ok && in_doubt && failpoint("recover-read")) {
+        ok = err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    output_scan_deinit(&scan);
+    return ok;
+}
+
+/* From below the places too: earlier records of ours show that headers arrive and last here. */
+static bool look_further_back(struct output_scan *scan, struct err *err)
+{
+    struct runtime *runtime = scan->recovery->runtime;
+    struct listed_offset *first = mem_array(scan->count, sizeof(*first));
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    bool ok;
+
+    for (size_t i = 0; i < scan->count; i++) {
+        first[i] = (struct listed_offset){.topic = scan->spans[i].topic,
+                                          .partition = scan->spans[i].partition};
+    }
+    ok = list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_START, first, scan->count,
+                          &patience, err);
+    for (size_t i = 0; ok && i < scan->count; i++) {
+        int64_t from = scan->spans[i].from - TAIL_OFFSETS;
+
+        scan->spans[i].from = from > first[i].offset ? from : first[i].offset;
+    }
+    free(first);
+    return ok;
+}
+
+bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
+{
+    const struct active_batch *active = recovery->active;
+    bool in_doubt = active->phase == PHASE_IN_DOUBT;
+    struct output_scan scan;
+    bool ok;
+
+    if (active->phase != PHASE_IDLE && !in_doubt) {
+        return true; /* planned a moment ago: nothing can be there */
+    }
+    output_scan_init(&scan, recovery, SCAN_BATCH);
+    scan.committed = true;
+    ok = output_scan_choose(&scan, false, err) && (!in_doubt || look_further_back(&scan, err)) &&
+         output_scan_read(&scan, err);
+    if (ok && in_doubt && scan.found + scan.earlier == 0) {
+        ok =
+            err_set(err, ERR_DECISION, 0,
+                    "batch %" PRId64 " is in doubt, group '%s' carries no mark, and the outputs "
+                    "hold no record that says it is of this job: whether the batch is there can't "
+                    "be told. To decide it: oncesink-recover resolve %s --assume delivered|missing",
+                    active->plan.number, recovery->runtime->config->group_id,
+                    config_path(recovery->runtime->config));
+    }
+    if (ok) {
+        after_look(&scan, false);
+    }
+    output_scan_deinit(&scan);
+    return ok;
+}
+
+/* ---- a producer replaced in the running process ---- */
+
+/* While its connections stand, each request under way has an answer that will come, however slow a
+ * broker is. A request that the library gives up goes back to the queue, which is purged. */
+static bool await_answers(struct recovery *recovery, struct err *err)
+{
+    struct producer *producer = recovery->delivery->producer;
+
+    while (producer_in_flight(producer) > 0) {
+        producer_purge_unsent(producer);
+        if (!loop_turn(&recovery->runtime->loop, err)) {
+            return false;
+        }
+        loop_wait(&recovery->runtime->loop, LOOK_SLICE_MS);
+    }
+    return true;
+}
+
+bool recovery_replace_producer(struct recovery *recovery, struct err *err)
+{
+    struct active_batch *active = recovery->active;
+    struct output_scan scan;
+    int64_t began_ms;
+    bool is_known;
+    bool ok;
+
+    assert(active->phase == PHASE_BROKEN);
+    if (!await_answers(recovery, err)) {
+        return false;
+    }
+    delivery_producer_purge(recovery->delivery);
+    if (failpoint("replace-after-purge")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    is_known = producer_is_drained(recovery->delivery->producer);
+    delivery_producer_end(recovery->delivery, false);
+    active_batch_move(active, MOVE_DESTROY);
+    if (failpoint("replace-after-destroy")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    began_ms = wait_now_ms();
+    if (!loop_back_off(&recovery->runtime->loop, active->producers_replaced, err)) {
+        return false;
+    }
+    if (is_known) {
+        active_batch_move(active, MOVE_READ_BACK);
+        return true;
+    }
+    if (!late_writes_look(recovery, false, err) ||
+        !runtime_new_incarnation(recovery->runtime, active->producers_replaced > 1, err)) {
+        return false;
+    }
+    output_scan_init(&scan, recovery, SCAN_BATCH);
+    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, began_ms, err);
+    if (ok) {
+        after_look(&scan, true);
+        ok = note_found(recovery, &scan, err);
+    }
+    output_scan_deinit(&scan);
+    return ok;
+}

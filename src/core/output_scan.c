@@ -1,0 +1,519 @@
+/* Looking through output partitions.
+ *
+ * Every record is judged by its provenance header:
+ *
+ *     of the batch under way       delivered; if it was known to be, it is there twice
+ *     of an earlier batch          nothing new, but in a look for late writes it is there twice
+ *     of a batch or a start that   the ledger is stale, or a copy of it has run: stop
+ *     the ledger doesn't know */
+#include "core/output_scan.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "kafka/list_offsets.h"
+#include "core/open_transactions.h"
+#include "core/ownership.h"
+#include "parts/positions/positions.h"
+#include "core/topics_inputs.h"
+#include "kafka/record_headers.h"
+#include "base/wait.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { OPEN_WAIT_MS = 100, LATE_WAIT_MS = 3000 };
+
+void output_scan_init(struct output_scan *scan, struct recovery *recovery,
+                      enum output_scan_purpose purpose)
+{
+    size_t room = recovery->topics->outputs.count;
+
+    *scan = (struct output_scan){
+        .recovery = recovery, .purpose = purpose, .hidden = -1, .last_ours_ms = -1};
+    scan->spans = mem_array(room, sizeof(*scan->spans));
+    scan->outputs = mem_array(room, sizeof(*scan->outputs));
+    scan->doubles = mem_array(room, sizeof(*scan->doubles));
+    scan->seen = mem_array(room, sizeof(*scan->seen));
+}
+
+void output_scan_deinit(struct output_scan *scan)
+{
+    free(scan->spans);
+    free(scan->outputs);
+    free(scan->doubles);
+    free(scan->seen);
+}
+
+void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int64_t until)
+{
+    const struct output *place = &scan->recovery->topics->outputs.items[output];
+
+    scan->spans[scan->count] = (struct output_span){
+        .topic = place->topic, .partition = place->partition, .from = from, .until = until};
+    scan->seen[scan->count] = (struct output_seen){.from = from, .last = -1};
+    scan->outputs[scan->count++] = output;
+}
+
+/* ---- what a record found means ---- */
+
+static bool refuse(const struct recovery *recovery, enum found found,
+                   const struct provenance *provenance, const struct output_span *span,
+                   int64_t offset, struct err *err)
+{
+    const struct config *config = recovery->runtime->config;
+    char where[TOPIC_NAME_MAX + 64];
+
+    snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64, span->topic, (int)span->partition,
+             offset);
+    if (found == FOUND_OTHER_LEDGER) {
+        return err_set(err, ERR_DECISION, 0,
+                       "%s was written by this job's name '%s' with another ledger (%s…, ours is "
+                       "%.12s…): %s %s",
+                       where, config->job_name, provenance->ledger,
+                       recovery->runtime->identity->uuid, ownership_use_that(config),
+                       config_path(config));
+    }
+    if (found == FOUND_AHEAD) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale: it has settled batch %" PRId64
+                       ", but %s belongs to batch %" PRId64
+                       " of it (an older copy, a restored backup, or a lost tail): start with the "
+                       "newest ledger, or bring this one up to date: oncesink-recover reconcile %s",
+                       recovery->runtime->identity->settled, where, provenance->batch,
+                       config_path(config));
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "a copy of this ledger has run: %s is of batch %" PRId64
+        ", written by start %s, which this ledger doesn't know: keep one of the two, and "
+        "let it learn of the other: oncesink-recover reconcile %s",
+        where, provenance->batch, provenance->incarnation, config_path(config));
+}
+
+/* The batch's range that a record came from; false when it is none of them. */
+static bool range_of(const struct batch *batch, const struct provenance *provenance,
+                     size_t *range_out)
+{
+    int64_t found = batch_find_range(batch, provenance->topic, provenance->partition);
+
+    if (found < 0 || provenance->offset < batch->ranges[found].from ||
+        provenance->offset >= batch->ranges[found].until) {
+        return false;
+    }
+    *range_out = (size_t)found;
+    return true;
+}
+
+static void note_double(struct output_scan *scan, size_t span, int64_t offset)
+{
+    struct output_doubles *doubles = &scan->doubles[span];
+
+    doubles->first = doubles->count++ == 0 ? offset : doubles->first;
+    doubles->last = offset;
+    scan->doubled++;
+}
+
+/* One event for each span, however many records it has twice. */
+static bool tell_doubles(struct output_scan *scan, struct err *err)
+{
+    const struct runtime *runtime = scan->recovery->runtime;
+    const struct active_batch *active = scan->recovery->active;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < scan->count; i++) {
+        const struct output_span *span = &scan->spans[i];
+        struct output_doubles *doubles = &scan->doubles[i];
+        char text[TOPIC_NAME_MAX + 160];
+
+        if (doubles->count == 0) {
+            continue;
+        }
+        snprintf(text, sizeof(text),
+                 "'%s'[%d]: %" PRId64 " records are there twice, again between offsets %" PRId64
+                 " and %" PRId64,
+                 span->topic, (int)span->partition, doubles->count, doubles->first, doubles->last);
+        log_warning("%s: a request arrived too late, or somebody copied them back; noted as an "
+                    "event, nothing else to do",
+                    text);
+        ok = ledger_doubled(runtime->ledger, doubles->count,
+                            active->phase == PHASE_IDLE ? 0 : active->plan.number,
+                            clock_wall_ms(&runtime->clock), text, err);
+        *doubles = (struct output_doubles){0};
+    }
+    return ok;
+}
+
+static void note_delivered(struct output_scan *scan, size_t span, size_t range,
+                           const struct provenance *provenance, int64_t offset)
+{
+    scan->last_ours_ms = scan->ends_ms; /* it lies below the end that was told then */
+    scan->found++;
+    if (!delivered_add(&scan->recovery->active->delivered, range, scan->outputs[span],
+                       provenance->offset, provenance->index)) {
+        note_double(scan, span, offset);
+    }
+}
+
+/* Of a SQL pipeline's batch: its header has a position in the outbox. */
+static bool found_staged(struct output_scan *scan, size_t span_index,
+                         const struct provenance *provenance, int64_t offset, struct err *err)
+{
+    const struct active_batch *active = scan->recovery->active;
+    const struct output_span *span = &scan->spans[span_index];
+
+    if (provenance->topic[0] != '\0' || provenance->offset >= (int64_t)active->outbox.count ||
+        active->outbox.items[provenance->offset].output != scan->outputs[span_index]) {
+        return err_set(err, ERR_DECISION, 0,
+                       "'%s'[%d] offset %" PRId64 " says that it is of batch %" PRId64
+                       ", whose outbox has no such record: a copy of this ledger has run; "
+                       "how far: oncesink-recover reconcile %s",
+                       span->topic, (int)span->partition, offset, provenance->batch,
+                       config_path(scan->recovery->runtime->config));
+    }
+    note_delivered(scan, span_index, 0, provenance, offset);
+    return true;
+}
+
+static bool found_in_doubt(struct output_scan *scan, size_t span_index,
+                           const struct provenance *provenance, int64_t offset, struct err *err)
+{
+    struct active_batch *active = scan->recovery->active;
+    const struct output_span *span = &scan->spans[span_index];
+    size_t range;
+
+    if (active->plan.is_staged) {
+        return found_staged(scan, span_index, provenance, offset, err);
+    }
+    if (batch_find_range(&active->plan, provenance->topic, provenance->partition) < 0) {
+        scan->earlier++; /* its topic was deleted since, and a person had it forgotten */
+        return true;
+    }
+    if (!range_of(&active->plan, provenance, &range)) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "'%s'[%d] offset %" PRId64 " says that it is record '%s'[%d] offset %" PRId64
+            " of batch %" PRId64
+            ", which has no such record: a copy of this ledger has run; how far: oncesink-recover "
+            "reconcile %s",
+            span->topic, (int)span->partition, offset, provenance->topic,
+            (int)provenance->partition, provenance->offset, provenance->batch,
+            config_path(scan->recovery->runtime->config));
+    }
+    note_delivered(scan, span_index, range, provenance, offset);
+    return true;
+}
+
+/* Another ledger has written the record. Processes that shared the job have done so rightly, and
+ * this ledger has taken over where they were: then it goes on behind the record, or today's job
+ * doesn't read its topic. A new ledger has gone on nowhere, and nobody shares a SQL pipeline. */
+static bool is_taken_over(const struct output_scan *scan, const struct provenance *provenance)
+{
+    const struct topics *topics = scan->recovery->topics;
+    const struct ledger_input *input =
+        topics_inputs_find(topics, provenance->topic, provenance->partition);
+    bool has_gone_on = false;
+
+    for (size_t i = 0; !has_gone_on && i < topics->inputs.count; i++) {
+        has_gone_on = topics->inputs.items[i].next_offset != topics->inputs.items[i].first_offset;
+    }
+    return has_gone_on && scan->purpose == SCAN_BATCH && provenance->topic[0] != '\0' &&
+           (definition_find_input(&topics->definition, provenance->topic) < 0 ||
+            (input != NULL && provenance->offset < input->next_offset));
+}
+
+/* The job has begun anew, and this ledger hasn't sent to the output yet: what other ledgers have
+ * left there is over. */
+static bool find_left_over(const struct output_scan *scan, size_t span, bool *over_out,
+                           struct err *err)
+{
+    const struct recovery *recovery = scan->recovery;
+
+    *over_out = false;
+    return scan->purpose != SCAN_BATCH ||
+           recovery->topics->outputs.items[scan->outputs[span]].stored >= 0 ||
+           ledger_has_begun_anew(recovery->runtime->ledger, over_out, err);
+}
+
+/* R7: the span's records have no headers, and are those of the batch in doubt. */
+static bool is_counted(const struct output_scan *scan, size_t span)
+{
+    const struct recovery *recovery = scan->recovery;
+
+    return scan->purpose == SCAN_BATCH && recovery->active->phase == PHASE_IN_DOUBT &&
+           recovery->topics->outputs.items[scan->outputs[span]].reached &&
+           positions_apply(recovery->topics, scan->spans[span].topic);
+}
+
+/* Of such a span only the last record is read. */
+static void count_positions(struct output_scan *scan)
+{
+    for (size_t i = 0; i < scan->count; i++) {
+        struct output_span *span = &scan->spans[i];
+
+        if (span->from < span->until && is_counted(scan, i)) {
+            struct output *output = &scan->recovery->topics->outputs.items[scan->outputs[i]];
+
+            scan->found += span->until - span->from;
+            scan->last_ours_ms = scan->ends_ms;
+            output->there = span->until;
+            output->there_sum = 0; /* a transaction's end is no record */
+            span->from = span->until - 1;
+        }
+    }
+}
+
+static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *message,
+                     struct err *err)
+{
+    struct output_scan *scan = arg;
+    struct runtime *runtime = scan->recovery->runtime;
+    const struct output_span *span = &scan->spans[span_index];
+    struct verdict_self self = runtime_self(runtime);
+    struct output_seen *seen = &scan->seen[span_index];
+    struct provenance provenance;
+    bool known = false;
+    bool over = false;
+    enum found found;
+
+    seen->records++;
+    seen->last = message->offset;
+    if (is_counted(scan, span_index)) {
+        positions_note_last(&scan->recovery->topics->outputs.items[scan->outputs[span_index]],
+                            message);
+        return true;
+    }
+    if (!record_headers_provenance(message, &provenance)) {
+        seen->has_others = true;
+        return true;
+    }
+    if (scan->purpose == SCAN_LATE && strcmp(provenance.incarnation, runtime->incarnation) == 0) {
+        return true; /* our own, acknowledged or on its way */
+    }
+    if (!ledger_knows_incarnation(runtime->ledger, provenance.incarnation, &known, err)) {
+        return false;
+    }
+    found = verdict_on_record(&self, &provenance, known);
+    switch (found) {
+    case FOUND_STRANGER:
+        seen->has_others = true;
+        return true;
+    case FOUND_EARLIER:
+        scan->earlier++;
+        if (scan->purpose == SCAN_LATE) {
+            note_double(scan, span_index, message->offset);
+        }
+        return true;
+    case FOUND_IN_DOUBT:
+        return found_in_doubt(scan, span_index, &provenance, message->offset, err);
+    case FOUND_OTHER_LEDGER:
+        if (!find_left_over(scan, span_index, &over, err)) {
+            return false;
+        }
+        if (over || is_taken_over(scan, &provenance)) {
+            seen->has_others = true;
+            return true;
+        }
+        return refuse(scan->recovery, found, &provenance, span, message->offset, err);
+    case FOUND_AHEAD:
+    case FOUND_COPY:
+        return refuse(scan->recovery, found, &provenance, span, message->offset, err);
+    }
+    return false;
+}
+
+/* ---- compaction ---- */
+
+/* The partition has the records of one input partition only. Then its last record tells how far
+ * that one is delivered, and compaction keeps the last record of a log. */
+static bool is_one_source(const struct output_scan *scan, size_t span)
+{
+    const struct topics *topics = scan->recovery->topics;
+    const struct batch *batch = &scan->recovery->active->plan;
+
+    return !scan->seen[span].has_others && scan->seen[span].last == scan->spans[span].until - 1 &&
+           (batch->is_staged ||
+            topics_fills_alone(topics, &batch->definition, scan->spans[span].topic));
+}
+
+bool output_scan_check_compaction(const struct output_scan *scan, struct err *err)
+{
+    const struct recovery *recovery = scan->recovery;
+
+    for (size_t i = 0; i < scan->count; i++) {
+        const struct output_span *span = &scan->spans[i];
+        const struct topic_info *info =
+            topic_sides_find(&recovery->topics->metadata, SIDE_OUTPUTS, span->topic);
+
+        if (info == NULL || !info->compacted || is_one_source(scan, i) ||
+            scan->seen[i].records == span->until - scan->seen[i].from) {
+            continue;
+        }
+        return err_set(err, ERR_DECISION, 0,
+                       "batch %" PRId64 " is in doubt, and output '%s'[%" PRId32
+                       "] was compacted since: what was delivered can't be told. To decide it: "
+                       "oncesink-recover resolve %s --assume delivered|missing",
+                       recovery->active->plan.number, span->topic, span->partition,
+                       config_path(recovery->runtime->config));
+    }
+    return true;
+}
+
+/* ---- reading ---- */
+
+static void place_items(const struct output_scan *scan, struct listed_offset *items)
+{
+    for (size_t i = 0; i < scan->count; i++) {
+        items[i] = (struct listed_offset){.topic = scan->spans[i].topic,
+                                          .partition = scan->spans[i].partition};
+    }
+}
+
+/* A span that ends above the last stable offset: some transaction is open there. −1 = none. */
+static int64_t find_open(const struct output_scan *scan, const struct listed_offset *stable)
+{
+    for (size_t i = 0; i < scan->count; i++) {
+        const struct output_span *span = &scan->spans[i];
+
+        if (span->from < span->until && span->until > stable[i].offset) {
+            return (int64_t)i;
+        }
+    }
+    return -1;
+}
+
+/* Until nothing below the spans' ends is undecided: each transaction ends within its time-out. */
+static bool wait_for_stable(struct output_scan *scan, struct listed_offset *items,
+                            const struct patience *patience, struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    bool told = false;
+    int64_t open;
+
+    for (;;) {
+        place_items(scan, items);
+        if (!list_offsets_get(recovery->runtime->admin[SIDE_OUTPUTS], OFFSET_LAST_STABLE, items,
+                              scan->count, patience, err)) {
+            return false;
+        }
+        open = find_open(scan, items);
+        if (open < 0) {
+            return true;
+        }
+        if (!told) {
+            char *advice =
+                open_transactions_advice(recovery->runtime->config, SIDE_OUTPUTS, items[open].topic,
+                                         items[open].partition, items[open].offset);
+
+            log_warning("output '%s'[%d]: a transaction is open at offset %" PRId64
+                        "; waiting for its end, since what is ours may stand behind it; %s",
+                        items[open].topic, (int)items[open].partition, items[open].offset, advice);
+            free(advice);
+            told = true;
+        }
+        wait_tell("output '%s'[%d]: a transaction is open at offset %" PRId64, items[open].topic,
+                  (int)items[open].partition, items[open].offset);
+        loop_wait(&recovery->runtime->loop, OPEN_WAIT_MS);
+        if (!loop_turn(&recovery->runtime->loop, err)) {
+            return false;
+        }
+        if (patience->stopped(patience->arg)) {
+            return err_set(err, ERR_STOPPED, 0, "asked to stop while a transaction was open");
+        }
+    }
+}
+
+/* To the log's end, not to the last stable offset: what is ours may be committed above the start of
+ * a stranger's transaction. A new ledger doesn't wait for that one's end. */
+static bool read_committed(struct output_scan *scan, const struct patience *patience,
+                           struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    struct listed_offset *items = mem_array(scan->count, sizeof(*items));
+    struct output_reader *output_reader = NULL;
+    bool is_new = recovery->runtime->identity->batch == 0;
+    bool ok;
+
+    place_items(scan, items);
+    ok = list_offsets_get(recovery->runtime->admin[SIDE_OUTPUTS],
+                          is_new ? OFFSET_LAST_STABLE : OFFSET_LOG_END, items, scan->count,
+                          patience, err);
+    for (size_t i = 0; ok && i < scan->count; i++) {
+        struct output_span *span = &scan->spans[i];
+
+        span->until = items[i].offset > span->from ? items[i].offset : span->from;
+    }
+    ok = ok && (is_new || wait_for_stable(scan, items, patience, err)) &&
+         output_reader_new(recovery->runtime->config, CLIENT_OUTPUT_COMMITTED, &output_reader,
+                           err) &&
+         output_reader_read(output_reader, scan->spans, scan->count, on_found, scan, patience, err);
+    output_reader_free(output_reader);
+    free(items);
+    return ok;
+}
+
+/* Nothing is made for spans that are all empty. */
+static bool read_all(struct output_scan *scan, const struct patience *patience, struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    bool any = false;
+
+    for (size_t i = 0; i < scan->count; i++) {
+        any |= scan->spans[i].from < scan->spans[i].until;
+    }
+    if (!any) {
+        return true;
+    }
+    if (recovery->reader == NULL &&
+        !output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
+        return false;
+    }
+    return output_reader_read(recovery->reader, scan->spans, scan->count, on_found, scan, patience,
+                              err);
+}
+
+bool output_scan_read(struct output_scan *scan, struct err *err)
+{
+    struct patience patience = loop_patience(&scan->recovery->runtime->loop, -1);
+
+    count_positions(scan);
+    return (scan->committed ? read_committed(scan, &patience, err)
+                            : read_all(scan, &patience, err)) &&
+           tell_doubles(scan, err);
+}
+
+bool output_scan_extend(struct output_scan *scan, struct err *err)
+{
+    struct runtime *runtime = scan->recovery->runtime;
+    struct listed_offset *there = mem_array(scan->count, sizeof(*there));
+    struct listed_offset *ends = mem_array(scan->count, sizeof(*ends));
+    const struct active_batch *active = scan->recovery->active;
+    /* Only a recovered batch can't be settled without the answer. */
+    bool can_wait =
+        scan->purpose == SCAN_LATE && (active->phase == PHASE_IDLE || !active->recovered);
+    struct patience patience = loop_patience(&runtime->loop, can_wait ? LATE_WAIT_MS : -1);
+    bool ok;
+
+    place_items(scan, there);
+    place_items(scan, ends);
+    /* In this order: what the leader has by now is readable if the second answer reaches the
+     * first. */
+    ok = (scan->purpose != SCAN_BATCH ||
+          list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LEADER_END, there, scan->count,
+                           &patience, err)) &&
+         list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends, scan->count,
+                          &patience, err);
+    scan->ends_ms = wait_now_ms();
+    scan->hidden = -1;
+    for (size_t i = 0; ok && i < scan->count; i++) {
+        if (ends[i].offset > scan->spans[i].until) {
+            scan->spans[i].until = ends[i].offset;
+        }
+        if (ends[i].offset < there[i].offset) {
+            scan->hidden = (int64_t)i;
+        }
+    }
+    free(there);
+    free(ends);
+    return ok;
+}

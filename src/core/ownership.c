@@ -1,0 +1,240 @@
+/* The group's mark at start.
+ *
+ * This reading is early: a stale ledger must not fence the live owner (T5), so what is pending in a
+ * transaction isn't waited for. In transactional mode recovery_transactional.c reads once more,
+ * after its producer has fenced all others, and that reading decides.
+ *
+ * The offsets of every input partition are read; of the marks among them one counts: another
+ * ledger's before ours, then the highest batch. What is concluded is verdict_on_mark's. A mark that
+ * is behind or gone is no reason to stop in idempotent mode: SQLite is the authority, and the mark
+ * is written again. */
+#include "core/ownership.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "parts/members/recovery_alone.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void mark_sum_up(const struct recovery *recovery, const struct group_offset *items,
+                        size_t count, struct mark_found *found_out)
+{
+    *found_out = (struct mark_found){.all_ours = true};
+    for (size_t i = 0; i < count; i++) {
+        bool other =
+            items[i].ours && strcmp(items[i].text.uuid, recovery->runtime->identity->uuid) != 0;
+        bool other_before = found_out->any_ours &&
+                            strcmp(found_out->text.uuid, recovery->runtime->identity->uuid) != 0;
+
+        if (items[i].offset < 0) {
+            continue;
+        }
+        found_out->present = true;
+        if (!items[i].ours) {
+            found_out->all_ours = false;
+            continue;
+        }
+        if (!found_out->any_ours || (other && !other_before) ||
+            (other == other_before && items[i].text.batch > found_out->text.batch)) {
+            found_out->text = items[i].text;
+        }
+        found_out->any_ours = true;
+    }
+}
+
+#define USE_THAT                                                                                   \
+    "use that ledger (another job.name is for another job, which copies everything from its "      \
+    "beginning); if it is lost, "
+
+const char *ownership_use_that(const struct config *config)
+{
+    return config_is_sql(config) ? USE_THAT
+               "put a backup of it into this one's place and reconcile that; without one, "
+               "begin anew, with empty tables: oncesink-recover restart-from-beginning"
+                                 : USE_THAT
+               "move this one away and make it anew: oncesink-recover rebuild";
+}
+
+bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+                      const struct mark_text *mark, struct err *err)
+{
+    const struct config *config = recovery->runtime->config;
+    const char *group = config->group_id;
+
+    if (verdict == MARK_OTHER_LEDGER && mark->hold != MARK_ALONE) {
+        return err_set(err, ERR_DECISION, 0,
+                       "several processes share this job (group '%s' carries the mark of ledger "
+                       "%s): set group.share = true here, too. How one goes on alone: "
+                       "oncesink-sharing(7)",
+                       group, mark->uuid);
+    }
+    if (verdict == MARK_OTHER_LEDGER) {
+        return err_set(err, ERR_DECISION, 0,
+                       "group '%s' carries the mark of another ledger (%s, batch %" PRId64
+                       "; ours is %s%s): %s %s",
+                       group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
+                       recovery->runtime->identity->settled == 0 ? ", which is new" : "",
+                       ownership_use_that(config), config_path(config));
+    }
+    if (verdict == MARK_AHEAD) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale: it has settled batch %" PRId64
+                       ", but group '%s' carries its mark of batch %" PRId64
+                       " (an older copy, a restored backup, or a lost tail): start with the newest "
+                       "ledger, or bring this one up to date: oncesink-recover reconcile %s",
+                       recovery->runtime->identity->settled, group, mark->batch,
+                       config_path(config));
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "a copy of this ledger has run: group '%s' carries the mark of batch %" PRId64
+                   " written by start %s, which this ledger doesn't know: keep one of the two, and "
+                   "let it learn of the other: oncesink-recover reconcile %s",
+                   group, mark->batch, mark->incarnation, config_path(config));
+}
+
+bool ownership_note_foreign(struct recovery *recovery, struct err *err)
+{
+    log_warning("the offsets of group '%s' were set by someone else; the ledger wins, and they are "
+                "written again with the next mark",
+                recovery->runtime->config->group_id);
+    return ledger_event(
+        recovery->runtime->ledger, EVENT_MARK, 0, clock_wall_ms(&recovery->runtime->clock), err,
+        "the offsets of group '%s' were set by someone else", recovery->runtime->config->group_id);
+}
+
+/* Today's definition isn't made yet. */
+static bool is_transactional(const struct recovery *recovery)
+{
+    const struct active_batch *active = recovery->active;
+
+    return active->phase == PHASE_IDLE
+               ? recovery->runtime->config->delivery == DELIVERY_TRANSACTIONAL
+               : active_batch_is_transactional(active);
+}
+
+struct told {
+    bool was_member;   /* this ledger's last process shared the job: its marks are there, */
+    bool strangers;    /* … and other ledgers' that have delivered something */
+    bool transactions; /* some marks were written by transactions, */
+    bool others;       /* … and some weren't, or are of another ledger */
+    bool missing;      /* some partitions have none */
+};
+
+static struct told look_at_marks(const struct recovery *recovery, const struct group_offset *items,
+                                 size_t count)
+{
+    struct told told = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        const struct mark_text *text = &items[i].text;
+        bool ours = items[i].ours && strcmp(text->uuid, recovery->runtime->identity->uuid) == 0;
+
+        told.missing |= items[i].offset < 0 || !items[i].ours;
+        if (items[i].offset >= 0) {
+            told.was_member |= ours && text->hold != MARK_ALONE;
+            told.strangers |= items[i].ours && !ours && text->batch != MARK_BATCH_NONE;
+            told.transactions |= items[i].ours && text->delivery == DELIVERY_TRANSACTIONAL;
+            told.others |= !ours || text->delivery != DELIVERY_TRANSACTIONAL;
+        }
+    }
+    return told;
+}
+
+static bool drop_batch(void *arg, struct err *err)
+{
+    const struct recovery *recovery = arg;
+    struct ledger *ledger = recovery->runtime->ledger;
+    const struct batch nothing = {.number = recovery->active->plan.number};
+
+    return ledger_shorten(ledger, &nothing, err) &&
+           ledger_event(ledger, EVENT_RECOVERY, nothing.number,
+                        clock_wall_ms(&recovery->runtime->clock), err,
+                        "the rest of the batch belongs to the processes that share the job now");
+}
+
+/* Members have taken over what this ledger's last process read alone. A member may not begin with a
+ * batch in doubt, and this one can't be finished any more: what of it was committed, the group's
+ * offsets say. */
+static bool leave_to_members(struct recovery *recovery, struct err *err)
+{
+    const struct active_batch *active = recovery->active;
+
+    return active->phase == PHASE_IDLE || active->plan.is_staged ||
+           !active_batch_is_transactional(active) ||
+           runtime_transaction(recovery->runtime, drop_batch, recovery, err);
+}
+
+static bool mark_judge(struct recovery *recovery, const struct group_offset *items, size_t count,
+                       struct err *err)
+{
+    struct verdict_self self = runtime_self(recovery->runtime);
+    struct told told = look_at_marks(recovery, items, count);
+    struct mark_found found;
+    enum mark_verdict verdict;
+
+    mark_sum_up(recovery, items, count, &found);
+    if (found.any_ours &&
+        !ledger_knows_incarnation(recovery->runtime->ledger, found.text.incarnation,
+                                  &found.incarnation_known, err)) {
+        return false;
+    }
+    verdict = verdict_on_mark(&self, &found);
+    recovery->delivery->mark->is_first = told.transactions || told.missing;
+    recovery->delivery->mark->must_be_first = told.transactions;
+    recovery->is_told = verdict == MARK_FINE && !told.others;
+    switch (verdict) {
+    case MARK_FINE:
+    case MARK_BEHIND:
+        return true;
+    case MARK_FOREIGN_TEXT:
+        if (is_transactional(recovery)) {
+            return true; /* judged once more when nothing is pending: there it stops the job */
+        }
+        return ownership_note_foreign(recovery, err);
+    case MARK_OTHER_LEDGER:
+        if (found.text.hold != MARK_ALONE && !leave_to_members(recovery, err)) {
+            return false;
+        }
+        return ownership_refuse(recovery, verdict, &found.text, err);
+    case MARK_AHEAD:
+    case MARK_COPY:
+        return ownership_refuse(recovery, verdict, &found.text, err);
+    }
+    return false;
+}
+
+static bool was_member(const struct recovery *recovery, const struct group_offset *items,
+                       size_t count)
+{
+    struct told told = look_at_marks(recovery, items, count);
+
+    return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
+}
+
+bool ownership_check(struct recovery *recovery, struct err *err)
+{
+    struct patience patience = loop_patience(&recovery->runtime->loop, -1);
+    struct group_offset *items = NULL;
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < recovery->runtime->config->input_topics.count; i++) {
+        const char *topic = recovery->runtime->config->input_topics.items[i];
+        const struct topic_info *info =
+            topic_sides_find(&recovery->topics->metadata, SIDE_INPUTS, topic);
+
+        for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
+            items = mem_grow(items, count + 1, sizeof(*items));
+            items[count++] = (struct group_offset){.topic = topic, .partition = p, .offset = -1};
+        }
+    }
+    ok = group_offsets_read(recovery->runtime->admin[SIDE_INPUTS],
+                            recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, items, count,
+                            &patience, err) &&
+         (!was_member(recovery, items, count) || alone_follow_group(recovery, items, count, err)) &&
+         mark_judge(recovery, items, count, err);
+    free(items);
+    return ok;
+}

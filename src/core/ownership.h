@@ -1,0 +1,20 @@
+/* The group's mark at start: read and judged (O2, O4). Main thread. */
+#ifndef OWNERSHIP_H
+#define OWNERSHIP_H
+
+#include "core/recovery.h"
+
+/* ERR_DECISION: another ledger, a stale one, a copy. job->facts knows the inputs' partitions. */
+MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
+
+/* The job's true ledger is another one: what to do, up to a command that takes config_path. */
+const char *ownership_use_that(const struct config *config);
+
+/* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */
+bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+                      const struct mark_text *mark, struct err *err);
+
+/* Offsets that no mark accompanies will be written again: a warning and an event. */
+MUST_CHECK bool ownership_note_foreign(struct recovery *recovery, struct err *err);
+
+#endif

@@ -1,0 +1,109 @@
+/* Decides when the next batch begins, how far it goes, and what limits it. Main thread.
+ *
+ * plan.c makes the plan, plan_end_offsets.c knows where the inputs end, plan_limits.c what a batch
+ * may take, until_end.c how far --until-end reads, open_transactions.c what can't be read yet,
+ * input_lag.c how far the job is behind. */
+#ifndef PLAN_H
+#define PLAN_H
+
+#include "kafka/list_offsets.h"
+#include "core/rate.h"
+#include "core/tick.h"
+#include "core/reader.h"
+
+/* A question for the next plan's end offsets that is under way, or answered. */
+struct ends_ahead {
+    struct list_offsets *question; /* NULL = none */
+    struct listed_offset *items;
+    size_t count;
+    int64_t asked_ms;       /* job clock */
+    int64_t counted_ms;     /* topics->counted_ms by then, */
+    uint64_t shard_changes; /* … and topics->shards.changes */
+};
+
+/* Where an input's log ended, for all readers, at the last look for open transactions that nothing
+ * waited for. */
+struct written {
+    int64_t until;
+    bool told; /* the log says that records wait */
+};
+
+/* A question for the ends of all logs, while no plan asks. */
+struct lag_look {
+    struct list_offsets *question; /* NULL = none is under way */
+    struct listed_offset *items;
+    size_t count;
+    struct config_list names; /* the items' topics */
+    int64_t asked_ms;         /* job clock, as the next: the last question */
+    int64_t noted_ms;         /* when the ledger last got the ends */
+};
+
+struct planner {
+    struct runtime *runtime;
+    struct topics *topics;
+    struct active_batch *active;
+    const struct reader *reader;
+    struct tick tick;
+    struct rate_estimate estimate; /* with every batch that is settled and counts */
+    int64_t planned_ms; /* job clock: when the last plan was made, or the process began */
+    bool compared;      /* the settings with those of the last process's last batch */
+    int64_t quiet_ms;   /* job clock: since when no record has come; −1 = SQL has run since */
+    bool found_nothing; /* to read, when the ends were last looked at */
+
+    /* plan_end_offsets.c */
+    struct listed_offset *ends; /* as last asked, in the inputs' order; topics are borrowed */
+    size_t end_count;           /* 0 = not asked yet */
+    int64_t ends_ms;            /* job clock: when that was */
+    int64_t ends_counted_ms;    /* topics->counted_ms by then, */
+    uint64_t ends_changes; /* … and topics->shards.changes: the same inputs while both stay */
+    struct ends_ahead ahead;
+    int64_t
+        log_ends_ms; /* job clock: when it was last asked where the inputs end for all readers */
+
+    struct lag_look lag; /* input_lag.c */
+
+    /* open_transactions.c */
+    struct written *written; /* beside the topics' inputs */
+    size_t written_count;
+    int64_t looked_ms; /* job clock: when the last look was */
+
+    /* until_end.c */
+    bool until_end;
+    struct listed_offset *goals; /* the inputs' ends at start, in their order; topics are owned */
+    size_t goal_count;
+    int64_t others_asked_ms; /* job clock: when the other processes' offsets were last asked for */
+};
+
+/* Nothing is under way and the tick is due: takes it and plans what is there. Phase PLANNED
+ * afterwards, or IDLE when there was nothing to read. After pipeline.idle.ms without a record a SQL
+ * pipeline gets one batch without ranges. */
+MUST_CHECK bool plan_make(struct planner *planner, struct err *err);
+
+/* Its parts, for a plan that shares a transaction with the settlement before it. */
+
+/* The next plan can be made at once: its tick is due, nobody has asked to stop, and the topics were
+ * looked at a moment ago. */
+bool plan_is_due(const struct planner *planner);
+
+/* The plan for the due tick, with the rate's state as `estimate` by then. An empty batch: there is
+ * nothing to read, a stop was asked for meanwhile, or, with wait_ms ≥ 0, the end offsets didn't
+ * come within it (the tick isn't taken then). */
+MUST_CHECK bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
+                             int wait_ms, struct batch *batch, struct err *err);
+
+/* [txn] Stores the plan, and the outputs' places from which a recovery reads. */
+MUST_CHECK bool plan_store(struct planner *planner, struct batch *batch, struct err *err);
+
+/* The next plan is stored before its batch begins (R0). Not that of a SQL pipeline, which is stored
+ * when its SQL has run, nor that of a job that several processes share: there Kafka has the truth,
+ * and the ledger gets the plan when it is settled. */
+bool plan_is_stored_first(const struct planner *planner);
+
+/* It is the batch under way. Takes what the struct holds. One that is stored later: plan_stored
+ * then. */
+void plan_adopt(struct planner *planner, struct batch *batch);
+void plan_stored(struct planner *planner);
+
+void plan_close(struct planner *planner); /* accepts one that never planned */
+
+#endif

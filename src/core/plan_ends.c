@@ -1,0 +1,307 @@
+/* Where the inputs end, for the plan.
+ *
+ *     known well enough ─────────────────────────────► planner->ends
+ *     asked ahead, while a batch is acknowledged ──► answered in time ──► planner->ends
+ *                                                  └ not, or in part ─┐
+ *     asked ◄─────────────────────────────────────────────────────────┘
+ *
+ * An end only grows: one that was told a moment ago only leaves out what came since. An end that
+ * has moved back is seen by the reader. */
+#include "core/plan_ends.h"
+
+#include "base/mem.h"
+#include "base/wait.h"
+#include "core/until_end.h"
+#include "core/topics_inputs.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    ENDS_WAIT_MS = 3000,
+    PARTITIONS_A_MS = 20, /* a question about so many may take a millisecond longer */
+    ENDS_AGE_MS = 200,
+    STILL_AGE_MS = 5000,
+    AHEAD_WAIT_MS = 50,
+    CROWD = 2000,
+    CROWD_AGE_MS_MAX = 10000,
+};
+
+int64_t plan_end_offsets_range(const struct planner *planner, size_t input)
+{
+    const struct ledger_input *known = &planner->topics->inputs.items[input];
+
+    /* A staged batch has moved the inputs already. */
+    return planner->active->phase == PHASE_IDLE || planner->active->plan.is_staged
+               ? -1
+               : batch_find_range(&planner->active->plan, known->topic, known->partition);
+}
+
+int64_t plan_end_offsets_next(const struct planner *planner, size_t input)
+{
+    int64_t range = plan_end_offsets_range(planner, input);
+
+    return range >= 0 ? planner->active->plan.ranges[range].until
+                      : planner->topics->inputs.items[input].next_offset;
+}
+
+static enum offset_kind which(const struct planner *planner)
+{
+    return planner->runtime->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
+                                                                           : OFFSET_LOG_END;
+}
+
+/* The partitions to ask for, in the inputs' order; the caller frees the list. */
+static struct listed_offset *list_partitions(const struct topics *topics, size_t *count_out)
+{
+    struct listed_offset *items = mem_array(topics->inputs.count, sizeof(*items));
+    size_t count = 0;
+
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        items[count++] =
+            (struct listed_offset){.topic = input->topic, .partition = input->partition};
+    }
+    *count_out = count;
+    return items;
+}
+
+/* A lower end than our offset isn't truncation until a newer leader says so (rule I2). */
+static bool check_end(struct planner *planner, size_t input, const struct listed_offset *end,
+                      struct err *err)
+{
+    const struct ledger_input *known = &planner->topics->inputs.items[input];
+    int64_t next = plan_end_offsets_next(planner, input);
+
+    if (end->offset >= next) {
+        return true;
+    }
+    topics_recheck_soon(planner->topics); /* is it still the same topic? */
+    if (end->leader_epoch < 0 || known->leader_epoch < 0 ||
+        end->leader_epoch <= known->leader_epoch) {
+        return true;
+    }
+    return topics_inputs_refuse_cut(planner->topics, known->topic, known->partition, next,
+                                    end->offset, err);
+}
+
+int64_t plan_end_offsets_of(const struct planner *planner, size_t input, size_t at)
+{
+    const struct ledger_input *known = &planner->topics->inputs.items[input];
+    int64_t goal = until_end_of(planner, known->topic, known->partition);
+
+    return planner->ends[at].offset < goal ? planner->ends[at].offset : goal;
+}
+
+bool plan_end_offsets_known(const struct planner *planner)
+{
+    return planner->end_count > 0 && planner->ends_counted_ms == planner->topics->counted_ms &&
+           planner->ends_changes == planner->topics->shards.changes;
+}
+
+/* Interval 0 with a backlog: the ends of a moment ago still leave a whole batch. Asking again for
+ * each small batch would cost more than the batch. */
+static bool ends_will_do(const struct planner *planner, int64_t now_ms)
+{
+    const struct topics *topics = planner->topics;
+    int64_t most = planner->runtime->config->batch_max_records;
+    int64_t left = 0;
+    size_t at = 0;
+
+    if (planner->tick.interval_ms > 0 || most == 0 || !plan_end_offsets_known(planner) ||
+        now_ms - planner->ends_ms >= ENDS_AGE_MS) {
+        return false;
+    }
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        int64_t more = plan_end_offsets_of(planner, (size_t)i, at++) -
+                       plan_end_offsets_next(planner, (size_t)i);
+
+        left += more > 0 ? more : 0;
+    }
+    return left >= most;
+}
+
+bool plan_end_offsets_reached(const struct planner *planner)
+{
+    const struct topics *topics = planner->topics;
+    size_t at = 0;
+
+    if (!plan_end_offsets_known(planner)) {
+        return false;
+    }
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        if (planner->ends[at++].offset > plan_end_offsets_next(planner, (size_t)i)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Nothing was there when the brokers were last asked, and the reader has met nothing since. */
+static bool is_still(const struct planner *planner)
+{
+    const struct topics *topics = planner->topics;
+    bool still = planner->active->phase == PHASE_IDLE &&
+                 source_waits_at_ends(planner->reader->source) && plan_end_offsets_reached(planner);
+
+    for (int64_t i = topics_next_input(topics, -1); still && i >= 0;
+         i = topics_next_input(topics, i)) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        still = source_is_at_end(planner->reader->source, input->topic, input->partition);
+    }
+    return still;
+}
+
+/* Thousands of partitions cost so much to ask about that this is done less often while nothing
+ * comes: 10,000 every 10 s. */
+static bool is_quiet_crowd(const struct planner *planner, int64_t now_ms)
+{
+    int64_t count = (int64_t)planner->end_count;
+    int64_t rest_ms = count < CROWD_AGE_MS_MAX ? count : CROWD_AGE_MS_MAX;
+
+    return count >= CROWD && planner->active->phase == PHASE_IDLE &&
+           now_ms - planner->ends_ms < rest_ms && plan_end_offsets_reached(planner);
+}
+
+/* `items` are the answer to a question of asked_ms. Takes them. */
+static bool take_ends(struct planner *planner, enum offset_kind kind, struct listed_offset *items,
+                      size_t count, int64_t asked_ms, struct err *err)
+{
+    struct topics *topics = planner->topics;
+    bool is_log_end = kind == OFFSET_LOG_END;
+    size_t at = 0;
+
+    free(planner->ends);
+    planner->ends = items;
+    planner->end_count = count;
+    planner->ends_ms = asked_ms;
+    planner->ends_counted_ms = topics->counted_ms;
+    planner->ends_changes = topics->shards.changes;
+    planner->log_ends_ms = is_log_end ? asked_ms : planner->log_ends_ms;
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        int64_t *log_end = &topics->inputs.items[i].end_offset;
+
+        *log_end = is_log_end || items[at].offset > *log_end ? items[at].offset : *log_end;
+        if (!check_end(planner, (size_t)i, &items[at++], err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool ask_now(struct planner *planner, enum offset_kind kind, int64_t now_ms, int wait_ms,
+                    struct err *err)
+{
+    size_t count;
+    struct listed_offset *items = list_partitions(planner->topics, &count);
+    int64_t most_ms = (wait_ms >= 0 ? wait_ms : ENDS_WAIT_MS) + (int64_t)count / PARTITIONS_A_MS;
+    struct patience patience = loop_patience(&planner->runtime->loop, most_ms);
+
+    planner->end_count = 0;
+    if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, items, count, &patience,
+                          err)) {
+        free(items);
+        return false;
+    }
+    return take_ends(planner, kind, items, count, now_ms, err);
+}
+
+/* Most likely nothing has come. If so, the logs' ends say it, and they also tell how many records
+ * wait behind open transactions. Only if there are some, the last stable offsets are needed. */
+static bool ask_again(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
+{
+    return ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err) &&
+           (which(planner) == OFFSET_LOG_END || plan_end_offsets_reached(planner) ||
+            ask_now(planner, which(planner), now_ms, wait_ms, err));
+}
+
+/* ── asked ahead ─────────────────────────────────────────────────────────────────────────────── */
+
+void plan_end_offsets_ask(struct planner *planner)
+{
+    struct ends_ahead *ahead = &planner->ahead;
+    int64_t now_ms = clock_now_ms(&planner->runtime->clock);
+
+    if (planner->tick.interval_ms > 0 || ahead->question != NULL ||
+        planner->topics->inputs.count > LIST_OFFSETS_AT_ONCE || ends_will_do(planner, now_ms)) {
+        return;
+    }
+    topics_inputs_ask_ids(planner->topics);
+    ahead->items = list_partitions(planner->topics, &ahead->count);
+    ahead->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS], which(planner),
+                                       ahead->items, ahead->count);
+    ahead->asked_ms = now_ms;
+    ahead->counted_ms = planner->topics->counted_ms;
+    ahead->shard_changes = planner->topics->shards.changes;
+}
+
+void plan_end_offsets_forget(struct planner *planner)
+{
+    list_offsets_free(planner->ahead.question);
+    free(planner->ahead.items);
+    planner->ahead = (struct ends_ahead){0};
+}
+
+/* The answer to what was asked ahead, for all partitions; else what is the matter is found out by
+ * asking again. */
+static bool is_answered(struct ends_ahead *ahead, int wait_ms)
+{
+    int64_t until_ms = wait_now_ms() + wait_ms;
+    bool done = false;
+    struct err trouble;
+
+    while (!done) {
+        int64_t left_ms = until_ms - wait_now_ms();
+
+        if (!list_offsets_wait(ahead->question, left_ms > 0 ? (int)left_ms : 0, &done, &trouble) ||
+            (!done && left_ms <= 0)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < ahead->count; i++) {
+        if (ahead->items[i].error != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* *taken_out: planner->ends are what was asked ahead. */
+static bool take_ahead(struct planner *planner, int64_t now_ms, bool *taken_out, struct err *err)
+{
+    struct ends_ahead *ahead = &planner->ahead;
+    bool ok = true;
+
+    *taken_out = ahead->question != NULL && ahead->counted_ms == planner->topics->counted_ms &&
+                 ahead->shard_changes == planner->topics->shards.changes &&
+                 now_ms - ahead->asked_ms < ENDS_AGE_MS && is_answered(ahead, AHEAD_WAIT_MS);
+    if (*taken_out) {
+        ok = take_ends(planner, which(planner), ahead->items, ahead->count, ahead->asked_ms, err);
+        ahead->items = NULL;
+    }
+    plan_end_offsets_forget(planner);
+    return ok;
+}
+
+bool plan_end_offsets_learn(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
+{
+    bool still = is_still(planner);
+    bool taken = false;
+
+    /* A reading that hangs wouldn't tell of new records, so that isn't believed for long. */
+    if ((still && now_ms - planner->ends_ms < STILL_AGE_MS) || is_quiet_crowd(planner, now_ms)) {
+        return true;
+    }
+    /* They are needed if there is something to read, and of thousands of partitions only then. */
+    if (planner->end_count < CROWD || !planner->found_nothing) {
+        topics_inputs_ask_ids(planner->topics);
+    }
+    if (still) {
+        return ask_again(planner, now_ms, wait_ms, err);
+    }
+    return take_ahead(planner, now_ms, &taken, err) &&
+           (taken || ends_will_do(planner, now_ms) ||
+            ask_now(planner, which(planner), now_ms, wait_ms, err));
+}

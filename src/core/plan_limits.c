@@ -1,0 +1,222 @@
+/* The limits of a job.
+ *
+ *     ledger ─► estimate ─► split of the next plan ─► … ─► settled, counted ─► ledger and estimate
+ *
+ * What counts is a batch that this process has delivered from its first record to its last: one
+ * that recovery finished has times that say nothing about the job's speed. What an earlier process
+ * left is used as long as it isn't too old when a plan needs it (rate_estimate_is_stale); from then
+ * on it is as if no batch had counted yet, but no batch is a new ledger's first one any more. Other
+ * parameters, or another interval, don't touch the state: it is in records per second. */
+#include "core/plan_limits.h"
+
+#include "base/log.h"
+#include "config/config_table.h"
+
+#include <inttypes.h>
+
+static bool has_caps(const struct config *config)
+{
+    for (size_t i = 0; i < config->cap_count; i++) {
+        if (config->caps[i].records_per_s > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool plan_limits_next_at_once(const struct runtime *runtime, enum limited_by limited)
+{
+    const struct config *config = runtime->config;
+    bool is_brake =
+        runtime->identity->from_schema_3 && config_row_is_set(config, "batch.max.records");
+
+    return ((limited == LIMITED_RECORDS && !is_brake) || limited == LIMITED_MEMORY) &&
+           !config->backpressure && !has_caps(config);
+}
+
+/* "Unlimited" surprises whoever set a cap; without one nobody expects a backlog in one batch. */
+static void warn_of_first_batch(const struct planner *planner)
+{
+    const struct config *config = planner->runtime->config;
+    const char *most = config->batch_max_records > 0 ? ", up to batch.max.records" : "";
+
+    if (planner->runtime->identity->batch > 0 || !config->backpressure ||
+        config->initial_rate > 0) {
+        return;
+    }
+    if (!has_caps(config)) {
+        log_warning("the first batch of this new ledger takes all there is%s: back-pressure has no "
+                    "rate before two batches are settled; backpressure.initial.rate limits them",
+                    most);
+    } else if (!config->first_batch_capped) {
+        log_warning("the first batch of this new ledger takes all there is%s, whatever "
+                    "rate.max.per.partition says (rate.first.batch = unlimited); "
+                    "rate.first.batch = capped or backpressure.initial.rate limits it",
+                    most);
+    }
+}
+
+bool plan_limits_open(struct planner *planner, struct err *err)
+{
+    struct ledger_rate rate;
+
+    if (!ledger_rate_load(planner->runtime->ledger, &rate, err)) {
+        return false;
+    }
+    rate_estimate_init(&planner->estimate);
+    if (rate.ended_ms > 0) {
+        planner->estimate = (struct rate_estimate){.time_ms = rate.ended_ms,
+                                                   .rate = rate.rate,
+                                                   .error = rate.error,
+                                                   .published = rate.published};
+    }
+    warn_of_first_batch(planner);
+    return true;
+}
+
+/* A list of caps that leaves partitions out doesn't leave them unlimited. */
+static void warn_of_uncapped(const struct planner *planner)
+{
+    const struct config *config = planner->runtime->config;
+    const struct topics *topics = planner->topics;
+    const char *topic = NULL;
+    int32_t partition = 0;
+    int64_t count = 0;
+
+    for (size_t i = 0; i < topics->definition.input_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, topics->definition.inputs[i].topic);
+
+        for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
+            if (config_cap_of(config, info->topic, p) > 0) {
+                continue;
+            }
+            if (count++ == 0) {
+                topic = info->topic;
+                partition = p;
+            }
+        }
+    }
+    if (count > 0 && has_caps(config)) {
+        log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
+                    "] for one): beside those that have a cap "
+                    "they give rate.min.per.partition = %" PRId64
+                    " records a batch%s; *=N gives them a cap",
+                    count, topic, partition, config->rate_min_per_partition,
+                    config->backpressure ? " while there is no rate" : "");
+    }
+}
+
+/* Without a minimum a cap may come to less than a record a batch, each time. */
+static void warn_of_never(const struct config *config)
+{
+    int64_t interval_ms = config->batch_interval_ms;
+
+    for (size_t i = 0; i < config->cap_count; i++) {
+        int64_t cap = config->caps[i].records_per_s;
+
+        if (config->rate_min_per_partition == 0 && interval_ms > 0 && cap > 0 &&
+            (double)interval_ms / 1000.0 * (double)cap < 1) {
+            log_warning("a cap of %" PRId64 " records/s is less than a record in batch.interval.ms "
+                        "= %" PRId64 ", and rate.min.per.partition is 0: its partitions are never "
+                        "read",
+                        cap, interval_ms);
+            return;
+        }
+    }
+}
+
+void plan_limits_warn_of_caps(const struct planner *planner)
+{
+    const struct config *config = planner->runtime->config;
+    const struct topics *topics = planner->topics;
+
+    warn_of_uncapped(planner);
+    warn_of_never(config);
+    for (size_t i = 0; i < config->cap_count; i++) {
+        const struct config_cap *cap = &config->caps[i];
+        const struct topic_info *info =
+            cap->topic == NULL ? NULL
+                               : topic_sides_find(&topics->metadata, SIDE_INPUTS, cap->topic);
+
+        if (info != NULL && definition_find_input(&topics->definition, cap->topic) >= 0 &&
+            cap->partition >= info->partitions) {
+            log_warning("rate.max.per.partition names '%s'[%" PRId32
+                        "], but that topic has %" PRId32
+                        " partitions; the cap has no effect until it is added",
+                        cap->topic, cap->partition, info->partitions);
+        }
+    }
+}
+
+static bool is_stale(const struct planner *planner, const struct rate_estimate *estimate,
+                     int64_t planned_ms)
+{
+    return rate_estimate_is_stale(estimate, planner->runtime->clock_began_ms, planned_ms,
+                                  planner->runtime->config->rate_state_max_age_ms);
+}
+
+struct rate_split plan_limits_split(const struct planner *planner,
+                                    const struct rate_estimate *estimate, int64_t started_ms)
+{
+    const struct config *config = planner->runtime->config;
+    bool stale = is_stale(planner, estimate, started_ms);
+
+    return (struct rate_split){
+        .interval_ms = planner->tick.interval_ms > 0 ? planner->tick.interval_ms
+                                                     : started_ms - planner->planned_ms,
+        .backpressure = config->backpressure,
+        .first_unlimited = planner->runtime->identity->batch == 0 && !config->first_batch_capped,
+        .rate = stale ? 0 : estimate->published,
+        .initial = config->initial_rate,
+        .records_max = config->batch_max_records,
+        .records_max_yields = !config_row_is_set(config, "batch.max.records"),
+    };
+}
+
+void plan_limits_count(const struct planner *planner, struct ledger_settlement *settlement,
+                       struct rate_estimate *estimate_out)
+{
+    const struct config *config = planner->runtime->config;
+    const struct rate_estimate_settings settings = {
+        .interval_ms = config->batch_interval_ms,
+        .proportional = config->pid_proportional,
+        .integral = config->pid_integral,
+        .derived = config->pid_derived,
+        .rate_min = config->pid_min_rate,
+    };
+    const struct rate_estimate_batch batch = {
+        .time_ms = settlement->ended_ms,
+        .records = batch_planned(&planner->active->plan),
+        .processing_ms = settlement->processing_ms,
+        .scheduling_ms = settlement->scheduling_ms,
+    };
+    int64_t before_ms;
+
+    *estimate_out = planner->estimate;
+    if (!config->backpressure || settlement->recovered) {
+        return;
+    }
+    if (is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
+        log_notice("the rate of %" PRId64 " records/s is %" PRId64 " ms old and dropped: more than "
+                   "backpressure.state.max.age.ms = %" PRId64,
+                   planner->estimate.published,
+                   planner->active->plan.started_ms - planner->estimate.time_ms,
+                   config->rate_state_max_age_ms);
+        rate_estimate_init(estimate_out);
+    }
+    before_ms = estimate_out->time_ms;
+    (void)rate_estimate_add(estimate_out, &settings, &batch);
+    if (!rate_estimate_is_sound(estimate_out)) {
+        log_warning("the rate is no number any more with these backpressure.pid settings; the "
+                    "estimator begins anew");
+        rate_estimate_init(estimate_out);
+        return;
+    }
+    if (estimate_out->time_ms != before_ms) {
+        settlement->rate = (struct ledger_rate){.ended_ms = estimate_out->time_ms,
+                                                .rate = estimate_out->rate,
+                                                .error = estimate_out->error,
+                                                .published = estimate_out->published};
+    }
+}

@@ -1,0 +1,358 @@
+/* A producer's life, and how it gets its records. producer_reports.c notes what became of them. */
+#include "core/producer_internal.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "base/watchdog.h"
+#include "kafka/client.h"
+#include "kafka/client_conf.h"
+#include "core/sent_record.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+enum {
+    DESTROY_MS = 30000,
+    LEARN_MS = 500,
+    PURGE_POLL_MS = 100,
+    PURGE_ROUNDS_MAX = 100,
+    FLUSH_SLICE_MS = 50,
+    TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
+    TURN_MS_MIN = 250,
+    TURNS_A_TIMEOUT = 4,
+};
+
+int64_t producer_turn_ms(const struct config *config)
+{
+    int64_t timeout_ms = config->request_timeout_ms < config->transaction_timeout_ms
+                             ? config->request_timeout_ms
+                             : config->transaction_timeout_ms;
+    int64_t turn_ms = timeout_ms / TURNS_A_TIMEOUT;
+
+    return turn_ms < TURN_MS_MIN ? TURN_MS_MIN : turn_ms > TURN_MS_MAX ? TURN_MS_MAX : turn_ms;
+}
+
+bool producer_new(const struct producer_options *options, struct producer **producer_out,
+                  struct err *err)
+{
+    struct producer *producer = mem_zero(sizeof(*producer));
+    struct client_options client = {
+        .purpose = options->transactional ? CLIENT_TRANSACTIONAL_PRODUCER : CLIENT_PRODUCER,
+        .batch_bytes_max = options->batch_bytes_max,
+        .delivered = producer_on_delivered,
+        .opaque = producer,
+        .transactional_id = options->transactional_id,
+        .tainted = options->transactional ? &producer->tainted : NULL,
+    };
+
+    producer->fd = -1;
+    producer->outputs = options->outputs;
+    send_window_init(&producer->window,
+                     &(struct send_window_options){
+                         .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
+                         .turn_ms = producer_turn_ms(options->config),
+                         .careful = options->careful,
+                         .now_ms = wait_now_ms,
+                     });
+    if (!client_new(options->config, &client, &producer->handle, err)) {
+        producer_free(producer);
+        return err_wrap(err, "cannot make the producer");
+    }
+    producer->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (producer->fd < 0) {
+        producer_free(producer);
+        return err_set(err, ERR_FAILED, 0, "cannot make an eventfd");
+    }
+    producer->queue = rd_kafka_queue_get_main(producer->handle);
+    rd_kafka_queue_io_event_enable(producer->queue, producer->fd, &(uint64_t){1}, sizeof(uint64_t));
+    *producer_out = producer;
+    return true;
+}
+
+void producer_learn_partitions(struct producer *producer)
+{
+    const struct rd_kafka_metadata *answer = NULL;
+
+    if (producer != NULL && rd_kafka_metadata(producer->handle, 0, NULL, &answer, LEARN_MS) ==
+                                RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(answer);
+    }
+}
+
+void producer_purge_unsent(struct producer *producer)
+{
+    rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE);
+    producer_poll(producer, 0);
+}
+
+void producer_purge(struct producer *producer)
+{
+    rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+    for (unsigned round = 0; producer->in_flight > 0 && round < PURGE_ROUNDS_MAX; round++) {
+        rd_kafka_poll(producer->handle, PURGE_POLL_MS);
+        rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+    }
+}
+
+void producer_free(struct producer *producer)
+{
+    if (producer == NULL) {
+        return;
+    }
+    if (producer->handle != NULL) {
+        watchdog_arm("ending the producer", DESTROY_MS);
+        if (producer->in_flight > 0) {
+            producer_purge(producer);
+        }
+        if (producer->queue != NULL) {
+            rd_kafka_queue_io_event_enable(producer->queue, -1, NULL, 0);
+            rd_kafka_queue_destroy(producer->queue);
+        }
+        for (size_t i = 0; i < producer->topic_count; i++) {
+            rd_kafka_topic_destroy(producer->topics[i]->handle);
+        }
+        client_forget(producer->handle);
+        rd_kafka_destroy(producer->handle);
+        watchdog_disarm();
+    }
+    for (size_t i = 0; i < producer->topic_count; i++) {
+        free(producer->topics[i]->name);
+        free(producer->topics[i]->outputs);
+        free(producer->topics[i]);
+    }
+    free(producer->topics);
+    free(producer->topic_of);
+    free(producer->suspects);
+    if (producer->fd >= 0) {
+        close(producer->fd);
+    }
+    free(producer);
+}
+
+void producer_begin_batch(struct producer *producer, struct delivered *delivered,
+                          const struct producer_owner *owner)
+{
+    assert(producer->in_flight == 0);
+    producer->delivered = delivered;
+    producer->owner = *owner;
+    free(producer->topic_of);
+    producer->topic_of = NULL;
+    producer->topic_of_count = 0;
+}
+
+/* The handle asks for the topic's leaders at once. Records that name their topic instead would
+ * leave up to a second late when the topic is new to the client (librdkafka #5032). */
+static struct producer_topic *topic_new(struct producer *producer, const char *name)
+{
+    struct producer_topic *topic = mem_zero(sizeof(*topic));
+    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(producer->handle);
+
+    topic->name = mem_text(name);
+    topic->producer = producer;
+    rd_kafka_topic_conf_set_opaque(conf, topic);
+    topic->handle = rd_kafka_topic_new(producer->handle, name, conf);
+    assert(topic->handle != NULL); /* the topic exists, so its name is valid */
+    producer->topics =
+        mem_grow(producer->topics, producer->topic_count + 1, sizeof(struct producer_topic *));
+    producer->topics[producer->topic_count++] = topic;
+    return topic;
+}
+
+static struct producer_topic *find_topic(struct producer *producer, const char *name)
+{
+    for (size_t i = 0; i < producer->topic_count; i++) {
+        if (strcmp(producer->topics[i]->name, name) == 0) {
+            return producer->topics[i];
+        }
+    }
+    return topic_new(producer, name);
+}
+
+/* Reports name the partition: `outputs` tells which output that is. */
+static void note_output(struct producer_topic *topic, int32_t partition, size_t output)
+{
+    if (partition >= topic->partitions) {
+        topic->outputs = mem_grow(topic->outputs, (size_t)partition + 1, sizeof(*topic->outputs));
+        for (int32_t p = topic->partitions; p <= partition; p++) {
+            topic->outputs[p] = SIZE_MAX;
+        }
+        topic->partitions = partition + 1;
+    }
+    topic->outputs[partition] = output;
+}
+
+static struct producer_topic *topic_of(struct producer *producer, size_t output)
+{
+    const struct output *place = &producer->outputs->items[output];
+
+    if (output >= producer->topic_of_count) {
+        size_t count = producer->outputs->count;
+
+        producer->topic_of = mem_grow(producer->topic_of, count, sizeof(struct producer_topic *));
+        memset(producer->topic_of + producer->topic_of_count, 0,
+               (count - producer->topic_of_count) * sizeof(struct producer_topic *));
+        producer->topic_of_count = count;
+    }
+    if (producer->topic_of[output] == NULL) {
+        producer->topic_of[output] = find_topic(producer, place->topic);
+        note_output(producer->topic_of[output], place->partition, output);
+    }
+    return producer->topic_of[output];
+}
+
+static enum producer_answer refuse(const struct output *place, rd_kafka_resp_err_t code,
+                                   const char *why, struct err *err)
+{
+    err_set(err, ERR_CONTENT, (int)code, "'%s'[%d] can't take it: %s", place->topic,
+            (int)place->partition, why);
+    return PRODUCER_REFUSED;
+}
+
+enum producer_answer producer_add(struct producer *producer, struct output_record *record,
+                                  struct err *err)
+{
+    const struct output *place = &producer->outputs->items[record->output];
+    rd_kafka_error_t *error;
+    enum producer_answer answer;
+    uint64_t cost;
+
+    if (producer->broken) {
+        *err = producer->trouble;
+        return PRODUCER_BROKEN;
+    }
+    assert(place->reached && producer->delivered != NULL);
+    sent_record_complete(record);
+    cost = sent_record_cost(record, producer->owner.keeps_input);
+    if (!send_window_takes(&producer->window, cost)) {
+        return PRODUCER_FULL;
+    }
+#ifndef ONCESINK_RDKAFKA_TIMESTAMP_ZERO
+    if (record->timestamp_ms == 0) {
+        return refuse(place, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
+                      "this build's librdkafka can't send a timestamp of 0", err);
+    }
+#endif
+    /* Look at each result: a refused record doesn't make its transaction fail. That would be
+     * committed without the record. */
+    error = sent_record_give(producer->handle, topic_of(producer, record->output)->handle,
+                             place->partition, record);
+    if (error == NULL) {
+        record->headers = NULL;
+        producer->in_flight++;
+        send_window_add(&producer->window, cost);
+        return PRODUCER_TAKEN;
+    }
+    if (rd_kafka_error_code(error) == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
+        answer = PRODUCER_FULL;
+    } else if (client_errors_kind(rd_kafka_error_code(error)) == ERR_CONTENT) {
+        answer = refuse(place, rd_kafka_error_code(error), rd_kafka_error_string(error), err);
+    } else {
+        producer_look_for_fatal(producer); /* its error says more than this one */
+        producer_break(producer, rd_kafka_error_code(error), place->topic, place->partition,
+                       rd_kafka_error_string(error));
+        *err = producer->trouble;
+        answer = PRODUCER_BROKEN;
+    }
+    rd_kafka_error_destroy(error);
+    return answer;
+}
+
+void producer_hold(struct producer *producer)
+{
+    assert(producer->in_flight == 0);
+    client_hold_sending(producer->handle, true);
+    producer->holding = true;
+}
+
+void producer_release(struct producer *producer)
+{
+    if (producer->holding) {
+        client_hold_sending(producer->handle, false);
+        producer->holding = false;
+    }
+}
+
+void producer_poll(struct producer *producer, int timeout_ms)
+{
+    uint64_t ticks;
+
+    /* Only a queue that was empty wakes the descriptor: clear that first, then empty the queue. */
+    if (read(producer->fd, &ticks, sizeof(ticks)) < 0) {
+        ticks = 0;
+    }
+    rd_kafka_poll(producer->handle, timeout_ms);
+    send_window_look(&producer->window);
+    producer_look_for_fatal(producer);
+}
+
+void producer_flush(struct producer *producer, int timeout_ms)
+{
+    assert(!producer->holding);
+    rd_kafka_flush(producer->handle, timeout_ms);
+    producer_poll(producer, 0);
+}
+
+bool producer_is_slow(const struct producer *producer)
+{
+    return send_window_is_slow(&producer->window);
+}
+
+uint64_t producer_in_flight(const struct producer *producer)
+{
+    return producer == NULL ? 0 : producer->in_flight;
+}
+
+bool producer_check(const struct producer *producer, struct err *err)
+{
+    if (producer->broken) {
+        *err = producer->trouble;
+        return false;
+    }
+    return true;
+}
+
+bool producer_drain(struct producer *producer, const struct patience *patience, struct err *err)
+{
+    int64_t end = wait_now_ms() + patience->timeout_ms;
+
+    while (producer->in_flight > 0 && !producer->broken) {
+        producer_flush(producer, FLUSH_SLICE_MS);
+        if (patience->stopped != NULL && patience->stopped(patience->arg)) {
+            return err_set(err, ERR_STOPPED, 0, "asked to stop with records on their way");
+        }
+        if (patience->timeout_ms >= 0 && wait_now_ms() >= end && producer->in_flight > 0) {
+            return err_set(err, ERR_TEMPORARY, 0, "no acknowledgement within %lld ms",
+                           (long long)patience->timeout_ms);
+        }
+    }
+    return producer_check(producer, err);
+}
+
+int producer_fd(const struct producer *producer)
+{
+    return producer->fd;
+}
+
+bool producer_is_tainted(const struct producer *producer)
+{
+    return atomic_load(&producer->tainted) && !failpoint_without("taint");
+}
+
+bool producer_is_fenced(const struct producer *producer)
+{
+    char why[256];
+    rd_kafka_resp_err_t code = rd_kafka_fatal_error(producer->handle, why, sizeof(why));
+
+    return code == RD_KAFKA_RESP_ERR__FENCED || code == RD_KAFKA_RESP_ERR_PRODUCER_FENCED ||
+           code == RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH;
+}
+
+rd_kafka_t *producer_handle(const struct producer *producer)
+{
+    return producer->handle;
+}

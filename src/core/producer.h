@@ -1,0 +1,143 @@
+/* Sends records and notes their acknowledgements, in both delivery modes.
+ *
+ *     producer_new → (producer_begin_batch → producer_add… and producer_poll… → producer_drain)…
+ *     → producer_free
+ *
+ * A record's value isn't copied: it must live until the record's cookie comes back through
+ * `owner.release`. Each cookie comes back exactly once, whether the record was acknowledged, has
+ * failed or was purged. An acknowledgement with a valid offset is noted in the batch's `delivered`
+ * table and in the outputs.
+ *
+ * Anything else makes the producer *broken*: it takes no more records, and the caller replaces it
+ * (R2, replacing a producer). Main thread. */
+#ifndef PRODUCER_H
+#define PRODUCER_H
+
+#include "base/err.h"
+#include "base/patience.h"
+#include "config/config.h"
+#include "core/record.h"
+#include "protocol/delivered.h"
+#include "protocol/outputs.h"
+
+#include <librdkafka/rdkafka.h>
+
+struct producer;
+
+/* Who gives the records: told about cookies. */
+struct producer_owner {
+    void (*origin)(void *arg, const void *cookie, struct record_origin *origin_out);
+    void (*release)(void *arg, void *cookie);
+    void *arg;
+    bool keeps_input; /* each cookie holds an input message until it is released */
+};
+
+enum producer_answer {
+    PRODUCER_TAKEN,
+    PRODUCER_FULL,    /* call producer_poll, then add the same record again */
+    PRODUCER_REFUSED, /* the record itself can't be sent (ERR_CONTENT); the caller keeps it */
+    PRODUCER_BROKEN,  /* the error is producer_check's */
+};
+
+/* Records of one range to one output partition that were in a refused request. The broker doesn't
+ * tell which record it refused, so each of them is sent alone later. */
+struct suspect {
+    size_t range, output;
+    int64_t from, until; /* lowest and highest offset, both included */
+};
+
+struct producer_options {
+    const struct config *config;
+    struct outputs *outputs;      /* borrowed; may grow, but what it has keeps its index */
+    size_t batch_bytes_max;       /* the largest request that every output accepts; 0 = unknown */
+    bool transactional;           /* records are added within transactions only (transaction.h) */
+    const char *transactional_id; /* then; NULL = that of the settings */
+    bool careful; /* the producers before this one got nothing through: begin slowly */
+};
+
+/* How long it should take at most until all records on their way are acknowledged. The producer
+ * takes no more than that. It is 5 s, or a quarter of the time that a request or a transaction
+ * may take. */
+int64_t producer_turn_ms(const struct config *config);
+
+/* Doesn't wait for a broker. */
+MUST_CHECK bool producer_new(const struct producer_options *options, struct producer **producer_out,
+                             struct err *err);
+
+/* Gives up the records that haven't been sent yet. */
+void producer_purge_unsent(struct producer *producer);
+
+/* Gives up all records that aren't acknowledged: their cookies come back, and refused ones are
+ * among the suspects. Only producer_free may follow. */
+void producer_purge(struct producer *producer);
+
+/* Purges, and destroys the producer under the watchdog. Accepts NULL. */
+void producer_free(struct producer *producer);
+
+/* Topics that the producer knows may have more partitions now: asks for them, and waits for a
+ * moment. It would refuse a record for a partition that it doesn't know. Accepts NULL. */
+void producer_learn_partitions(struct producer *producer);
+
+/* Begins a batch: its acknowledgements go to `delivered`, its cookies to `owner`. No record may be
+ * on its way. `delivered` is borrowed. */
+void producer_begin_batch(struct producer *producer, struct delivered *delivered,
+                          const struct producer_owner *owner);
+
+/* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. */
+enum producer_answer producer_add(struct producer *producer, struct output_record *record,
+                                  struct err *err);
+
+/* Records that are added from now on aren't sent before producer_release. No record may be on its
+ * way, and neither producer_flush nor producer_drain may be called meanwhile. Only if
+ * client_can_hold_sending. */
+void producer_hold(struct producer *producer);
+void producer_release(struct producer *producer); /* does nothing when nothing is held */
+
+/* Takes acknowledgements, and waits at most timeout_ms for the first. */
+void producer_poll(struct producer *producer, int timeout_ms);
+
+/* Sends what was added without waiting for more, and takes acknowledgements until none is missing,
+ * for timeout_ms at most. */
+void producer_flush(struct producer *producer, int timeout_ms);
+
+/* The outputs have taken records slowly for some time: less than memory.max.bytes would allow. */
+bool producer_is_slow(const struct producer *producer);
+
+/* How many records were added and not acknowledged. Accepts NULL. */
+uint64_t producer_in_flight(const struct producer *producer);
+
+/* false when the producer is broken: the error says which partition, and why. ERR_PRODUCER: replace
+ * it. ERR_DECISION: a permission is missing, and no new producer would have it. */
+MUST_CHECK bool producer_check(const struct producer *producer, struct err *err);
+
+/* Waits until every record is acknowledged. Ends early when the producer is broken, or patience
+ * ends. */
+MUST_CHECK bool producer_drain(struct producer *producer, const struct patience *patience,
+                               struct err *err);
+
+/* Is it broken because a broker refused a record for its content? */
+bool producer_is_broken_by_content(const struct producer *producer);
+
+/* Was every record acknowledged, refused or never sent? Then nothing can arrive later, and a broken
+ * producer is replaced without the settle wait (R3). */
+bool producer_is_drained(const struct producer *producer);
+
+/* The suspects, of the caller's to free. */
+struct suspect *producer_copy_suspects(const struct producer *producer, size_t *count_out);
+
+/* T2, the unclean answer. A request of a transaction got no answer, even if librdkafka has sent it
+ * again with success. The first copy may still be executed later, so another producer must take
+ * over before the next transaction begins. */
+bool producer_is_tainted(const struct producer *producer);
+
+/* The brokers have fenced this transactional producer: another one took its place, or its
+ * transaction expired (T6, fenced by ourselves). */
+bool producer_is_fenced(const struct producer *producer);
+
+/* For transaction.c. */
+rd_kafka_t *producer_handle(const struct producer *producer);
+
+/* Readable when acknowledgements may have come. */
+int producer_fd(const struct producer *producer);
+
+#endif

@@ -1,0 +1,53 @@
+/* What producer.c and producer_reports.c share. Main thread. */
+#ifndef PRODUCER_INTERNAL_H
+#define PRODUCER_INTERNAL_H
+
+#include "core/producer.h"
+#include "core/send_window.h"
+
+#include <stdatomic.h>
+
+/* An output topic of this producer. */
+struct producer_topic {
+    rd_kafka_topic_t *handle;
+    char *name;
+    size_t *outputs; /* partition → index into the outputs */
+    int32_t partitions;
+    struct producer *producer;
+};
+
+struct producer {
+    rd_kafka_t *handle;
+    rd_kafka_queue_t *queue;
+    int fd;
+    struct outputs *outputs;
+    struct producer_owner owner;
+    struct delivered *delivered;
+    struct producer_topic **topics;
+    size_t topic_count;
+    struct producer_topic **topic_of; /* output → its topic; NULL = this batch had nothing for it */
+    size_t topic_of_count;
+    uint64_t in_flight;
+    struct send_window window; /* of the records in flight, with what is kept beside them */
+    uint64_t unknown;          /* records that are neither acknowledged nor refused */
+    bool holding;              /* producer_hold */
+    bool broken;
+    bool by_content;    /* a refusal for content has broken it */
+    struct err trouble; /* what has broken it */
+    struct suspect *suspects;
+    size_t suspect_count;
+    atomic_bool tainted; /* set by broker threads */
+};
+
+/* librdkafka's delivery report of one record. `opaque`: the struct producer. */
+void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
+
+/* Notes the first reason. `topic` is NULL when the trouble is the whole producer's. */
+void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const char *topic,
+                    int32_t partition, const char *why);
+
+/* After a refusal librdkafka's producer has a fatal error a moment before the records are reported,
+ * and only the reports tell which records it was: waits for them. */
+void producer_look_for_fatal(struct producer *producer);
+
+#endif

@@ -1,0 +1,206 @@
+/* What librdkafka reports of the records that were sent.
+ *
+ * librdkafka never gives up a record by itself (no message time-out, endless retries). Its report
+ * about a record is one of these, and all but the first break the producer:
+ *
+ *     success with an offset    delivered; but one below our last record means that the output has
+ *                               lost records (R8)
+ *     success without offset    unknown: a duplicate for Kafka, or librdkafka took a later record's
+ *                               success for this one's (R1)
+ *     refused for content       the broker refuses the whole request: its records become suspects
+ *     purged, never sent        known: it isn't there
+ *     anything else             unknown: fatal error, purged, …
+ *     any, after an unknown     unknown: there may be a hole before it
+ *
+ * What arrived of the unknown ones is found by reading the outputs back (R4). A broken producer
+ * takes no further record. */
+#include "core/producer_internal.h"
+
+#include "base/mem.h"
+#include "kafka/client.h"
+#include "core/sent_record.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { FATAL_POLL_MS = 10, FATAL_ROUNDS_MAX = 20, SUSPECTS_MAX = 100000 };
+
+/* A person has to change something: a new producer would be refused, too. */
+static bool is_forbidden(rd_kafka_resp_err_t code)
+{
+    return code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+           code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED ||
+           code == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION || /* one of Kafka's own topics */
+           code == RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE ||
+           code == RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+}
+
+/* librdkafka purges its queue because of a record that has failed, and may report that record only
+ * afterwards. */
+static bool is_only_purged(const struct producer *producer)
+{
+    return producer->broken && producer->trouble.cause == RD_KAFKA_RESP_ERR__PURGE_QUEUE;
+}
+
+void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const char *topic,
+                    int32_t partition, const char *why)
+{
+    enum err_kind kind;
+    char fatal_text[256];
+    rd_kafka_resp_err_t fatal;
+
+    if (producer->broken && !is_only_purged(producer)) {
+        return;
+    }
+    /* Without permission to get a producer id the records fail as purged: look for the true
+     * error. */
+    fatal = rd_kafka_fatal_error(producer->handle, fatal_text, sizeof(fatal_text));
+    if (is_forbidden(fatal)) {
+        code = fatal;
+        why = fatal_text;
+    }
+    producer->broken = true;
+    producer->by_content = client_errors_kind(code) == ERR_CONTENT;
+    kind = is_forbidden(code) ? ERR_DECISION : ERR_PRODUCER;
+    if (topic == NULL) {
+        err_set(&producer->trouble, kind, (int)code, "delivery: %s%s", why,
+                client_errors_advice(code));
+    } else {
+        err_set(&producer->trouble, kind, (int)code, "delivery to '%s'[%d]: %s%s", topic,
+                (int)partition, why, client_errors_advice(code));
+        err_about(&producer->trouble, topic);
+    }
+}
+
+static void suspect_add(struct producer *producer, const struct record_origin *origin,
+                        size_t output)
+{
+    for (size_t i = 0; i < producer->suspect_count; i++) {
+        struct suspect *suspect = &producer->suspects[i];
+
+        if (suspect->range == origin->range && suspect->output == output) {
+            suspect->from = suspect->from < origin->offset ? suspect->from : origin->offset;
+            suspect->until = suspect->until > origin->offset ? suspect->until : origin->offset;
+            return;
+        }
+    }
+    if (producer->suspect_count == SUSPECTS_MAX) {
+        return; /* the others will be refused again, and become suspects then */
+    }
+    producer->suspects =
+        mem_grow(producer->suspects, producer->suspect_count + 1, sizeof(*producer->suspects));
+    producer->suspects[producer->suspect_count++] = (struct suspect){
+        .range = origin->range, .output = output, .from = origin->offset, .until = origin->offset};
+}
+
+/* Only records of a transaction have a time-out. */
+static const char *words_of(rd_kafka_resp_err_t code)
+{
+    return code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT
+               ? "the broker didn't take a record within transaction.timeout.ms"
+               : rd_kafka_err2str(code);
+}
+
+/* Of a record that was sent twice, the first copy may be there though the second was refused. */
+static bool has_not_arrived(const rd_kafka_message_t *message)
+{
+    return rd_kafka_message_status(message) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED &&
+           (message->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
+            client_errors_kind(message->err) == ERR_CONTENT);
+}
+
+/* Without the broker's own words (rd_kafka_message_produce_errstr): librdkafka 2.8 frees them
+ * before its report comes. */
+static void note_failure(struct producer *producer, const rd_kafka_message_t *message,
+                         size_t output, const struct record_origin *origin)
+{
+    if (client_errors_kind(message->err) == ERR_CONTENT) {
+        suspect_add(producer, origin, output);
+    }
+    if (!has_not_arrived(message)) {
+        producer->unknown++;
+    }
+    producer_break(producer, message->err, rd_kafka_topic_name(message->rkt), message->partition,
+                   words_of(message->err));
+}
+
+/* R8: the outputs know it now, and the job stores it and stops. */
+static void note_loss(struct producer *producer, const rd_kafka_message_t *message)
+{
+    producer->unknown++;
+    producer->broken = true;
+    err_set(&producer->trouble, ERR_DECISION, 0,
+            "output '%s'[%d] has lost records: the next one came to stand at offset %" PRId64,
+            rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset);
+}
+
+void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
+{
+    struct producer *producer = opaque;
+    struct producer_topic *topic = rd_kafka_topic_opaque(message->rkt);
+    void *cookie = sent_record_cookie(message);
+    struct record_origin origin;
+    size_t output;
+
+    (void)handle;
+    assert(producer->in_flight > 0);
+    assert(message->partition >= 0 && message->partition < topic->partitions);
+    producer->in_flight--;
+    send_window_remove(&producer->window,
+                       sent_record_cost_back(message, producer->owner.keeps_input));
+    output = topic->outputs[message->partition];
+    producer->owner.origin(producer->owner.arg, cookie, &origin);
+    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        note_failure(producer, message, output, &origin);
+    } else if (message->offset < 0) {
+        producer->unknown++;
+        producer_break(producer, RD_KAFKA_RESP_ERR_NO_ERROR, topic->name, message->partition,
+                       "acknowledged without an offset (a duplicate, or implied): read back");
+    } else if (producer->unknown > 0) {
+        producer->unknown++;
+    } else if (outputs_delivered(&producer->outputs->items[output], message->offset)) {
+        delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
+    } else {
+        note_loss(producer, message);
+    }
+    producer->owner.release(producer->owner.arg, cookie);
+}
+
+void producer_look_for_fatal(struct producer *producer)
+{
+    char why[256];
+    rd_kafka_resp_err_t code = rd_kafka_fatal_error(producer->handle, why, sizeof(why));
+
+    for (unsigned round = 0; code != 0 && (!producer->broken || is_only_purged(producer)) &&
+                             producer->in_flight > 0 && round < FATAL_ROUNDS_MAX;
+         round++) {
+        rd_kafka_poll(producer->handle, FATAL_POLL_MS);
+    }
+    if (code != 0 && !producer->broken) {
+        producer->unknown++;
+        producer_break(producer, code, NULL, -1, why);
+    }
+}
+
+bool producer_is_broken_by_content(const struct producer *producer)
+{
+    return producer->broken && producer->by_content;
+}
+
+bool producer_is_drained(const struct producer *producer)
+{
+    return producer->in_flight == 0 && producer->unknown == 0;
+}
+
+struct suspect *producer_copy_suspects(const struct producer *producer, size_t *count_out)
+{
+    struct suspect *copy = mem_array(producer->suspect_count, sizeof(*copy));
+
+    if (producer->suspect_count > 0) {
+        memcpy(copy, producer->suspects, producer->suspect_count * sizeof(*copy));
+    }
+    *count_out = producer->suspect_count;
+    return copy;
+}

@@ -1,0 +1,31 @@
+/* Finds out what of an unfinished batch has arrived, and whether this ledger is the job's newest.
+ * Main thread.
+ *
+ * recovery_idempotent.c reads the outputs back, recovery_transactional.c reads the mark;
+ * late_writes.c watches for requests that arrive late, ownership.c judges the group's mark at
+ * start. */
+#ifndef RECOVERY_H
+#define RECOVERY_H
+
+#include "core/output_reader.h"
+#include "core/delivery.h"
+
+struct recovery {
+    struct runtime *runtime;
+    struct topics *topics;
+    struct active_batch *active;
+    struct delivery *delivery;
+    struct output_reader *reader; /* made when it is needed, ended when it isn't */
+    struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
+    int64_t headers_checked; /* header_check.c: the definition that was checked last; 0 = none */
+    /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
+     * the outputs hold nothing of a batch that the ledger doesn't know. */
+    bool is_told;
+    bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
+
+    /* late_writes.c */
+    int64_t watch_until_ms; /* job clock; 0 = nothing late can come any more */
+    int64_t look_ms;        /* CLOCK_MONOTONIC: when to look next */
+};
+
+#endif

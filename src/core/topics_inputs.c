@@ -1,0 +1,289 @@
+/* The input partitions.
+ *
+ * An input topic that was deleted and made anew has another id. The ledger's offsets mean nothing
+ * in it, so the ids are compared before each plan. */
+#include "core/topics_inputs.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/config_inputs.h"
+#include "kafka/list_offsets.h"
+#include "parts/clusters/clusters.h"
+#include "parts/held/held.h"
+#include "parts/patterns/patterns.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    IDS_AGE_MS = 200,  /* a plan doesn't ask for the topic ids again sooner than this */
+    IDS_OLD_MS = 1000, /* and asks again before it relies on older ones */
+};
+
+const struct ledger_input *topics_inputs_find(const struct topics *topics, const char *topic,
+                                              int32_t partition)
+{
+    const struct ledger_inputs *inputs = &topics->inputs;
+    size_t from = 0;
+    size_t until = inputs->count;
+
+    while (from < until) {
+        size_t middle = from + (until - from) / 2;
+        int order = strcmp(inputs->items[middle].topic, topic);
+
+        if (order == 0 && inputs->items[middle].partition == partition) {
+            return &inputs->items[middle];
+        }
+        if (order < 0 || (order == 0 && inputs->items[middle].partition < partition)) {
+            from = middle + 1;
+        } else {
+            until = middle;
+        }
+    }
+    return NULL;
+}
+
+enum offset_kind topics_inputs_first(const struct config *config)
+{
+    switch (config->start) {
+    case CONFIG_START_EARLIEST:
+        return OFFSET_LOG_START;
+    case CONFIG_START_LATEST:
+        return config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE : OFFSET_LOG_END;
+    case CONFIG_START_TIME:
+        return OFFSET_AT_TIME;
+    }
+    return OFFSET_LOG_START;
+}
+
+struct new_inputs {
+    const struct topics *topics;
+    struct listed_offset *items;
+    size_t count;
+};
+
+static bool put_inputs(void *arg, struct err *err)
+{
+    const struct new_inputs *added = arg;
+    const struct topics *topics = added->topics;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < added->count; i++) {
+        struct ledger_input input = {
+            .topic = (char *)(uintptr_t)added->items[i].topic,
+            .partition = added->items[i].partition,
+            .next_offset = added->items[i].offset,
+            .leader_epoch = -1,
+        };
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, input.topic);
+        const struct ledger_input *first = topics_inputs_find(topics, input.topic, 0);
+
+        /* All have the id that the topic was read with, until it is judged. */
+        memcpy(input.topic_id, first == NULL ? info->topic_id : first->topic_id, TOPIC_ID_SIZE);
+        ok = ledger_input_put(topics->runtime->ledger, &input, err);
+    }
+    if (ok && failpoint("first-input-before-commit")) {
+        ok = err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    return ok;
+}
+
+bool topics_inputs_load(struct topics *topics, struct err *err)
+{
+    ledger_inputs_deinit(&topics->inputs);
+    return ledger_inputs_load(topics->runtime->ledger, &topics->inputs, err);
+}
+
+bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *input, int64_t offset,
+                          const char *reader, struct err *err)
+{
+    struct ledger_input moved = *input;
+
+    moved.next_offset = offset;
+    moved.leader_epoch = -1;
+    return ledger_event(runtime->ledger, EVENT_TOPIC, 0, clock_wall_ms(&runtime->clock), err,
+                        "'%s'[%" PRId32 "] goes on at %" PRId64 " instead of %" PRId64
+                        ": it was read by %s",
+                        input->topic, input->partition, offset, input->next_offset, reader) &&
+           ledger_input_put(runtime->ledger, &moved, err);
+}
+
+/* The partitions that the ledger doesn't know: those that are read from their beginning, or the
+ * others. `found_late`: so are topics that only a pattern chooses. In a ledger that comes from
+ * schema 3 so are those that were added by name: auto.offset.reset was for new ledgers only. */
+static struct new_inputs list_new(const struct topics *topics, bool from_beginning, bool found_late)
+{
+    struct new_inputs added = {.topics = topics};
+    bool added_late = topics->runtime->identity->from_schema_3 && topics->inputs.count > 0;
+
+    for (size_t i = 0; i < topics->definition.input_count; i++) {
+        const char *topic = topics->definition.inputs[i].topic;
+        const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, topic);
+
+        if ((ledger_inputs_count(&topics->inputs, topic) > 0 || added_late ||
+             (found_late && !config_inputs_names(topics->runtime->config, topic))) !=
+            from_beginning) {
+            continue;
+        }
+        for (int32_t p = 0; p < info->partitions; p++) {
+            if (topics_inputs_find(topics, topic, p) == NULL) {
+                added.items = mem_grow(added.items, added.count + 1, sizeof(*added.items));
+                added.items[added.count++] = (struct listed_offset){
+                    .topic = topic, .partition = p, .time_ms = topics->runtime->config->start_ms};
+            }
+        }
+    }
+    return added;
+}
+
+static bool take_up(struct topics *topics, struct new_inputs *added, enum offset_kind from,
+                    struct err *err)
+{
+    struct patience patience = loop_patience(&topics->runtime->loop, -1);
+
+    if (!list_offsets_get(topics->runtime->admin[SIDE_INPUTS], from, added->items, added->count,
+                          &patience, err) ||
+        !runtime_transaction(topics->runtime, put_inputs, added, err)) {
+        return false;
+    }
+    if (failpoint("first-input-after-commit")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    if (topics->inputs.count > 0) {
+        const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
+                                                     : "auto.offset.reset says where they begin";
+
+        log_notice("%zu input partitions are new; %s", added->count, where);
+        if (!ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
+                          clock_wall_ms(&topics->runtime->clock), err,
+                          "%zu input partitions are new; %s", added->count, where)) {
+            return false;
+        }
+    }
+    return topics_inputs_load(topics, err);
+}
+
+bool topics_inputs_take_up(struct topics *topics, struct err *err)
+{
+    bool found_late;
+    bool ok = topics_patterns_have_looked(topics, &found_late, err);
+
+    for (int from_beginning = 1; ok && from_beginning >= 0; from_beginning--) {
+        struct new_inputs added = list_new(topics, from_beginning, found_late);
+
+        ok = added.count == 0 ||
+             take_up(topics, &added,
+                     from_beginning ? OFFSET_LOG_START
+                                    : topics_inputs_first(topics->runtime->config),
+                     err);
+        free(added.items);
+    }
+    return ok;
+}
+
+bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
+{
+    const struct definition *definition = topics_definition_in_force(topics);
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+
+        if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0' ||
+            strcmp(info->topic_id, input->topic_id) == 0 || topics_is_held(topics, input->topic) ||
+            definition_find_input(definition, input->topic) < 0) {
+            continue;
+        }
+        if (!topics_clusters_check_again(topics, SIDE_INPUTS, err)) {
+            return false;
+        }
+        err_set(err, ERR_DECISION, 0,
+                "input '%s' is another topic than the one that was read (id %s, was %s): it "
+                "was deleted and created again, and the ledger's offsets mean nothing in it. "
+                "To read it from its beginning: oncesink-recover forget %s --input %s",
+                input->topic, info->topic_id, input->topic_id, config_path(topics->runtime->config),
+                input->topic);
+        return err_about(err, input->topic);
+    }
+    return true;
+}
+
+/* The topic id of an input that the ledger doesn't have yet; NULL = nothing to learn. */
+static const char *id_to_learn(const struct topics *topics, const struct ledger_input *input)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+
+    return info != NULL && info->topic_id[0] != '\0' && input->topic_id[0] == '\0' ? info->topic_id
+                                                                                   : NULL;
+}
+
+static bool put_ids(void *arg, struct err *err)
+{
+    const struct topics *topics = arg;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < topics->inputs.count; i++) {
+        struct ledger_input input = topics->inputs.items[i];
+        const char *id = id_to_learn(topics, &input);
+
+        if (id != NULL) {
+            memcpy(input.topic_id, id, TOPIC_ID_SIZE);
+            ok = ledger_input_put(topics->runtime->ledger, &input, err);
+        }
+    }
+    return ok;
+}
+
+bool topics_inputs_learn_ids(struct topics *topics, struct err *err)
+{
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        if (id_to_learn(topics, &topics->inputs.items[i]) != NULL) {
+            return runtime_transaction(topics->runtime, put_ids, topics, err) &&
+                   topics_inputs_load(topics, err);
+        }
+    }
+    return true;
+}
+
+void topics_inputs_ask_ids(struct topics *topics)
+{
+    int64_t now = clock_now_ms(&topics->runtime->clock);
+    bool known = false; /* where ids were never told, nothing waits for them */
+
+    for (size_t i = 0; i < topics->inputs.count && !known; i++) {
+        known = topics->inputs.items[i].topic_id[0] != '\0';
+    }
+    if (known && now - topics->asked_ms >= IDS_AGE_MS && topic_sides_step(&topics->metadata, 0)) {
+        topics->asked_ms = now;
+        topic_sides_ask_ids(&topics->metadata);
+    }
+}
+
+bool topics_inputs_recheck_ids(struct topics *topics, struct err *err)
+{
+    /* If the end offsets took long, a topic may have gone and come back meanwhile. */
+    if (clock_now_ms(&topics->runtime->clock) - topics->asked_ms >= IDS_OLD_MS) {
+        topics_inputs_ask_ids(topics);
+    }
+    topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
+    return topics_inputs_check_ids(topics, err);
+}
+
+bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t partition,
+                              int64_t next, int64_t log_end, struct err *err)
+{
+    topic_sides_ask_ids(&topics->metadata);
+    if (!topics_inputs_recheck_ids(topics, err)) {
+        return false;
+    }
+    err_set(err, ERR_DECISION, 0,
+            "input '%s'[%d]: offset %" PRId64 " is needed next, but the log was truncated by an "
+            "unclean leader election (it ends at %" PRId64 "). To go on with the records "
+            "that are there now: oncesink-recover rewind %s --to-cut",
+            topic, (int)partition, next, log_end, config_path(topics->runtime->config));
+    return err_about(err, topic);
+}

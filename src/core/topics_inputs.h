@@ -1,0 +1,47 @@
+/* The input partitions: which there are, where each begins, and whether its topic is still the same
+ * one. Main thread. */
+#ifndef TOPICS_INPUTS_H
+#define TOPICS_INPUTS_H
+
+#include "kafka/list_offsets.h"
+#include "core/topics.h"
+
+/* Reads them from the ledger. */
+MUST_CHECK bool topics_inputs_load(struct topics *topics, struct err *err);
+
+/* [txn] The partition goes on at `offset`: up to there it was read by `reader`, as the event says.
+ * The ledger only; the caller changes or loads `inputs`. */
+MUST_CHECK bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *input,
+                                     int64_t offset, const char *reader, struct err *err);
+
+/* NULL: the ledger doesn't know the partition. Valid until topics_inputs_load. */
+const struct ledger_input *topics_inputs_find(const struct topics *topics, const char *topic,
+                                              int32_t partition);
+
+/* Where a topic begins that the ledger doesn't know: auto.offset.reset. OFFSET_AT_TIME: at
+ * config->start_ms. */
+enum offset_kind topics_inputs_first(const struct config *config);
+
+/* Partitions that the ledger doesn't know get their first offset, durable before anything is read.
+ * A new topic begins where auto.offset.reset says. Partitions that were added to a known one, and
+ * topics that a pattern has found since the job's first start, begin at their beginning: nobody
+ * could have read them before. */
+MUST_CHECK bool topics_inputs_take_up(struct topics *topics, struct err *err);
+
+/* ERR_DECISION: an input topic has another id than the one that was read. */
+MUST_CHECK bool topics_inputs_check_ids(const struct topics *topics, struct err *err);
+
+/* The log of an input isn't the one that was read up to `next`: its topic was created again, or the
+ * log was cut. The topic's id tells which. ERR_DECISION with the way out; returns false. */
+bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t partition,
+                              int64_t next, int64_t log_end, struct err *err);
+
+/* Ids that the ledger doesn't know yet are stored. */
+MUST_CHECK bool topics_inputs_learn_ids(struct topics *topics, struct err *err);
+
+/* Before a plan, in two halves: asks for the topic ids, beside the question for the end offsets;
+ * then compares them. Where ids are not told (not permitted, a mock) nothing waits for them. */
+void topics_inputs_ask_ids(struct topics *topics);
+MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err);
+
+#endif

@@ -1,0 +1,95 @@
+/* Reading back one record of each output topic. */
+#include "core/header_check.h"
+
+#include "base/mem.h"
+#include "kafka/record_headers.h"
+#include "parts/positions/positions.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    PATIENCE_MS = 2000,
+    /* Topics that one reader reads. Its client takes 2 KiB for each of their partitions. */
+    TOGETHER = 100,
+};
+
+static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+{
+    const struct recovery *recovery = arg;
+    struct provenance provenance;
+
+    (void)span;
+    if (record_headers_provenance(message, &provenance)) {
+        return true;
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%d] offset %" PRId64 " was written with a header '" PROVENANCE_HEADER
+        "' and has none now: something between this job and the brokers removes headers, "
+        "and after a crash batch %" PRId64 " and later ones would be there twice; find it, "
+        "or set output.provenance=none with delivery.mode=transactional",
+        rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset,
+        recovery->active->plan.number + 1);
+}
+
+/* In each output topic the last record of the batch that was acknowledged: those behind it may be
+ * somebody else's. */
+static size_t choose(const struct outputs *outputs, struct output_span *spans)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct output *output = &outputs->items[i];
+
+        if (output->last >= 0 &&
+            (count == 0 || strcmp(spans[count - 1].topic, output->topic) != 0)) {
+            spans[count++] = (struct output_span){.topic = output->topic,
+                                                  .partition = output->partition,
+                                                  .from = output->last,
+                                                  .until = output->last + 1};
+        }
+    }
+    return count;
+}
+
+static bool read_some(struct recovery *recovery, struct output_span *spans, size_t count,
+                      struct err *err)
+{
+    struct patience patience = loop_patience(&recovery->runtime->loop, PATIENCE_MS);
+    struct output_reader *reader = NULL;
+    bool ok = output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &reader, err) &&
+              output_reader_read(reader, spans, count, on_found, recovery, &patience, err);
+
+    output_reader_free(reader); /* it would go on fetching what we write */
+    return ok;
+}
+
+bool header_check(struct recovery *recovery, struct err *err)
+{
+    const struct definition *definition = &recovery->active->plan.definition;
+    const struct outputs *outputs = &recovery->topics->outputs;
+    struct output_span *spans;
+    size_t count;
+    bool ok = true;
+
+    if (definition->provenance == PROVENANCE_POSITIONS) {
+        return positions_check_gaps(recovery->topics, err);
+    }
+    if (definition->provenance != PROVENANCE_HEADERS ||
+        definition->id == recovery->headers_checked) {
+        return true;
+    }
+    spans = mem_array(outputs->count, sizeof(*spans));
+    count = choose(outputs, spans);
+    for (size_t i = 0; ok && i < count; i += TOGETHER) {
+        ok = read_some(recovery, &spans[i], count - i < TOGETHER ? count - i : TOGETHER, err);
+    }
+    free(spans);
+    if (!ok && err->kind == ERR_TEMPORARY) {
+        return true; /* a slow broker holds no batch up: the next one is looked at */
+    }
+    recovery->headers_checked = ok ? definition->id : 0;
+    return ok;
+}

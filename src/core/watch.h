@@ -1,0 +1,26 @@
+/* Late writes: requests of a dead process or producer that arrive after the settle wait (R5). They
+ * can only be noticed, not prevented. Main thread.
+ *
+ * For some minutes after a start or a recovery, what stands in the outputs besides our own records
+ * is read. A record of ours that a dead producer wrote there is there twice, and becomes an event.
+ * A record of a batch that the ledger doesn't know ends the job: another process works for it
+ * (O3). */
+#ifndef LATE_WRITES_H
+#define LATE_WRITES_H
+
+#include "core/recovery.h"
+
+/* The outputs were looked through up to their ends. The next look is due `after_ms` from now. */
+void late_writes_watch(struct recovery *recovery, int64_t after_ms);
+
+/* Nothing late can matter any more. */
+void late_writes_stop(struct recovery *recovery);
+
+/* Looks at what stands between our records since the last look; with `ends` also at what is behind
+ * them. Nothing may be on its way then. */
+MUST_CHECK bool late_writes_look(struct recovery *recovery, bool ends, struct err *err);
+
+/* Nothing is on its way: the same with `ends`, if it is due, or if `now`. */
+MUST_CHECK bool late_writes_step(struct recovery *recovery, bool now, struct err *err);
+
+#endif

@@ -1,0 +1,232 @@
+/* A record that its output refuses for what it is.
+ *
+ * The order matters: the decision is durable, and the error partition's place with it, before the
+ * record goes there and before any later record of its source goes anywhere (rule C1). */
+#include "parts/aside/aside.h"
+
+#include "base/failpoint.h"
+#include "kafka/record_headers.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "core/delivery_producer.h"
+#include "kafka/list_offsets.h"
+#include "base/wait.h"
+#include "parts/create/create.h"
+#include "parts/held/held.h"
+#include "core/topics_outputs.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { TOPIC_LOOK_MS = 100 };
+
+/* A record that is to be set aside. */
+struct refused {
+    struct delivery *delivery;
+    size_t range;
+    rd_kafka_message_t *message;
+    const struct err *reason;
+    size_t output; /* the error partition's place */
+};
+
+/* How many partitions the error topic has. Waits for it to be there, as long as for any topic. */
+static bool count_partitions(const struct delivery *delivery, const char *topic, int32_t *count_out,
+                             struct err *err)
+{
+    struct topic_metadata *metadata =
+        topic_metadata_new(delivery->runtime->admin[SIDE_OUTPUTS], &topic, 1);
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+    bool is_short = topics_may_hold(delivery->topics) && !delivery->runtime->config->create_topics;
+    int wait_ms = is_short ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
+    int64_t end = wait_now_ms() + wait_ms;
+    const struct topic_info *info = topic_metadata_find(metadata, topic);
+    bool ok = topic_metadata_refresh(metadata, &patience, err);
+    struct err missing;
+
+    topics_create_refuse(delivery->runtime->config, &delivery->topics->metadata, topic, &missing);
+    if (ok && info->partitions == 0 && !delivery->runtime->config->create_topics) {
+        log_warning("%s; waiting for it for %d s", missing.text, wait_ms / 1000);
+    }
+    while (ok && info->partitions == 0) {
+        if (wait_now_ms() > end) {
+            *err = missing;
+            ok = false;
+        } else {
+            wait_tell("%s", missing.text);
+            ok = topics_create(delivery->topics, topic, err);
+            loop_wait(&delivery->runtime->loop, TOPIC_LOOK_MS);
+            ok = ok && loop_turn(&delivery->runtime->loop, err) &&
+                 topic_metadata_refresh(metadata, &patience, err);
+        }
+    }
+    *count_out = info->partitions;
+    topic_metadata_free(metadata);
+    return ok;
+}
+
+/* The error topic's partition: the input's, modulo its count. Brokers are asked only for what isn't
+ * known: with policy stop the start doesn't look for the topic. */
+static bool error_place(struct delivery *delivery, const char *topic, int32_t input_partition,
+                        size_t *output_out, struct err *err)
+{
+    const struct topic_info *info =
+        topic_sides_find(&delivery->topics->metadata, SIDE_OUTPUTS, topic);
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+    struct listed_offset last = {.topic = topic};
+    int32_t partitions = info == NULL ? 0 : info->partitions;
+    struct output *output;
+
+    if (partitions == 0 && !count_partitions(delivery, topic, &partitions, err)) {
+        return false;
+    }
+    last.partition = input_partition % partitions;
+    *output_out = outputs_add(&delivery->topics->outputs, topic, last.partition);
+    output = &delivery->topics->outputs.items[*output_out];
+    return output->reached || (list_offsets_get(delivery->runtime->admin[SIDE_OUTPUTS],
+                                                OFFSET_LOG_END, &last, 1, &patience, err) &&
+                               topics_losses_take_end(delivery->topics, output, last.offset, err));
+}
+
+static bool set_aside_steps(void *arg, struct err *err)
+{
+    const struct refused *refused = arg;
+    const struct delivery *delivery = refused->delivery;
+    struct ledger *ledger = delivery->runtime->ledger;
+    int64_t number = delivery->active->plan.number;
+    int64_t wall_ms = clock_wall_ms(&delivery->runtime->clock);
+    const struct output *output = &delivery->topics->outputs.items[refused->output];
+    const rd_kafka_message_t *message = refused->message;
+    rd_kafka_timestamp_type_t type;
+    size_t headers_size = 0;
+    void *headers = record_headers_pack(message, &headers_size);
+    struct ledger_record record = {
+        .topic = rd_kafka_topic_name(message->rkt),
+        .partition = message->partition,
+        .offset = message->offset,
+        .timestamp_ms = rd_kafka_message_timestamp(message, &type),
+        .key = message->key,
+        .key_size = message->key == NULL ? -1 : (int64_t)message->key_len,
+        .value = message->payload,
+        .value_size = message->payload == NULL ? -1 : (int64_t)message->len,
+        .headers = headers,
+        .headers_size = headers == NULL ? -1 : (int64_t)headers_size,
+    };
+    bool ok = output->reached || topics_store_place(delivery->topics, output, err);
+
+    ok = ok && ledger_set_aside(ledger, number, &record, refused->reason->text, output->topic,
+                                output->partition, wall_ms, err);
+    ok = ok && ledger_event(ledger, EVENT_BAD_RECORD, number, wall_ms, err,
+                            "'%s'[%d] offset %" PRId64 " put aside for '%s'[%d]: %s", record.topic,
+                            (int)record.partition, record.offset, output->topic,
+                            (int)output->partition, refused->reason->text);
+    if (ok && failpoint("set-aside-before-commit")) {
+        ok = err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    free(headers);
+    return ok;
+}
+
+/* The ledger has it: the batch learns of it. */
+static void note(const struct refused *refused)
+{
+    struct delivery *delivery = refused->delivery;
+    struct output *output = &delivery->topics->outputs.items[refused->output];
+
+    output->stored = output->reached ? output->stored : output->place;
+    output->reached = true;
+    delivered_widen(&delivery->active->delivered, delivery->topics->outputs.count);
+    batch_add_set_aside(&delivery->active->plan, refused->range, refused->message->offset,
+                        output->topic, output->partition);
+    active_batch_progressed(delivery->active);
+}
+
+static size_t bytes_of(const rd_kafka_message_t *message)
+{
+    size_t headers = 0;
+
+    free(record_headers_pack(message, &headers));
+    return message->key_len + message->len + headers;
+}
+
+/* on.bad.record=stop: the job goes on only if a person has given the record up. */
+static bool check_given_up(const struct refused *refused, const struct definition_input *input,
+                           struct err *err)
+{
+    const struct runtime *runtime = refused->delivery->runtime;
+    const struct definition *definition = &refused->delivery->active->plan.definition;
+    const struct ledger_record record = {.topic = input->topic,
+                                         .partition = refused->message->partition,
+                                         .offset = refused->message->offset};
+    bool skipped;
+    char *advice;
+
+    if (!ledger_is_skipped(runtime->ledger, &record, &skipped, err)) {
+        return false;
+    }
+    if (skipped) {
+        return true;
+    }
+    advice = refusal_advice(runtime->config, definition->outputs[input->output].topic,
+                            refused->reason->cause, bytes_of(refused->message));
+    err_set(err, ERR_DECISION, 0,
+            "record '%s'[%d] offset %" PRId64 " is refused: %s; let the output take it (%s), or "
+            "set on.bad.record=set-aside, which keeps it in the ledger and sends it to '%s'; then "
+            "start again" LEDGER_SKIP_ADVICE,
+            record.topic, (int)record.partition, record.offset, refused->reason->text, advice,
+            input->error_topic, config_path(runtime->config), record.topic, (int)record.partition,
+            record.offset);
+    free(advice);
+    return err_about(err, input->topic);
+}
+
+static bool put_aside(struct refused *refused, const struct definition_input *input,
+                      struct err *err)
+{
+    struct delivery *delivery = refused->delivery;
+    const rd_kafka_message_t *message = refused->message;
+    const struct output *output;
+
+    if (!error_place(delivery, input->error_topic, message->partition, &refused->output, err) ||
+        !runtime_transaction(delivery->runtime, set_aside_steps, refused, err)) {
+        return false;
+    }
+    if (failpoint("set-aside-after-commit")) {
+        return err_set(err, ERR_FAILED, 0, "failpoint");
+    }
+    output = &delivery->topics->outputs.items[refused->output];
+    log_warning("record '%s'[%d] offset %" PRId64 " is refused and put aside for '%s'[%d]: %s",
+                input->topic, (int)message->partition, message->offset, output->topic,
+                (int)output->partition, refused->reason->text);
+    note(refused);
+    if (active_batch_is_transactional(delivery->active)) {
+        return producer_check(delivery->producer, err); /* the refusal ended the transaction */
+    }
+    return delivery_producer_renew(delivery, err);
+}
+
+bool dead_letter_refused(struct delivery *delivery, size_t range, rd_kafka_message_t *message,
+                         const struct err *refusal, struct err *err)
+{
+    const struct batch *batch = &delivery->active->plan;
+    const struct definition_input *input = &batch->definition.inputs[batch->ranges[range].input];
+    struct refused refused = {
+        .delivery = delivery, .range = range, .message = message, .reason = refusal};
+
+    if (batch_find_set_aside(batch, range, message->offset) != NULL) {
+        char *advice = refusal_advice(delivery->runtime->config, input->error_topic, refusal->cause,
+                                      bytes_of(message));
+
+        err_set(err, ERR_DECISION, 0,
+                "record '%s'[%d] offset %" PRId64
+                " was put aside, but its error topic '%s' refuses it too: %s; let that topic "
+                "take it (%s), then start again",
+                input->topic, (int)message->partition, message->offset, input->error_topic,
+                refusal->text, advice);
+        free(advice);
+        return err_about(err, input->topic);
+    }
+    return (batch->definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE ||
+            check_given_up(&refused, input, err)) &&
+           put_aside(&refused, input, err);
+}

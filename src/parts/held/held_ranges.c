@@ -1,0 +1,82 @@
+#include "parts/held/held_ranges.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "parts/positions/positions.h"
+#include "parts/held/held.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Nothing at or above `until` is in an output or an error topic. */
+static bool may_end_at(const struct delivery *delivery, size_t range, int64_t until)
+{
+    const struct active_batch *active = delivery->active;
+    const struct delivered_row *row = &active->delivered.rows[range];
+
+    if (active_batch_is_transactional(active)) {
+        return true; /* transactions commit a range in its order */
+    }
+    if (positions_has_more(delivery->topics, &active->plan.ranges[range])) {
+        return false;
+    }
+    for (size_t i = 0; i < row->count; i++) {
+        if (row->entries[i].offset >= until) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool store(void *arg, struct err *err)
+{
+    const struct delivery *delivery = arg;
+
+    return ledger_shorten(delivery->runtime->ledger, &delivery->active->plan, err) &&
+           (!failpoint("held-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+}
+
+/* *cut_out: set if the range has become shorter. */
+static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_out, struct err *err)
+{
+    struct range *range = &delivery->active->plan.ranges[r];
+    const char *topic = delivery->active->plan.definition.inputs[range->input].topic;
+
+    if (until >= range->until || !topics_is_held(delivery->topics, topic)) {
+        return true;
+    }
+    if (!may_end_at(delivery, r, until)) {
+        return err_set(err, ERR_DECISION, 0,
+                       "%s. The others can't go on without it: later records of '%s'[%" PRId32
+                       "] are delivered already",
+                       topics_held_why(delivery->topics, topic), topic, range->partition);
+    }
+    log_debug("batch %" PRId64 ": '%s'[%" PRId32 "] ends at offset %" PRId64 " instead of %" PRId64,
+              delivery->active->plan.number, topic, range->partition, until, range->until);
+    range->until = until;
+    batch_cut_set_aside(&delivery->active->plan, r, until);
+    *cut_out = true;
+    return true;
+}
+
+bool held_ranges_leave_out(struct delivery *delivery, struct err *err)
+{
+    const struct batch *batch = &delivery->active->plan;
+    int64_t *missing_from;
+    bool is_cut = false;
+    bool ok = true;
+
+    if (delivery->topics->held_count == 0 || definition_is_sql(&batch->definition)) {
+        return true;
+    }
+    missing_from = delivery_missing_from(delivery);
+    for (size_t r = 0; ok && r < batch->range_count; r++) {
+        ok = cut(delivery, r, missing_from[r], &is_cut, err);
+    }
+    free(missing_from);
+    if (!ok || !is_cut) {
+        return ok;
+    }
+    return runtime_transaction(delivery->runtime, store, delivery, err) &&
+           (!failpoint("held-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+}

@@ -1,0 +1,22 @@
+/* How far input partitions were copied, by the last records in the outputs. Main thread. */
+#ifndef COPIED_TAILS_H
+#define COPIED_TAILS_H
+
+#include "core/recovery.h"
+
+struct copied_tails {
+    int64_t
+        *behind; /* beside the topics' inputs: the offset behind the last record found; −1 = none */
+    bool by_us;     /* records of this ledger were found */
+    bool by_others; /* … and of the job's other ledgers */
+    bool is_cut;    /* some output has more records than were looked at */
+};
+
+/* Reads the end of each output partition and error topic that records of these inputs can be in
+ * (`inputs`: indexes). Only committed records count. Deinit it, whatever this returns. */
+MUST_CHECK bool copied_tails_find(struct recovery *recovery, const size_t *inputs, size_t count,
+                                  struct copied_tails *copied_out, struct err *err);
+
+void copied_tails_deinit(struct copied_tails *copied);
+
+#endif

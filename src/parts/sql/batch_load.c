@@ -1,0 +1,150 @@
+/* The ranges take turns, so that a batch which is cut short has something of each. The first one
+ * changes with the batch, so that none is left behind for ever. */
+#include "parts/sql/batch_load.h"
+
+#include "kafka/record_headers.h"
+#include "parts/slow/reader_retry.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { TAKE_MAX = 500, IDLE_SLICE_MS = 100 };
+
+struct load {
+    struct reader *reader;
+    struct translator *translator;
+    const struct patience *patience;
+    struct records *records;
+    size_t bytes_max;
+    rd_kafka_message_t *messages[TAKE_MAX];
+    bool is_full;
+};
+
+static struct bytes bytes_of(const void *at, size_t size)
+{
+    return (struct bytes){.at = at, .size = at == NULL ? -1 : (int64_t)size};
+}
+
+void batch_load_add(struct records *records, size_t range, const rd_kafka_message_t *message)
+{
+    size_t headers_size = 0;
+    void *headers = record_headers_pack(message, &headers_size);
+    rd_kafka_timestamp_type_t type;
+    struct input_record record = {
+        .key = bytes_of(message->key, message->key_len),
+        .value = bytes_of(message->payload, message->len),
+        .headers = bytes_of(headers, headers_size),
+        .offset = message->offset,
+        .timestamp_ms = rd_kafka_message_timestamp(message, &type),
+        .range = (uint32_t)range,
+        .leader_epoch = rd_kafka_message_leader_epoch(message),
+    };
+
+    records_add(records, &record);
+    free(headers);
+}
+
+static void note_size(struct load *load)
+{
+    load->is_full = load->bytes_max > 0 && records_size(load->records) >= load->bytes_max;
+}
+
+static bool take(struct load *load, size_t part, bool *moved, struct err *err)
+{
+    size_t range = load->reader->range_of[part];
+    size_t count = 0;
+    bool ok = reader_take(load->reader, part, load->messages, TAKE_MAX, &count, moved, err);
+
+    for (size_t i = 0; i < count; i++) {
+        if (ok) {
+            batch_load_add(load->records, range, load->messages[i]);
+            ok = translator_read(load->translator, load->records, load->records->count - 1,
+                                 load->patience, err);
+        }
+        rd_kafka_message_destroy(load->messages[i]);
+    }
+    note_size(load);
+    return ok;
+}
+
+/* Each range once. *done_out: all are read. */
+static bool pass(struct load *load, bool *moved, bool *done_out, struct err *err)
+{
+    struct reader *reader = load->reader;
+    size_t first =
+        reader->part_count == 0 ? 0 : (size_t)reader->active->plan.number % reader->part_count;
+    size_t done = 0;
+
+    for (size_t i = 0; i < reader->part_count && !load->is_full; i++) {
+        size_t part = (first + i) % reader->part_count;
+
+        if (reader->done[part]) {
+            done++;
+        } else if (!take(load, part, moved, err)) {
+            return false;
+        }
+    }
+    *done_out = done == reader->part_count;
+    return true;
+}
+
+static bool read_all(struct load *load, struct err *err)
+{
+    struct loop *loop = &load->reader->runtime->loop;
+    bool done = false;
+
+    for (;;) {
+        bool moved = false;
+        bool ended = false;
+
+        /* Every message is destroyed, so replaced consumers can always end. */
+        if (!pass(load, &moved, &done, err) || !loop_turn(loop, err) ||
+            !reader_retry_step(load->reader, true, &ended, err)) {
+            return false;
+        }
+        if (done || load->is_full) {
+            return true;
+        }
+        if (!moved) {
+            loop_wait(loop, source_wait_ms(load->reader->source, IDLE_SLICE_MS));
+        }
+    }
+}
+
+static void note_positions(const struct reader *reader, int64_t *until_out, int32_t *epochs)
+{
+    const struct batch *batch = &reader->active->plan;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        until_out[i] = batch->ranges[i].until;
+        epochs[i] = reader->epochs[i];
+    }
+    for (size_t part = 0; part < reader->part_count; part++) {
+        if (!reader->done[part]) {
+            until_out[reader->range_of[part]] = source_position(reader->source, part);
+        }
+    }
+}
+
+bool batch_load(struct reader *reader, const int64_t *from, size_t bytes_max,
+                struct translator *translator, const struct patience *patience,
+                struct records *records, int64_t *until_out, int32_t *epochs, struct err *err)
+{
+    struct load load = {.reader = reader,
+                        .translator = translator,
+                        .patience = patience,
+                        .records = records,
+                        .bytes_max = bytes_max};
+    bool ok;
+
+    note_size(&load);
+    ok = reader_begin(reader, from, epochs, err) && read_all(&load, err);
+
+    if (ok) {
+        note_positions(reader, until_out, epochs);
+        records_sort(records, reader->active->plan.range_count);
+    }
+    reader_end(reader);
+    source_fetch_slowly(reader->source);
+    return ok;
+}

@@ -1,0 +1,166 @@
+#include "parts/sql/output_table.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "parts/sql/bad_records.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* One table for all input topics, or one for each. */
+static bool fill(const struct config *config, struct ledger *ledger,
+                 const struct user_sql_text *own, char **text_out, struct err *err)
+{
+    const struct config_list *inputs = &config->input_topics;
+    size_t count = strstr(config->output_table, "{topic}") == NULL ? 1 : inputs->count;
+    struct user_sql_target *targets = mem_array(count, sizeof(*targets));
+    char **names = mem_array(count, sizeof(*names));
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        names[i] = i < inputs->count /* else a pattern has found none yet */
+                       ? config_topic_name(config->output_table, inputs->items[i])
+                       : mem_text(config->output_table);
+        targets[i] = (struct user_sql_target){.table = names[i],
+                                              .topic = count > 1 ? inputs->items[i] : NULL};
+    }
+    ok = user_sql_fill(ledger, own, targets, count, text_out, err);
+    for (size_t i = 0; i < count; i++) {
+        free(names[i]);
+    }
+    free(names);
+    free(targets);
+    return ok;
+}
+
+bool output_table_add(const struct config *config, struct ledger *ledger, struct user_sql_text *sql,
+                      char **text, struct err *err)
+{
+    char *whole;
+
+    if (config->output_table == NULL) {
+        return true;
+    }
+    if (!fill(config, ledger, sql, &whole, err)) {
+        return false;
+    }
+    *sql = (struct user_sql_text){.file = sql->file == NULL ? "output.table" : sql->file,
+                                  .text = whole,
+                                  .made_from = strlen(sql->text),
+                                  .settings = sql->settings};
+    free(*text);
+    *text = whole;
+    return true;
+}
+
+/* The records of a table without {topic} are all; else those of one topic, which follow each
+ * other. */
+static size_t table_end(const struct config *config, const struct user_sql_run *run, size_t from)
+{
+    const struct range *ranges = run->batch->ranges;
+    const struct input_record *records = run->records->items;
+    size_t until = from + 1;
+
+    if (strstr(config->output_table, "{topic}") == NULL) {
+        return run->limit;
+    }
+    while (until < run->limit &&
+           ranges[records[until].range].input == ranges[records[from].range].input) {
+        until++;
+    }
+    return until;
+}
+
+/* Warns once. Who makes a new table has to see it at the start; later batches aren't worth the
+ * time. */
+static bool warn_of_empty_columns(const struct config *config, struct ledger *ledger,
+                                  const struct user_sql_run *run, struct err *err)
+{
+    enum { LOOKS_MAX = 100 };
+    static unsigned looks;
+    char *complaint = NULL;
+    bool ok = true;
+
+    looks += looks < LOOKS_MAX;
+    for (size_t at = 0, end; ok && looks < LOOKS_MAX && at < run->limit; at = end) {
+        const struct range *range = &run->batch->ranges[run->records->items[at].range];
+        char *table = config_topic_name(config->output_table,
+                                        run->batch->definition.inputs[range->input].topic);
+
+        end = table_end(config, run, at);
+        ok = user_sql_find_empty(ledger, run, at, end, table, &complaint, err);
+        if (complaint != NULL) {
+            log_warning("output.table: %s", complaint);
+            looks = LOOKS_MAX;
+        }
+        free(complaint);
+        free(table);
+    }
+    return ok;
+}
+
+/* What a person needs to see of the record to understand the reason; the caller frees it. */
+static char *show_cause(const struct input_record *record, const char *reason)
+{
+    enum { KEY_SHOWN = 200 };
+    char *fields;
+    char *cause;
+
+    if (strncmp(reason, "key: ", 5) == 0 && record->key.size >= 0) {
+        return mem_print("; the key is %.*s", (int)err_fit(record->key.at, KEY_SHOWN),
+                         record->key.at);
+    }
+    if (strstr(reason, ": missing") == NULL || record->value.size < 0) {
+        return mem_text("");
+    }
+    fields = user_sql_field_names(record);
+    cause = mem_print("; the record has %s", fields[0] == '\0' ? "no fields" : fields);
+    free(fields);
+    return cause;
+}
+
+/* The job may go on without the record. */
+static bool check_aside(const struct config *config, struct ledger *ledger,
+                        const struct user_sql_run *run, const struct user_sql_aside *aside,
+                        struct err *err)
+{
+    const struct input_record *input = &run->records->items[aside->record];
+    const struct range *range = &run->batch->ranges[input->range];
+    const struct ledger_record record = {.topic = run->batch->definition.inputs[range->input].topic,
+                                         .partition = range->partition,
+                                         .offset = input->offset};
+    bool skipped;
+
+    if (!ledger_is_skipped(ledger, &record, &skipped, err)) {
+        return false;
+    }
+    if (!skipped) {
+        char *name = bad_records_name(run, aside->record);
+        char *cause = show_cause(input, aside->reason);
+        char *advice = bad_records_advice(config, run, aside->record);
+
+        err_set(err, ERR_DECISION, 0, "%s doesn't fit the table (%s%s): change the table, %s", name,
+                aside->reason, cause, advice);
+        free(name);
+        free(cause);
+        free(advice);
+    }
+    return skipped;
+}
+
+bool output_table_check(const struct config *config, struct ledger *ledger,
+                        const struct user_sql_run *run, struct err *err)
+{
+    bool ok = true;
+
+    if (config->output_table == NULL) {
+        return true;
+    }
+    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_STOP) {
+        return warn_of_empty_columns(config, ledger, run, err);
+    }
+    for (size_t i = 0; ok && i < run->aside_count; i++) {
+        ok = check_aside(config, ledger, run, &run->asides[i], err);
+    }
+    return ok && warn_of_empty_columns(config, ledger, run, err);
+}

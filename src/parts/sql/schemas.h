@@ -1,0 +1,35 @@
+/* The schemas that a job's records have, by the names that a schema registry gives them. Each is
+ * fetched once, with those that it refers to. Main thread. */
+#ifndef SCHEMAS_H
+#define SCHEMAS_H
+
+#include "formats/framing.h"
+#include "parts/sql/registry.h"
+#include "parts/sql/schema.h"
+
+/* Zero at first, but for `registry`. */
+struct schemas {
+    struct registry *registry; /* borrowed */
+    struct named_schema *items;
+    size_t count;
+    size_t last; /* that was found */
+};
+
+void schemas_deinit(struct schemas *schemas);
+
+/* The schema that a record's bytes name. `patience` NULL: without asking the registry. Valid until
+ * the next call.
+ *
+ * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
+ * Others are registry_get's. */
+MUST_CHECK bool schemas_named(struct schemas *schemas, const struct framing *framing,
+                              const struct patience *patience, const struct schema **schema_out,
+                              struct err *err);
+
+/* The latest schema of a subject, fetched now: the caller frees it. *id_out: its id. ERR_DECISION:
+ * there is none, or it can't be used. */
+MUST_CHECK bool schemas_latest(struct schemas *schemas, const char *subject,
+                               const struct patience *patience, struct schema **schema_out,
+                               uint32_t *id_out, struct err *err);
+
+#endif

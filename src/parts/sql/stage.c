@@ -1,0 +1,371 @@
+/* A SQL pipeline's batch, from its plan to its outbox.
+ *
+ *     planned (in memory) → input read → one ledger transaction: the user's SQL, its tables, the
+ *     plan, the records set aside, the outbox, the inputs' next offsets → staged
+ *          ├ a row names a topic that isn't known: rolled back, the brokers are asked, again
+ *          ├ a row needs a schema that isn't known: the same with the schema registry
+ *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
+ *          │ aside and the SQL runs again, or the job stops (on.bad.record)
+ *          └ somebody asks the job to stop while the SQL runs: rolled back
+ *
+ * So SQL has run exactly once when the transaction is committed, and never runs again for that
+ * batch. What can go wrong besides: the input is lost, the ledger can't be written.
+ *
+ * With a backlog the next batch goes this way while one is delivered (stage_next.c). */
+#include "parts/sql/staging.h"
+
+#include "base/failpoint.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "config/config_list.h"
+#include "kafka/client.h"
+#include "parts/sql/bad_records.h"
+#include "parts/sql/batch_load.h"
+#include "parts/sql/pipeline.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Until the batch is staged nothing of it is kept, so a stop needn't wait for its SQL, or for a
+ * schema. */
+static bool is_stopped(void *arg)
+{
+    struct loop *loop = arg;
+
+    loop_alive(loop);
+    return stop_requested(&loop->stop);
+}
+
+struct patience staging_patience(struct job *job)
+{
+    return (struct patience){.timeout_ms = -1, .stopped = is_stopped, .arg = &job->runtime.loop};
+}
+
+bool stage_open(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct patience patience = staging_patience(job);
+    bool ran_idle = false;
+
+    if (!config_is_sql(runtime->config)) {
+        return true;
+    }
+    if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock), &job->sql,
+                       err) ||
+        !translator_open(runtime->config, runtime->ledger, runtime, &patience, &job->translator,
+                         err) ||
+        !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
+        return false;
+    }
+    job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
+    return stage_retry_open(job, err);
+}
+
+/* ---- the input ---- */
+
+/* A batch that is larger than batch.max.bytes ends where it was read to. Ranges of which nothing
+ * was read wait for the next one. */
+static void cut(struct staging *staging, const int64_t *until)
+{
+    struct batch *batch = &staging->active->plan;
+    struct records *records = &staging->active->records;
+    int32_t *epochs = staging->epochs;
+    uint32_t *moved = mem_array(batch->range_count, sizeof(*moved));
+    size_t kept = 0;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        if (until[i] < batch->ranges[i].until) {
+            batch->ranges[i].until = until[i];
+            batch->limited_by = LIMITED_MEMORY;
+        }
+        moved[i] = (uint32_t)kept;
+        if (batch->ranges[i].until > batch->ranges[i].from) {
+            epochs[kept] = epochs[i];
+            batch->ranges[kept++] = batch->ranges[i];
+        }
+    }
+    for (size_t i = 0; kept < batch->range_count && i < records->count; i++) {
+        records->items[i].range = moved[records->items[i].range];
+    }
+    batch->range_count = kept;
+    free(moved);
+}
+
+static void count_records(struct staging *staging)
+{
+    struct active_batch *active = staging->active;
+
+    staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
+    for (size_t i = 0; i < active->records.count; i++) {
+        staging->input_records[active->records.items[i].range]++;
+    }
+    active->plan.sql.records = (int64_t)active->records.count;
+}
+
+/* Where the inputs go on. */
+static void list_inputs(struct staging *staging)
+{
+    const struct batch *batch = &staging->active->plan;
+
+    free(staging->inputs);
+    staging->inputs = mem_array(batch->range_count, sizeof(*staging->inputs));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct definition_input *input = &batch->definition.inputs[batch->ranges[i].input];
+
+        staging->inputs[i] = (struct ledger_input){
+            .topic = input->topic,
+            .partition = batch->ranges[i].partition,
+            .next_offset = batch->ranges[i].until,
+            .leader_epoch = staging->epochs[i],
+        };
+        memcpy(staging->inputs[i].topic_id, input->topic_id, TOPIC_ID_SIZE);
+    }
+}
+
+void staging_loaded(struct staging *staging, const int64_t *until)
+{
+    cut(staging, until);
+    count_records(staging);
+    staging->is_loaded = true;
+}
+
+static bool load(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    const struct batch *batch = &job->active.plan;
+    int64_t *from = mem_array(batch->range_count, sizeof(*from));
+    int64_t *until = mem_array(batch->range_count, sizeof(*until));
+    struct patience patience = staging_patience(job);
+    bool ok;
+
+    staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
+    if (staging->is_read_ahead) {
+        read_ahead_take(&job->ahead, from, staging->epochs, &job->active.records);
+    } else {
+        for (size_t i = 0; i < batch->range_count; i++) {
+            from[i] = batch->ranges[i].from;
+            staging->epochs[i] = batch->ranges[i].leader_epoch;
+        }
+    }
+    ok = batch_load(&job->reader, from, (size_t)job->runtime.config->batch_max_bytes,
+                    job->translator, &patience, &job->active.records, until, staging->epochs, err);
+    if (ok) {
+        staging_loaded(staging, until);
+    }
+    free(from);
+    free(until);
+    return ok;
+}
+
+/* ---- the transaction ---- */
+
+static bool store_set_aside(const struct staging *staging, struct err *err)
+{
+    const struct job *job = staging->job;
+    const struct user_sql_run *run = &staging->run;
+    const struct batch *batch = run->batch;
+    size_t first = run->outbox->count - run->aside_count; /* the error records come last */
+    int64_t wall_ms = clock_wall_ms(&job->runtime.clock);
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+        const struct range *range = &batch->ranges[input->range];
+        const struct own_bytes own = records_own(run->records, input);
+        const struct outbox_record *error = &run->outbox->items[first + i];
+        struct ledger_record record = {
+            .topic = batch->definition.inputs[range->input].topic,
+            .partition = range->partition,
+            .offset = input->offset,
+            .timestamp_ms = input->timestamp_ms,
+            .key = own.key.at,
+            .key_size = own.key.size,
+            .value = own.value.at,
+            .value_size = own.value.size,
+            .headers = input->headers.at,
+            .headers_size = input->headers.size,
+        };
+
+        ok = ledger_set_aside(job->runtime.ledger, staging->active->plan.number, &record,
+                              run->asides[i].reason, run->outbox->topics[error->topic],
+                              error->partition, wall_ms, err);
+    }
+    return ok;
+}
+
+/* Compacted topics may lose records, so what comes from them is stored with its bytes. So is what
+ * was set aside earlier, and may be gone. */
+static bool *list_compacted(const struct staging *staging)
+{
+    const struct definition *definition = &staging->active->plan.definition;
+    const struct topic_sides *metadata = &staging->job->topics.metadata;
+    bool *compacted = mem_array(definition->input_count, sizeof(*compacted));
+
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
+
+        compacted[i] =
+            staging->retry != NULL || info == NULL || !info->configured || info->compacted;
+    }
+    return compacted;
+}
+
+bool staging_store(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct batch *batch = &staging->active->plan;
+    bool *compacted = list_compacted(staging);
+    struct ledger_staging row = {
+        .batch = batch->number,
+        .sql_ms = batch->sql.run_ms,
+        .rows_changed = batch->sql.rows_changed,
+        .outputs = (int64_t)staging->active->outbox.count,
+        .input_records = staging->input_records,
+        .input_count = batch->range_count,
+    };
+    void *outbox =
+        outbox_pack(&staging->active->outbox, staging->run.batch, compacted, &row.outbox_size);
+    bool ok;
+
+    list_inputs(staging);
+    row.inputs = staging->inputs;
+    row.outbox = outbox;
+    ok = plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
+         ledger_stage(job->runtime.ledger, &row, err) &&
+         (staging->retry == NULL || retry_store(staging, err));
+    free(outbox);
+    free(compacted);
+    return ok && (!failpoint("stage-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+}
+
+bool staging_run(struct staging *staging, struct err *err)
+{
+    const struct job *job = staging->job;
+    struct active_batch *active = staging->active;
+    struct batch_sql *sql = &active->plan.sql;
+    int64_t began_ms = wait_now_ms();
+
+    staging->run.batch = staging->retry == NULL ? &active->plan : retry_batch(staging->retry);
+    staging->run.records = &active->records;
+    staging->run.outbox = &active->outbox;
+    staging->run.limit = active->records.count;
+    staging->has_sql = staging->is_idle || staging->run.limit > 0;
+    if (staging->has_sql &&
+        !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {
+        return false;
+    }
+    if (translator_lacks(job->translator)) {
+        return err_set(err, ERR_TEMPORARY, 0, "the SQL sends records whose schema isn't known yet");
+    }
+    sql->run_ms = wait_now_ms() - began_ms;
+    sql->set_aside = (int64_t)staging->run.aside_count;
+    sql->rows_changed = staging->run.rows_changed;
+    return staging_find_outputs(staging, err);
+}
+
+static bool steps(void *staging, struct err *err)
+{
+    return staging_run(staging, err) && staging_store(staging, err);
+}
+
+/* ---- all of it ---- */
+
+struct staging *staging_new(struct job *job, struct active_batch *active)
+{
+    struct staging *staging = mem_zero(sizeof(*staging));
+
+    staging->job = job;
+    staging->active = active;
+    staging->is_idle = active->plan.range_count == 0;
+    staging->turn = (uint32_t)active->plan.number;
+    staging->default_topic = pipeline_default_topic(job->runtime.config);
+    staging->run = (struct user_sql_run){
+        .default_topic = staging->default_topic,
+        .two_clusters = job->runtime.config->two_clusters,
+        .time_ms = clock_wall_ms(&job->runtime.clock),
+        .memory_max = job->runtime.config->memory_max_bytes,
+        .stopped = is_stopped,
+        .stopped_arg = &job->runtime.loop,
+    };
+    translator_join(job->translator, &staging->run);
+    return staging;
+}
+
+void staging_free(struct staging *staging)
+{
+    if (staging == NULL) {
+        return;
+    }
+    user_sql_drop_asides(&staging->run);
+    retry_free(staging->retry);
+    config_list_deinit(&staging->unknown);
+    free(staging->default_topic);
+    free(staging->inputs);
+    free(staging->input_records);
+    free(staging->epochs);
+    free(staging);
+}
+
+/* Until the transaction is committed. */
+static bool run_until_committed(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct runtime *runtime = &job->runtime;
+    struct patience patience = staging_patience(job);
+    bool ahead = client_can_hold_sending();
+
+    while (!(ahead ? runtime_transaction_unsynced(runtime, steps, staging, err)
+                   : runtime_transaction(runtime, steps, staging, err))) {
+        if (!(staging->unknown.count > 0 ? staging_learn_topics(staging, err)
+              : translator_lacks(job->translator)
+                  ? translator_learn(job->translator, &patience, err)
+              : err->kind == ERR_CONTENT ? bad_records_set_aside(runtime->config, runtime->ledger,
+                                                                 job->sql, &staging->run, err)
+                                         : false)) {
+            return false;
+        }
+    }
+    job->delivery.unsynced |= ahead;
+    return !failpoint("stage-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+}
+
+void staging_finish(struct staging *staging)
+{
+    struct job *job = staging->job;
+
+    job->staging = NULL;
+    staging_mark_reached(staging);
+    if (staging->has_sql) {
+        job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
+    }
+    plan_stored(&job->planner);
+    topics_settled(&job->topics, &job->active.plan, staging->inputs);
+    active_batch_stage(&job->active, job->topics.outputs.count);
+    staging_free(staging);
+}
+
+bool stage_batch(struct job *job, struct err *err)
+{
+    if (job->staging == NULL) {
+        job->staging = staging_new(job, &job->active);
+    }
+    if ((!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) ||
+        !run_until_committed(job->staging, err)) {
+        return false;
+    }
+    staging_finish(job->staging);
+    return true;
+}
+
+void stage_close(struct job *job)
+{
+    if (job->runtime.ledger != NULL) {
+        ledger_rollback(job->runtime.ledger);
+    }
+    staging_free(job->staging);
+    job->staging = NULL;
+    translator_close(job->translator);
+    job->translator = NULL;
+    active_batch_deinit(&job->next);
+}

@@ -1,0 +1,74 @@
+/* A SQL pipeline's batch on its way to its outbox, as the files stage….c see it. Nobody else
+ * includes this. Main thread. */
+#ifndef STAGING_H
+#define STAGING_H
+
+#include "core/job_internal.h"
+
+struct staging {
+    struct job *job;
+    struct active_batch *active; /* job->active; job->next while the one before is delivered */
+    bool is_idle;   /* pipeline.idle.ms: the SQL runs though there is nothing to read */
+    bool is_loaded; /* the input is in memory, and the plan ends where it does */
+    bool has_sql;   /* ranges may have no records, but a transaction's end: then no SQL runs */
+    struct user_sql_run run;
+    struct config_list unknown; /* output topics that rows name and the job doesn't know */
+    char *default_topic;
+    uint32_t turn;       /* of the next row without a key; another one in each batch */
+    struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
+
+    /* Beside the batch's ranges. */
+    struct ledger_input *inputs;
+    int64_t *input_records;
+    int32_t *epochs; /* leader epoch of the last record */
+
+    /* stage_next.c */
+    bool is_read_ahead;      /* job->ahead has the batch's first records */
+    struct tick tick_before; /* the plan took the tick */
+    int read_ms;             /* so long after a reading that found nothing comes the next one */
+    bool is_tried;           /* the SQL has run, */
+    int64_t ran_ms;          /* … and did so then (CLOCK_MONOTONIC) */
+};
+
+/* The batch has its plan. */
+struct staging *staging_new(struct job *job, struct active_batch *active);
+void staging_free(struct staging *staging); /* accepts NULL */
+
+/* For what a batch waits for before it is staged: any stop ends that. */
+struct patience staging_patience(struct job *job);
+
+/* The records are sorted, and reach up to until[range]: the batch ends there. */
+void staging_loaded(struct staging *staging, const int64_t *until);
+
+/* [txn] Runs the SQL over the records, and finds the outputs. */
+MUST_CHECK bool staging_run(struct staging *staging, struct err *err);
+
+/* [txn] What a batch leaves, beside the user's tables. Nothing else is under way. */
+MUST_CHECK bool staging_store(struct staging *staging, struct err *err);
+
+/* That is committed, and the batch is job->active: phase STAGED. Frees `staging`. */
+void staging_finish(struct staging *staging);
+
+/* ---- stage_retry.c ---- */
+
+/* The ranges that its records came from. */
+const struct batch *retry_batch(const struct retry *retry);
+
+/* [txn] The records are done. */
+MUST_CHECK bool retry_store(const struct staging *staging, struct err *err);
+void retry_free(struct retry *retry); /* accepts NULL */
+
+/* ---- stage_outputs.c ---- */
+
+/* [txn] Finds each row's output. The topics that rows have named so far are in the definition.
+ * False with `unknown` filled: rows name others. */
+MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
+
+/* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
+ */
+MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
+
+/* Tells the outputs whether rows go there. */
+void staging_mark_reached(const struct staging *staging);
+
+#endif

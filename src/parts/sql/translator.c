@@ -1,0 +1,405 @@
+#include "parts/sql/translator.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "config/config_format.h"
+#include "parts/sql/schemas.h"
+#include "protocol/packed_headers.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum part { KEY, VALUE, PARTS };
+
+enum {
+    CHECK_MS = 3000,   /* a start needs no registry */
+    STALE_MS = 5000,   /* a latest schema this old may have a successor */
+    FILE_MIB_MAX = 64, /* of a schema */
+};
+
+static const char *const PART_NAMES[] = {[KEY] = "key", [VALUE] = "value"};
+static const char *const ID_HEADERS[] = {
+    [KEY] = FRAMING_KEY_HEADER, [VALUE] = FRAMING_VALUE_HEADER};
+
+/* What a subject's records are written with. */
+struct subject {
+    char *topic;
+    enum part part;
+    struct schema *schema; /* NULL = it must be asked for */
+    uint32_t id;
+    int64_t asked_ms; /* CLOCK_MONOTONIC */
+    bool is_newest;   /* it was asked for in this batch */
+    bool is_wanted;
+};
+
+struct translator {
+    bool is_trial;
+    struct registry *registry; /* NULL = no format needs one */
+    struct schemas schemas;
+    struct config_format in[PARTS];
+    enum config_output_format out[PARTS];
+    struct schema *files[PARTS]; /* of formats with a file */
+    struct json_writer rooms[PARTS];
+    struct subject *subjects;
+    size_t subject_count;
+};
+
+/* ---- opening ---- */
+
+static bool read_schema(const struct config_format *format, const char *setting,
+                        struct schema **schema_out, struct err *err)
+{
+    char *path = mem_print("%.*s", format->file_size, format->file);
+    FILE *file = fopen(path, "re");
+    struct schema_file content = {.name = path};
+    char *bytes = NULL;
+    size_t size = 0;
+
+    if (file == NULL) {
+        err_set(
+            err, ERR_SETTINGS, errno, "%s: %s can't be read: %s%s", setting, path, strerror(errno),
+            path[0] == '/' ? ""
+                           : "; give its whole path, as it isn't looked for beside the settings");
+        free(path);
+        return false;
+    }
+    bytes = mem_grow(NULL, (size_t)FILE_MIB_MAX << 20, 1);
+    size = fread(bytes, 1, (size_t)FILE_MIB_MAX << 20, file);
+    fclose(file);
+    content.at = bytes;
+    content.size = size;
+    *schema_out = schema_new(format->kind == FORMAT_AVRO ? SCHEMA_AVRO : SCHEMA_PROTOBUF, &content,
+                             1, format->message == NULL ? "" : format->message, err);
+    if (*schema_out == NULL) {
+        err_wrap(err, "%s: %s", setting, path);
+    }
+    free(bytes);
+    free(path);
+    return *schema_out != NULL;
+}
+
+/* A registry that is away is waited for when it is needed. */
+static bool check_registry(const struct translator *translator, const struct patience *patience,
+                           struct err *err)
+{
+    struct patience short_one = *patience;
+
+    short_one.timeout_ms = CHECK_MS;
+    if (registry_check(translator->registry, &short_one, err)) {
+        return true;
+    }
+    if (err->kind == ERR_TEMPORARY) {
+        log_warning("%s; going on, as schemas that are known need no registry", err->text);
+    }
+    return err->kind == ERR_TEMPORARY;
+}
+
+bool translator_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
+                     const struct patience *patience, struct translator **translator_out,
+                     struct err *err)
+{
+    static const char *const SETTINGS[] = {[KEY] = "key.format", [VALUE] = "value.format"};
+    struct translator *translator = mem_zero(sizeof(*translator));
+    bool ok = config_format_read(config->key_format, &translator->in[KEY]) &&
+              config_format_read(config->value_format, &translator->in[VALUE]);
+    bool is_plain = true;
+
+    translator->is_trial = runtime == NULL;
+    translator->out[KEY] = config->output_key_format;
+    translator->out[VALUE] = config->output_value_format;
+    for (enum part part = KEY; ok && part < PARTS; part++) {
+        is_plain &=
+            translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN;
+        ok = translator->in[part].file == NULL ||
+             read_schema(&translator->in[part], SETTINGS[part], &translator->files[part], err);
+    }
+    if (ok && config_format_asks_registry(config)) {
+        translator->registry = registry_new(config, ledger, runtime);
+        translator->schemas.registry = translator->registry;
+        ok = patience == NULL || check_registry(translator, patience, err);
+    }
+    if (!ok || is_plain) {
+        translator_close(translator);
+        translator = NULL;
+    }
+    *translator_out = translator;
+    return ok;
+}
+
+void translator_close(struct translator *translator)
+{
+    if (translator == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        schema_free(translator->subjects[i].schema);
+        free(translator->subjects[i].topic);
+    }
+    for (enum part part = KEY; part < PARTS; part++) {
+        schema_free(translator->files[part]);
+        json_writer_deinit(&translator->rooms[part]);
+    }
+    free(translator->subjects);
+    schemas_deinit(&translator->schemas);
+    registry_free(translator->registry);
+    free(translator);
+}
+
+/* ---- input ---- */
+
+static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
+{
+    struct bytes found;
+
+    while (packed_headers_take(&headers, &found, value_out)) {
+        if (found.size == (int64_t)strlen(name) &&
+            memcmp(found.at, name, (size_t)found.size) == 0) {
+            return value_out->size > 0;
+        }
+    }
+    return false;
+}
+
+/* Its schema is named by a header, or in front of it. */
+static bool read_framed(struct translator *translator, const struct input_record *record,
+                        enum part part, struct bytes own, const struct patience *patience,
+                        struct bytes *text_out, struct err *err)
+{
+    const struct schema *schema;
+    struct framing framing;
+    struct bytes header;
+    struct bytes index;
+    bool has_header = record->headers.size > 0 &&
+                      find_header(record->headers, ID_HEADERS[part], &header) &&
+                      framing_read(header.at, (size_t)header.size, &framing);
+
+    if (!has_header && !framing_read(own.at, (size_t)own.size, &framing)) {
+        return err_set(err, ERR_CONTENT, 0,
+                       "doesn't begin with the id of a schema, as records of a schema registry do");
+    }
+    if (!schemas_named(&translator->schemas, &framing, patience, &schema, err)) {
+        return false;
+    }
+    if (has_header) {
+        index = (struct bytes){.at = header.at + framing.size,
+                               .size = header.size - (int64_t)framing.size};
+    } else {
+        own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
+    }
+    return schema_decode(schema, own, has_header ? &index : NULL, &translator->rooms[part],
+                         text_out, err);
+}
+
+static bool read_part(struct translator *translator, const struct input_record *record,
+                      enum part part, const struct patience *patience, struct bytes *text_out,
+                      struct err *err)
+{
+    struct bytes own = part == KEY ? record->key : record->value;
+
+    *text_out = own;
+    if (own.size < 0 || translator->in[part].kind == FORMAT_PLAIN) {
+        return true;
+    }
+    if (translator->files[part] == NULL) {
+        return read_framed(translator, record, part, own, patience, text_out, err);
+    }
+    if (schema_decode(translator->files[part], own, NULL, &translator->rooms[part], text_out,
+                      err)) {
+        return true;
+    }
+    return framing_is_likely(own.at, (size_t)own.size)
+               ? err_set(err, err->kind, 0,
+                         "begins with the id of a schema registry: %s.format = registry reads it",
+                         PART_NAMES[part])
+               : false;
+}
+
+bool translator_read(struct translator *translator, struct records *records, size_t index,
+                     const struct patience *patience, struct err *err)
+{
+    const struct input_record *record;
+    struct bytes texts[PARTS];
+
+    if (translator == NULL ||
+        (translator->in[KEY].kind == FORMAT_PLAIN && translator->in[VALUE].kind == FORMAT_PLAIN)) {
+        return true;
+    }
+    record = &records->items[index];
+    for (enum part part = KEY; part < PARTS; part++) {
+        if (!read_part(translator, record, part, patience, &texts[part], err)) {
+            if (err->kind != ERR_CONTENT) {
+                return false;
+            }
+            err_wrap(err, "%s", PART_NAMES[part]);
+            records_translate(records, index, record->key, record->value, err->text);
+            return true;
+        }
+    }
+    records_translate(records, index, texts[KEY], texts[VALUE], NULL);
+    return true;
+}
+
+/* ---- output ---- */
+
+static struct subject *subject_of(struct translator *translator, const char *topic, enum part part)
+{
+    struct subject *added;
+
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        if (translator->subjects[i].part == part &&
+            strcmp(translator->subjects[i].topic, topic) == 0) {
+            return &translator->subjects[i];
+        }
+    }
+    translator->subjects = mem_grow(translator->subjects, translator->subject_count + 1,
+                                    sizeof(*translator->subjects));
+    added = &translator->subjects[translator->subject_count++];
+    *added = (struct subject){.topic = mem_text(topic), .part = part, .is_wanted = true};
+    return added;
+}
+
+/* Without its schema the row stays as it is: this run won't count. */
+static bool write_part(struct translator *translator, const char *topic, enum part part,
+                       struct bytes *bytes, struct err *err)
+{
+    struct subject *subject = subject_of(translator, topic, part);
+    struct json_writer *room = &translator->rooms[part];
+    uint8_t framing[FRAMING_ID_SIZE];
+
+    if (subject->schema == NULL) {
+        subject->is_wanted = true;
+        return true;
+    }
+    json_writer_reset(room);
+    framing_write(subject->id, framing);
+    json_put(room, framing, sizeof(framing));
+    if (schema_encode(subject->schema, bytes, room, err)) {
+        if (!translator->is_trial) {
+            *bytes = (struct bytes){.at = room->at, .size = (int64_t)room->size};
+        }
+        return true;
+    }
+    if (!subject->is_newest && wait_now_ms() - subject->asked_ms >= STALE_MS) {
+        subject->is_wanted = true; /* there may be a newer one that it fits */
+        return true;
+    }
+    return err_wrap(err, "%s for the schema %u of '%s-%s'", PART_NAMES[part], (unsigned)subject->id,
+                    topic, PART_NAMES[part]);
+}
+
+/* The id that a header names belongs to the input's bytes. */
+static bool keeps_own(const struct translator *translator, enum part part,
+                      const struct input_record *input, const struct outbox_record *record)
+{
+    struct bytes header;
+
+    return translator->in[part].kind == FORMAT_REGISTRY &&
+           translator->out[part] == OUTPUT_REGISTRY &&
+           ((record->same & OUTBOX_HEADERS) != 0 || input->headers.size <= 0 ||
+            !find_header(input->headers, ID_HEADERS[part], &header));
+}
+
+static void drop_header(struct outbox_record *record, const char *name, char **made)
+{
+    struct bytes rest = record->headers;
+    struct bytes found;
+    struct bytes value;
+    char *block = NULL;
+    size_t size = 0;
+
+    while (packed_headers_take(&rest, &found, &value)) {
+        if (found.size != (int64_t)strlen(name) ||
+            memcmp(found.at, name, (size_t)found.size) != 0) {
+            packed_headers_add(&block, &size, found, value);
+        }
+    }
+    free(*made);
+    *made = block;
+    record->headers = (struct bytes){.at = block, .size = size == 0 ? -1 : (int64_t)size};
+    record->same &= ~(unsigned)OUTBOX_HEADERS;
+}
+
+static bool write_row(void *arg, const char *topic, const struct input_record *input,
+                      const struct own_bytes *own, struct outbox_record *record, char **made,
+                      struct err *err)
+{
+    static const unsigned SAME[] = {[KEY] = OUTBOX_KEY, [VALUE] = OUTBOX_VALUE};
+    struct translator *translator = arg;
+
+    for (enum part part = KEY; part < PARTS; part++) {
+        struct bytes *bytes = part == KEY ? &record->key : &record->value;
+        bool is_same = (record->same & SAME[part]) != 0;
+        struct bytes header;
+
+        if (bytes->size < 0 ||
+            (translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN)) {
+            continue;
+        }
+        if (is_same && keeps_own(translator, part, input, record)) {
+            if (!translator->is_trial) {
+                *bytes = part == KEY ? own->key : own->value;
+            }
+            continue;
+        }
+        record->same &= ~SAME[part];
+        if (record->headers.size > 0 && find_header(record->headers, ID_HEADERS[part], &header)) {
+            drop_header(record, ID_HEADERS[part], made);
+        }
+        if (translator->out[part] == OUTPUT_REGISTRY &&
+            !write_part(translator, topic, part, bytes, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void translator_join(struct translator *translator, struct user_sql_run *run)
+{
+    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
+        translator->subjects[i].is_newest = false;
+    }
+    if (translator != NULL) {
+        run->write_row = write_row;
+        run->write_arg = translator;
+    }
+}
+
+bool translator_lacks(const struct translator *translator)
+{
+    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
+        if (translator->subjects[i].is_wanted) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool translator_learn(struct translator *translator, const struct patience *patience,
+                      struct err *err)
+{
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        struct subject *subject = &translator->subjects[i];
+        struct schema *schema;
+        char *name;
+        bool ok;
+
+        if (!subject->is_wanted) {
+            continue;
+        }
+        name = mem_print("%s-%s", subject->topic, PART_NAMES[subject->part]);
+        ok = schemas_latest(&translator->schemas, name, patience, &schema, &subject->id, err);
+        free(name);
+        if (!ok) {
+            return false;
+        }
+        schema_free(subject->schema);
+        subject->schema = schema;
+        subject->asked_ms = wait_now_ms();
+        subject->is_newest = true;
+        subject->is_wanted = false;
+    }
+    return true;
+}

@@ -1,0 +1,387 @@
+/* The sample is one batch, unless it has empty lines or is larger than batch.max.bytes. The time of
+ * a batch is the latest timestamp so far, so that the same sample always gives the same answer. */
+#include "parts/sql/trial.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "ledger/ledger_scratch.h"
+#include "ledger/record_json.h"
+#include "parts/sql/bad_records.h"
+#include "parts/sql/pipeline.h"
+#include "parts/sql/translator.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { REGISTRY_MS = 5000 }; /* somebody waits for the answer */
+
+static const struct patience PATIENCE = {.timeout_ms = REGISTRY_MS};
+
+struct trial {
+    const struct config *config;
+    struct ledger *ledger;
+    struct user_sql *sql;
+    struct translator *translator;
+    struct record_json *json;
+    FILE *in;
+    FILE *out;
+
+    char *line;
+    size_t room;
+    int64_t line_number;
+    int64_t timestamp_ms; /* of the last record */
+    bool is_warned;       /* of unknown fields */
+    int64_t read, sent, set_aside, rows_changed;
+
+    struct batch batch; /* its ranges stay from batch to batch */
+    struct records records;
+    int64_t *lines; /* of the records */
+    struct outbox outbox;
+    struct user_sql_run run;
+    char *default_topic;
+};
+
+/* ---- opening ---- */
+
+static int compare_inputs(const void *a, const void *b)
+{
+    return strcmp(((const struct definition_input *)a)->topic,
+                  ((const struct definition_input *)b)->topic);
+}
+
+static void define(const struct config *config, struct definition *definition_out)
+{
+    size_t count = config->input_topics.count;
+    struct definition_input *inputs = mem_array(count, sizeof(*inputs));
+
+    for (size_t i = 0; i < count; i++) {
+        inputs[i] = (struct definition_input){
+            .topic = mem_text(config->input_topics.items[i]),
+            .output = DEFINITION_SQL,
+            .error_topic = config_topic_name(config->error_topic, config->input_topics.items[i]),
+        };
+    }
+    qsort(inputs, count, sizeof(*inputs), compare_inputs);
+    *definition_out = (struct definition){
+        .on_bad_record = config->on_bad_record, .inputs = inputs, .input_count = count};
+}
+
+static bool trial_open(struct trial *trial, bool whole, struct err *err)
+{
+    const struct config *config = trial->config;
+
+    return ledger_scratch_open(config->ledger_path, config->job_name, whole, &trial->ledger, err) &&
+           pipeline_open(config, trial->ledger, 0, &trial->sql, err) &&
+           translator_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL,
+                           &trial->translator, err);
+}
+
+static void trial_close(struct trial *trial)
+{
+    user_sql_drop_asides(&trial->run);
+    outbox_deinit(&trial->outbox);
+    records_deinit(&trial->records);
+    batch_deinit(&trial->batch);
+    translator_close(trial->translator);
+    record_json_close(trial->json);
+    user_sql_close(trial->sql);
+    ledger_close(trial->ledger);
+    free(trial->default_topic);
+    free(trial->lines);
+    free(trial->line);
+}
+
+/* The SQL that output.table stands for, for whoever wants to go on from there. */
+static bool print_text(const struct trial *trial, FILE *out, struct err *err)
+{
+    struct user_sql_text source;
+    char *text = pipeline_text(trial->config, trial->ledger, &source, err);
+    char *rest = text;
+    const char *line;
+
+    while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
+        fprintf(out, "#| %s\n", line);
+    }
+    free(text);
+    return text != NULL;
+}
+
+bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *sends_rows_out,
+                 struct err *err)
+{
+    struct trial trial = {.config = config};
+    bool ok = trial_open(&trial, false, err) &&
+              ledger_scratch_print_events(trial.ledger, out, err) &&
+              (config->output_table == NULL || !show_sql || print_text(&trial, out, err));
+
+    *sends_rows_out = ok && user_sql_sends(trial.sql);
+    trial_close(&trial);
+    return ok;
+}
+
+/* ---- the sample ---- */
+
+static bool refuse_line(const struct trial *trial, struct err *err, const char *why)
+{
+    char words[ERR_TEXT_MAX];
+
+    snprintf(words, sizeof(words), "%s", why); /* `why` may be err's own text */
+    return err_set(err, ERR_FAILED, 0, "standard input, line %" PRId64 ": %s", trial->line_number,
+                   words);
+}
+
+/* The partition's range, which is added if it isn't there. */
+static size_t range_of(struct trial *trial, uint32_t input, int32_t partition)
+{
+    struct batch *batch = &trial->batch;
+    size_t at = 0;
+
+    while (at < batch->range_count &&
+           (batch->ranges[at].input < input ||
+            (batch->ranges[at].input == input && batch->ranges[at].partition < partition))) {
+        at++;
+    }
+    if (at < batch->range_count && batch->ranges[at].input == input &&
+        batch->ranges[at].partition == partition) {
+        return at;
+    }
+    batch->ranges = mem_grow(batch->ranges, batch->range_count + 1, sizeof(*batch->ranges));
+    memmove(&batch->ranges[at + 1], &batch->ranges[at],
+            (batch->range_count - at) * sizeof(*batch->ranges));
+    batch->ranges[at] = (struct range){.input = input, .partition = partition};
+    batch->range_count++;
+    for (size_t i = 0; i < trial->records.count; i++) {
+        trial->records.items[i].range += trial->records.items[i].range >= at;
+    }
+    return at;
+}
+
+/* Once: mostly all lines have the same fields. */
+static void warn_of_fields(struct trial *trial, const struct record_line *line)
+{
+    if (line->unknown[0] != '\0' && !trial->is_warned) {
+        trial->is_warned = true;
+        log_warning("standard input, line %" PRId64 ": left out, as a record has no such field: "
+                    "%s. It has topic, partition, offset, ts (its time in ms), headers, key and "
+                    "payload",
+                    trial->line_number, line->unknown);
+    }
+}
+
+/* What the line leaves out: the first input topic, partition 0, the next offset, the time of the
+ * record before. */
+static bool add_record(struct trial *trial, const struct record_line *line, struct err *err)
+{
+    const char *topic = line->topic != NULL ? line->topic : trial->config->input_topics.items[0];
+    int64_t partition = line->partition < 0 ? 0 : line->partition;
+    int input = definition_find_input(&trial->batch.definition, topic);
+    struct input_record record = {
+        .key = line->key, .value = line->value, .headers = line->headers, .offset = line->offset};
+    struct range *range;
+
+    if (input < 0) {
+        return refuse_line(trial, err, "its `topic` isn't in input.topics");
+    }
+    if (partition >= PARTITIONS_MAX) {
+        return refuse_line(trial, err, "its `partition` can't be");
+    }
+    record.range = (uint32_t)range_of(trial, (uint32_t)input, (int32_t)partition);
+    range = &trial->batch.ranges[record.range];
+    if (line->offset < 0) {
+        record.offset = range->until;
+    }
+    if (record.offset < range->until) {
+        return refuse_line(trial, err, "offsets must ascend in each partition");
+    }
+    range->until = record.offset + 1;
+    if (line->timestamp_ms >= 0) {
+        trial->timestamp_ms = line->timestamp_ms;
+    }
+    record.timestamp_ms = line->is_timeless ? -1 : trial->timestamp_ms;
+    if (trial->run.time_ms < record.timestamp_ms) {
+        trial->run.time_ms = record.timestamp_ms;
+    }
+    records_add(&trial->records, &record);
+    trial->lines = mem_grow(trial->lines, trial->records.count, sizeof(*trial->lines));
+    trial->lines[trial->records.count - 1] = trial->line_number;
+    return line->is_json || translator_read(trial->translator, &trial->records,
+                                            trial->records.count - 1, &PATIENCE, err);
+}
+
+/* The lines as records_sort puts the records. */
+static void sort_lines(struct trial *trial)
+{
+    const struct records *records = &trial->records;
+    size_t *next = mem_array(trial->batch.range_count + 1, sizeof(*next)); /* of each range */
+    int64_t *sorted = mem_array(records->count, sizeof(*sorted));
+
+    for (size_t i = 0; i < records->count; i++) {
+        next[records->items[i].range + 1]++;
+    }
+    for (size_t range = 0; range < trial->batch.range_count; range++) {
+        next[range + 1] += next[range];
+    }
+    for (size_t i = 0; i < records->count; i++) {
+        sorted[next[records->items[i].range]++] = trial->lines[i];
+    }
+    free(next);
+    free(trial->lines);
+    trial->lines = sorted;
+}
+
+/* Reads until an empty line, until the batch is full, or the sample ends. */
+static bool read_batch(struct trial *trial, struct err *err)
+{
+    size_t size_max = (size_t)trial->config->batch_max_bytes;
+
+    records_deinit(&trial->records);
+    while (trial->records.count == 0 || records_size(&trial->records) < size_max) {
+        struct record_line line;
+        const char *text;
+        const char *fault;
+        ssize_t size;
+        size_t at;
+
+        errno = 0;
+        size = getline(&trial->line, &trial->room, trial->in);
+        if (size < 0) {
+            break;
+        }
+        trial->line_number++;
+        fault = text_fault(trial->line, (size_t)size, &at);
+        if (fault != NULL) {
+            return refuse_line(trial, err, fault);
+        }
+        text = trial->line + text_mark(trial->line, (size_t)size);
+        if (text[strspn(text, " \t\r\n")] == '\0') {
+            if (trial->records.count > 0) {
+                break;
+            }
+            continue;
+        }
+        if (!record_json_read(trial->json, text, &line, err)) {
+            return refuse_line(trial, err, err->text);
+        }
+        warn_of_fields(trial, &line);
+        if (!add_record(trial, &line, err)) {
+            return false;
+        }
+    }
+    sort_lines(trial);
+    records_sort(&trial->records, trial->batch.range_count);
+    return ferror(trial->in) == 0 ||
+           err_set(err, ERR_FAILED, errno, "cannot read standard input: %s", strerror(errno));
+}
+
+/* ---- running ---- */
+
+static bool run_once(struct trial *trial, struct err *err)
+{
+    if (!ledger_begin(trial->ledger, err)) {
+        return false;
+    }
+    if (!pipeline_run(trial->config, trial->ledger, trial->sql, &trial->run, err) ||
+        translator_lacks(trial->translator)) {
+        ledger_rollback(trial->ledger);
+        return false;
+    }
+    return ledger_commit(trial->ledger, err);
+}
+
+static bool run_batch(struct trial *trial, struct err *err)
+{
+    trial->run.limit = trial->records.count;
+    trial->run.lines = trial->lines;
+    trial->run.memory_max = trial->config->memory_max_bytes + ledger_scratch_memory();
+    user_sql_drop_asides(&trial->run);
+    translator_join(trial->translator, &trial->run);
+    while (!run_once(trial, err)) {
+        if (!(translator_lacks(trial->translator)
+                  ? translator_learn(trial->translator, &PATIENCE, err)
+                  : err->kind == ERR_CONTENT &&
+                        bad_records_set_aside(trial->config, trial->ledger, trial->sql, &trial->run,
+                                              err))) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < trial->outbox.count; i++) {
+        const struct outbox_record *record = &trial->outbox.items[i];
+
+        *(record->reason == NULL ? &trial->sent : &trial->set_aside) += 1;
+        if (!record_json_write(trial->json, trial->outbox.topics[record->topic], record, trial->out,
+                               err)) {
+            return false;
+        }
+    }
+    trial->read += (int64_t)trial->records.count;
+    trial->rows_changed += trial->run.rows_changed;
+    return true;
+}
+
+/* For people: SQL that passes nothing on looks as if it hadn't run. */
+static void sum_up(const struct trial *trial)
+{
+    bool is_nothing = trial->sent + trial->set_aside + trial->rows_changed == 0;
+    char *text =
+        mem_print("records read: %" PRId64 ", sent: %" PRId64 ", set aside: %" PRId64
+                  "; rows written in tables: %" PRId64 "%s\n",
+                  trial->read, trial->sent, trial->set_aside, trial->rows_changed,
+                  is_nothing ? "\nIf that should be more, look at the names of fields: one "
+                               "that a record doesn't have is NULL"
+                             : "");
+
+    log_write(text, strlen(text));
+    free(text);
+}
+
+static bool run_all(struct trial *trial, struct err *err)
+{
+    do {
+        if (!read_batch(trial, err)) {
+            return false;
+        }
+        if (trial->records.count > 0 && !run_batch(trial, err)) {
+            return false;
+        }
+    } while (trial->records.count > 0);
+    return trial->batch.range_count > 0 ||
+           err_set(err, ERR_FAILED, 0,
+                   "standard input has no records: kcat -C -J writes them as they are needed");
+}
+
+bool trial_run(const struct config *config, FILE *in, FILE *out, struct err *err)
+{
+    struct trial trial = {.config = config, .in = in, .out = out};
+    bool ok;
+
+    if (config->input_patterns.count > 0) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "--try needs the names of topics, not the regular expression '%s': add --set "
+            "input.topics=NAME",
+            config->input_patterns.items[0]);
+    }
+    define(config, &trial.batch.definition);
+    trial.default_topic = pipeline_default_topic(config);
+    trial.run = (struct user_sql_run){
+        .batch = &trial.batch,
+        .records = &trial.records,
+        .default_topic = trial.default_topic,
+        .two_clusters = config->two_clusters,
+        .outbox = &trial.outbox,
+    };
+    ok = trial_open(&trial, true, err) && record_json_open(trial.ledger, &trial.json, err) &&
+         ledger_scratch_mark(trial.ledger, err) && run_all(&trial, err) &&
+         ledger_scratch_print_rows(trial.ledger, out, err);
+    if (ok && (fflush(out) != 0 || ferror(out) != 0)) {
+        ok = err_set(err, ERR_FAILED, errno, "cannot write the answer: %s", strerror(errno));
+    }
+    if (ok) {
+        sum_up(&trial);
+    }
+    trial_close(&trial);
+    return ok;
+}
