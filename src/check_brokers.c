@@ -13,15 +13,15 @@
 #include "config/config_format.h"
 #include "config/config_inputs.h"
 #include "config/config_tools.h"
+#include "core/transaction.h"
 #include "kafka/client.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/sql/pipeline.h"
-#include "parts/sql/schemas.h"
-#include "core/transaction.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
+#include "parts/sql/pipeline.h"
+#include "parts/sql/schemas.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -83,7 +83,7 @@ static bool find_topics(struct check *check, struct config *config, struct err *
         !ledger_open_to_read(config->ledger_path, &ledger, &trouble)) {
         ledger = NULL;
     }
-    ok = topics_patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
+    ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
     ledger_close(ledger);
     if (ok && config->input_topics.count == 0) {
         check_say(check, "input", config->input_patterns.items[0],
@@ -418,7 +418,7 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
     ok = client_new_admins(config, check.admin, err) && find_topics(&check, config, err);
     check.default_topic = ok && sends_rows ? pipeline_default_topic(config) : NULL;
     ok = ok && ask_topics(&check, err) &&
-         topics_clusters_check_own(config, check.admin, &check.patience, err);
+         clusters_check_own(config, check.admin, &check.patience, err);
     if (ok) {
         for (enum side side = 0; side < (config->two_clusters ? SIDES : SIDE_OUTPUTS); side++) {
             check_say(&check, "brokers",

@@ -2,10 +2,9 @@
 #include "check_internal.h"
 
 #include "base/mem.h"
-#include "config/config_tools.h"
+#include "core/ownership.h"
 #include "kafka/group_offsets.h"
 #include "ledger/ledger.h"
-#include "core/ownership.h"
 #include "parts/clusters/clusters.h"
 
 #include <errno.h>
@@ -163,7 +162,7 @@ void check_ledger(struct check *check)
     }
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||
-        !topics_clusters_check_ledger(check->config, check->admin, ledger, &err) ||
+        !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
         !check_read_inputs(check, ledger, &err) || !check_losses(check, ledger, &err)) {
         check_fault(check, "%s", err.text);
     }

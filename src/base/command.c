@@ -34,7 +34,7 @@ struct command {
 };
 
 /* The child gets none of our files and no blocked signal. */
-static int spawn(struct command *command, const char *line, const int ends[STREAMS])
+static int command_spawn(struct command *command, const char *line, const int ends[STREAMS])
 {
     char *const argv[] = {(char[]){"sh"}, (char[]){"-c"}, mem_text(line), NULL};
     posix_spawn_file_actions_t files;
@@ -64,7 +64,7 @@ static int spawn(struct command *command, const char *line, const int ends[STREA
     return cause;
 }
 
-static bool start(struct command *command, const char *line, struct err *err)
+static bool command_start(struct command *command, const char *line, struct err *err)
 {
     int ends[STREAMS] = {-1, -1};
     int cause = 0;
@@ -79,7 +79,7 @@ static bool start(struct command *command, const char *line, struct err *err)
         command->fds[i] = pipe_ends[0];
         ends[i] = pipe_ends[1];
     }
-    cause = cause != 0 ? cause : spawn(command, line, ends);
+    cause = cause != 0 ? cause : command_spawn(command, line, ends);
     for (size_t i = 0; i < STREAMS; i++) {
         if (ends[i] >= 0) {
             close(ends[i]);
@@ -90,7 +90,7 @@ static bool start(struct command *command, const char *line, struct err *err)
 }
 
 /* Takes a piece of what has come. What is too much is read, too, and forgotten. */
-static void take(struct command *command, size_t stream)
+static void command_take(struct command *command, size_t stream)
 {
     char piece[PIECE];
     ssize_t got = read(command->fds[stream], piece, sizeof(piece));
@@ -108,7 +108,7 @@ static void take(struct command *command, size_t stream)
 }
 
 /* False: the time is over. */
-static bool read_all(struct command *command)
+static bool command_read_all(struct command *command)
 {
     while (command->fds[PRINTED] >= 0 || command->fds[COMPLAINTS] >= 0) {
         struct pollfd fds[STREAMS] = {{.fd = command->fds[PRINTED], .events = POLLIN},
@@ -123,7 +123,7 @@ static bool read_all(struct command *command)
         }
         for (size_t i = 0; i < STREAMS; i++) {
             if (fds[i].revents != 0) {
-                take(command, i);
+                command_take(command, i);
             }
         }
     }
@@ -157,7 +157,7 @@ static const char *last_line(char *text)
     return line;
 }
 
-static bool judge(int status, char *complaints, struct err *err)
+static bool command_judge(int status, char *complaints, struct err *err)
 {
     int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
     const char *why = complaints != NULL ? last_line(complaints) : "it printed no reason";
@@ -171,15 +171,15 @@ bool command_run(const char *line, int64_t timeout_ms, char **printed_out, struc
 {
     struct command command = {.fds = {-1, -1}, .end_ms = wait_now_ms() + timeout_ms};
     int status;
-    bool done = start(&command, line, err);
+    bool done = command_start(&command, line, err);
 
-    if (done && !(read_all(&command) && await_end(&command, &status))) {
+    if (done && !(command_read_all(&command) && await_end(&command, &status))) {
         done =
             err_set(err, ERR_TEMPORARY, 0, "hasn't ended within %" PRId64 " s", timeout_ms / 1000);
         kill(-command.child, SIGKILL);
         (void)waitpid(command.child, &status, 0);
     } else {
-        done = done && judge(status, command.texts[COMPLAINTS], err);
+        done = done && command_judge(status, command.texts[COMPLAINTS], err);
     }
     if (done) {
         *printed_out = text_trimmed(command.texts[PRINTED] != NULL ? command.texts[PRINTED] : "");

@@ -22,6 +22,24 @@ char *mem_text(const char *text);
 /* Prints into a new text; the caller frees it. */
 char *mem_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Many small pieces that are freed together. An arena belongs to one thread at a time. */
+struct arena_chunk;
+
+/* Zero at first. */
+struct arena {
+    struct arena_chunk *last;
+    char *at;     /* in the last chunk */
+    size_t left;  /* behind `at` */
+    size_t taken; /* bytes of all pieces */
+};
+
+/* A copy of the bytes, with a zero byte behind it. Not aligned. `bytes` may be NULL if size is
+ * 0. */
+char *arena_copy(struct arena *arena, const void *bytes, size_t size);
+
+/* Frees every piece and leaves the arena as it was at first. */
+void arena_free(struct arena *arena);
+
 /* Returns freed memory to the system now, except what other threads keep for themselves. Takes
  * about a millisecond. */
 void mem_trim(void);

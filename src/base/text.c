@@ -12,7 +12,7 @@ enum { MIB = 1 << 20, FIRST_ROOM = 4096 };
 static const char UNKNOWN[] = "\xef\xbf\xbd"; /* U+FFFD */
 
 /* The size of the letter at `text`, and its number in Unicode; 0 = the bytes are none. */
-static size_t decode(const char *text, size_t size, uint32_t *letter_out)
+static size_t text_letter(const char *text, size_t size, uint32_t *letter_out)
 {
     static const uint32_t LEAST[] = {0, 0, 0x80, 0x800, 0x10000};
     const unsigned char *bytes = (const unsigned char *)text;
@@ -48,7 +48,7 @@ size_t text_valid(const char *text, size_t size)
     uint32_t letter;
 
     while (at < size && length > 0) {
-        length = decode(text + at, size - at, &letter);
+        length = text_letter(text + at, size - at, &letter);
         at += length;
     }
     return at;
@@ -84,7 +84,7 @@ const char *text_hidden(const char *text, size_t size)
 
     for (size_t at = 0; at < size && name == NULL;) {
         uint32_t letter = 0;
-        size_t length = decode(text + at, size - at, &letter);
+        size_t length = text_letter(text + at, size - at, &letter);
 
         name = name_hidden(letter);
         at += length > 0 ? length : 1;
@@ -99,7 +99,7 @@ void text_trim(const char **begin, const char **end)
 
     for (const char *at = *begin; at < *end;) {
         uint32_t letter = 0;
-        size_t length = decode(at, (size_t)(*end - at), &letter);
+        size_t length = text_letter(at, (size_t)(*end - at), &letter);
         bool blank = isspace((unsigned char)*at) || name_hidden(letter) != NULL;
 
         if (!blank && !begun) {
@@ -166,8 +166,8 @@ const char *text_fault(const char *text, size_t size, size_t *at_out)
     return "a zero byte: this isn't a text file";
 }
 
-static bool refuse(const char *name, const char *text, size_t at, const char *fault,
-                   struct err *err)
+static bool text_refuse(const char *name, const char *text, size_t at, const char *fault,
+                        struct err *err)
 {
     int line = 1;
 
@@ -210,7 +210,7 @@ bool text_read(FILE *file, const char *name, size_t mib_max, char **text_out, si
                ? err_set(err, ERR_SETTINGS, errno, "can't read '%s': %s", name, strerror(errno))
            : size > mib_max * MIB
                ? err_set(err, ERR_SETTINGS, 0, "'%s' is larger than %zu MiB", name, mib_max)
-               : fault == NULL || refuse(name, text, at, fault, err);
+               : fault == NULL || text_refuse(name, text, at, fault, err);
     if (!good) {
         free(text);
         return false;
@@ -235,7 +235,7 @@ static const char *show_letter(const char **at, const char *end, char made[5], s
 {
     const char *letter = *at;
     uint32_t number = 0;
-    size_t length = decode(letter, (size_t)(end - letter), &number);
+    size_t length = text_letter(letter, (size_t)(end - letter), &number);
 
     *at += length > 0 ? length : 1;
     *size_out = length;
@@ -260,7 +260,7 @@ static size_t clean_part(const char *text, size_t size)
     uint32_t letter = 0;
     size_t length;
 
-    while (at < size && (length = decode(text + at, size - at, &letter)) > 0 &&
+    while (at < size && (length = text_letter(text + at, size - at, &letter)) > 0 &&
            !is_control(letter)) {
         at += length;
     }
@@ -293,4 +293,62 @@ void text_clean(char *text, size_t room)
     }
     text[used] = '\0';
     free(rest);
+}
+
+/* Every other character of ASCII means something to some shell. */
+static bool is_plain_for_shells(const char *text)
+{
+    static const char PLAIN[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+                                "%+,-./:=@_";
+
+    for (const char *at = text; *at != '\0'; at++) {
+        if ((unsigned char)*at < 0x80 && strchr(PLAIN, *at) == NULL) {
+            return false;
+        }
+    }
+    return *text != '\0';
+}
+
+char *text_shell_word(const char *text)
+{
+    static const char QUOTE[] = "'\\''"; /* ends the quotes, and begins them again */
+    char *word;
+    char *to;
+
+    if (is_plain_for_shells(text)) {
+        return mem_text(text);
+    }
+    word = mem_zero(strlen(text) * strlen(QUOTE) + sizeof("''"));
+    to = word;
+    *to++ = '\'';
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == '\'') {
+            memcpy(to, QUOTE, strlen(QUOTE));
+            to += strlen(QUOTE);
+        } else {
+            *to++ = *at;
+        }
+    }
+    *to = '\'';
+    return word;
+}
+
+const char *text_shown(const char *text, char shown[TEXT_SHOWN_SIZE])
+{
+    size_t used = (size_t)err_fit(text, TEXT_SHOWN_SIZE - 4);
+
+    for (size_t i = 0; i < used; i++) {
+        shown[i] = (char)(iscntrl((unsigned char)text[i]) ? '?' : text[i]);
+    }
+    if (text[used] != '\0') {
+        memcpy(shown + used, "...", 3);
+        used += 3;
+    }
+    shown[used] = '\0';
+    return shown;
+}
+
+int text_compare(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }

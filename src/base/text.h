@@ -41,6 +41,20 @@ void text_trim(const char **begin, const char **end);
 /* The text without both; the caller frees it. */
 char *text_trimmed(const char *text);
 
+/* The text as a shell reads it back, for commands that messages print: in quotes if it needs them.
+ * The caller frees it. */
+char *text_shell_word(const char *text);
+
+/* For qsort and bsearch over an array of texts. */
+int text_compare(const void *a, const void *b);
+
+enum { TEXT_SHOWN_SIZE = 100 };
+
+/* A text from outside (a name, a value, a word of an input file) as it may stand in a message:
+ * copies it to `shown`, with '?' for control characters. One that is too long is cut and ends in
+ * "...". Returns `shown`. */
+const char *text_shown(const char *text, char shown[TEXT_SHOWN_SIZE]);
+
 enum { TEXT_CLEAN_GROWTH = 4 }; /* a byte becomes as many at most */
 
 /* Makes a text fit for logs, terminals and JSON, in its own `room` (with the zero byte): line ends

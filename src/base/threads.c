@@ -7,7 +7,7 @@
 #include "base/threads.h"
 
 #include "base/control_group.h"
-#include "base/shell_word.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -52,7 +52,7 @@ static void describe_group(const struct full_group *group, char *text, size_t si
         return;
     }
     if (kind != NULL && (strcmp(kind, ".service") == 0 || strcmp(kind, ".slice") == 0)) {
-        char *word = shell_word(unit); /* systemd writes a '-' of an instance as \x2d */
+        char *word = text_shell_word(unit); /* systemd writes a '-' of an instance as \x2d */
 
         snprintf(text + used, size - (size_t)used, "systemctl set-property %s TasksMax=%" PRId64,
                  word, group->most + MORE_TASKS);

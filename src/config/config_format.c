@@ -60,17 +60,10 @@ bool config_format_read(const char *text, struct config_format *format_out)
 
 /* ---- with the other settings ---- */
 
-static const char *origin_of(const struct config *config, const char *name)
-{
-    const struct config_given *given = config_row_given(config, config_row(name));
-
-    return given->origin != NULL ? given->origin : "default";
-}
-
 static bool check_url(const struct config *config, struct err *err)
 {
     const char *url = config->registry.url;
-    const char *origin = origin_of(config, "schema.registry.url");
+    const char *origin = config_row_origin(config, "schema.registry.url");
 
     for (const char *at = url; at != NULL && *at != '\0';) {
         size_t size = strcspn(at, ",");
@@ -110,12 +103,12 @@ static bool check_without_sql(const struct config *config, struct err *err)
                        "%s: %s = registry is for what SQL sends, and there is no pipeline.sql. "
                        "Without SQL, records leave with the bytes that they came with, and so in "
                        "the format of the input: leave this setting out",
-                       origin_of(config, output), output);
+                       config_row_origin(config, output), output);
     }
     if (input != NULL) {
         log_notice("%s: %s has no effect without SQL: records are copied with the bytes that they "
                    "have",
-                   origin_of(config, input), input);
+                   config_row_origin(config, input), input);
     }
     return true;
 }
@@ -149,7 +142,7 @@ bool config_format_check(const struct config *config, struct err *err)
     if (!is_asked && config->registry.url != NULL) {
         log_warning("%s: schema.registry.url isn't used, since no format is registry. Shall it be "
                     "value.format = registry?",
-                    origin_of(config, "schema.registry.url"));
+                    config_row_origin(config, "schema.registry.url"));
     }
     return check_url(config, err);
 }

@@ -1,8 +1,8 @@
 #include "config/config_inputs.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "config/config_list.h"
-#include "config/config_shown.h"
 
 #include <regex.h>
 #include <stdlib.h>
@@ -58,8 +58,8 @@ static int compile(const char *pattern, regex_t *regex_out)
 
 bool config_inputs_check_pattern(const char *pattern, struct err *err)
 {
-    char shown[CONFIG_SHOWN_SIZE];
-    char why[CONFIG_SHOWN_SIZE];
+    char shown[TEXT_SHOWN_SIZE];
+    char why[TEXT_SHOWN_SIZE];
     regex_t regex;
     int code = compile(pattern, &regex);
 
@@ -71,7 +71,7 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
     return err_set(err, ERR_SETTINGS, 0,
                    "'%s' isn't a regular expression: %s. (A comma ends it, and begins the next "
                    "topic)",
-                   config_shown(pattern, shown), why);
+                   text_shown(pattern, shown), why);
 }
 
 void config_inputs_split(struct config *config)

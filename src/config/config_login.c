@@ -116,14 +116,14 @@ struct side_login {
     const char *prefix;
 };
 
-static const char *value_of(const struct side_login *login, const char *name)
+static const char *login_value(const struct side_login *login, const char *name)
 {
     return config_client_connection(login->config, login->side, name);
 }
 
 /* "FILE:LINE: output.NAME: what" about a setting that is there. */
-static bool refuse(const struct side_login *login, const char *name, const char *what,
-                   struct err *err)
+static bool login_refuse(const struct side_login *login, const char *name, const char *what,
+                         struct err *err)
 {
     const struct config *config = login->config;
     const enum config_client client = login->side == SIDE_OUTPUTS ? CONFIG_OUTPUTS : CONFIG_BOTH;
@@ -142,24 +142,24 @@ static bool refuse(const struct side_login *login, const char *name, const char 
 
 static bool check_endpoint(const struct side_login *login, struct err *err)
 {
-    const char *endpoint = value_of(login, ENDPOINT);
+    const char *endpoint = login_value(login, ENDPOINT);
     static const char *const NEEDED[] = {CLIENT_ID, CLIENT_SECRET};
 
     if (endpoint == NULL) {
-        return refuse(login, "sasl.mechanisms",
-                      "is OAUTHBEARER: where does the token come from? Set " ENDPOINT ", " CLIENT_ID
-                      " and " CLIENT_SECRET ", or " COMMAND,
-                      err);
+        return login_refuse(login, "sasl.mechanisms",
+                            "is OAUTHBEARER: where does the token come from? Set " ENDPOINT
+                            ", " CLIENT_ID " and " CLIENT_SECRET ", or " COMMAND,
+                            err);
     }
     if (strncasecmp(endpoint, "https://", 8) != 0 && strncasecmp(endpoint, "http://", 7) != 0) {
-        return refuse(login, ENDPOINT, "must begin with https:// (or http://)", err);
+        return login_refuse(login, ENDPOINT, "must begin with https:// (or http://)", err);
     }
     for (size_t i = 0; i < sizeof(NEEDED) / sizeof(NEEDED[0]); i++) {
-        if (value_of(login, NEEDED[i]) == NULL) {
+        if (login_value(login, NEEDED[i]) == NULL) {
             char what[128];
 
             snprintf(what, sizeof(what), "needs %s%s, which isn't set", login->prefix, NEEDED[i]);
-            return refuse(login, ENDPOINT, what, err);
+            return login_refuse(login, ENDPOINT, what, err);
         }
     }
     return true;
@@ -168,43 +168,46 @@ static bool check_endpoint(const struct side_login *login, struct err *err)
 /* Whether there are credentials is seen at the start: they may be those of another machine. */
 static bool check_aws(const struct side_login *login, struct err *err)
 {
-    const char *region = value_of(login, "aws.region");
+    const char *region = login_value(login, "aws.region");
 
-    if (strcasecmp(value_of(login, "security.protocol"), "SASL_SSL") != 0) {
-        return refuse(login, "security.protocol",
-                      "must be SASL_SSL with " AWS_MSK_IAM ": who sees a token can use it", err);
+    if (strcasecmp(login_value(login, "security.protocol"), "SASL_SSL") != 0) {
+        return login_refuse(login, "security.protocol",
+                            "must be SASL_SSL with " AWS_MSK_IAM ": who sees a token can use it",
+                            err);
     }
     if (region != NULL &&
         (*region == '\0' ||
          region[strspn(region, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0')) {
-        return refuse(login, "aws.region", "must be the name of a region, as in eu-central-1", err);
+        return login_refuse(login, "aws.region", "must be the name of a region, as in eu-central-1",
+                            err);
     }
     return true;
 }
 
 static bool check_side(const struct side_login *login, struct err *err)
 {
-    const char *method = value_of(login, OAUTH "method");
-    const char *grant = value_of(login, OAUTH "grant.type");
-    const char *extensions = value_of(login, EXTENSIONS);
+    const char *method = login_value(login, OAUTH "method");
+    const char *grant = login_value(login, OAUTH "grant.type");
+    const char *extensions = login_value(login, EXTENSIONS);
 
     if (is_aws(login->config, login->side)) {
         return check_aws(login, err);
     }
     if (method != NULL && strcmp(method, "oidc") != 0 && strcmp(method, "default") != 0) {
-        return refuse(login, OAUTH "method", "must be oidc", err);
+        return login_refuse(login, OAUTH "method", "must be oidc", err);
     }
     if (grant != NULL && strcmp(grant, "client_credentials") != 0) {
-        return refuse(login, OAUTH "grant.type",
-                      "must be client_credentials; for another kind of grant, " COMMAND
-                      " can run a program that gets the token",
-                      err);
+        return login_refuse(login, OAUTH "grant.type",
+                            "must be client_credentials; for another kind of grant, " COMMAND
+                            " can run a program that gets the token",
+                            err);
     }
     if (extensions != NULL && !is_list_of_extensions(extensions)) {
-        return refuse(login, EXTENSIONS,
-                      "must be NAME=VALUE, with commas between several, and letters as names", err);
+        return login_refuse(login, EXTENSIONS,
+                            "must be NAME=VALUE, with commas between several, and letters as names",
+                            err);
     }
-    return value_of(login, COMMAND) != NULL || check_endpoint(login, err);
+    return login_value(login, COMMAND) != NULL || check_endpoint(login, err);
 }
 
 bool config_login_check(const struct config *config, struct err *err)

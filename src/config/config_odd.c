@@ -11,7 +11,7 @@
 #include <string.h>
 
 /* What is odd about the text, and what to do; NULL = nothing. */
-static const char *describe(const char *text, bool is_secret)
+static const char *odd_describe(const char *text, bool is_secret)
 {
     size_t size = strlen(text);
     const char *begin = text;
@@ -35,9 +35,9 @@ static const char *describe(const char *text, bool is_secret)
                                           : "isn't UTF-8 (is it Windows-1252?): save it as UTF-8";
 }
 
-static void warn(const char *origin, const char *name, const char *text, bool is_secret)
+static void odd_warn(const char *origin, const char *name, const char *text, bool is_secret)
 {
-    const char *odd = describe(text, is_secret);
+    const char *odd = odd_describe(text, is_secret);
 
     if (odd != NULL) {
         log_warning("%s: %s %s", origin, name, odd);
@@ -63,7 +63,7 @@ void config_odd_warn(const struct config *config)
         const struct config_given *given = config_row_given(config, &CONFIG_ROWS[i]);
 
         if (given->value != NULL && CONFIG_ROWS[i].type == CONFIG_TYPE_TEXT) {
-            warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
+            odd_warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
         }
     }
     for (size_t i = 0; i < config->kafka_count; i++) {
@@ -72,7 +72,7 @@ void config_odd_warn(const struct config *config)
         if (config_names_is_number(config->names, setting->name)) {
             warn_of_rest(setting);
         } else {
-            warn(setting->origin, setting->written, setting->value, setting->hidden);
+            odd_warn(setting->origin, setting->written, setting->value, setting->hidden);
         }
     }
 }
@@ -83,7 +83,7 @@ char *config_odd_login(const struct config *config, enum side side)
 
     for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
         const char *value = config_client_connection(config, side, NAMES[i]);
-        const char *odd = value == NULL ? NULL : describe(value, true);
+        const char *odd = value == NULL ? NULL : odd_describe(value, true);
 
         if (odd != NULL) {
             return mem_print("%s %s", NAMES[i], odd);

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void swap(void *a, void *b, size_t size)
+static void renew_swap(void *a, void *b, size_t size)
 {
     char *left = a;
     char *right = b;
@@ -23,7 +23,7 @@ static void swap(void *a, void *b, size_t size)
     }
 }
 
-static void say(const char *name, const char *value, bool hidden, bool is_live)
+static void renew_say(const char *name, const char *value, bool hidden, bool is_live)
 {
     if (is_live) {
         log_notice("%s = %s from now on", name, hidden ? "[hidden]" : value);
@@ -40,13 +40,14 @@ static void renew_row(struct config *config, struct config *fresh, const struct 
     char *after = config_value_text(fresh, row);
 
     if (strcmp(before == NULL ? "" : before, after == NULL ? "" : after) != 0) {
-        say(row->name, after == NULL ? config_row_default(row) : after, now->hidden, row->is_live);
+        renew_say(row->name, after == NULL ? config_row_default(row) : after, now->hidden,
+                  row->is_live);
     }
     if (row->is_live) { /* some defaults yield where the same value, written out, doesn't */
-        swap((char *)config + row->offset, (char *)fresh + row->offset, row->size);
-        swap(given, now, sizeof(*given));
+        renew_swap((char *)config + row->offset, (char *)fresh + row->offset, row->size);
+        renew_swap(given, now, sizeof(*given));
         if (row->type == CONFIG_TYPE_CAPS) {
-            swap(&config->cap_count, &fresh->cap_count, sizeof(config->cap_count));
+            renew_swap(&config->cap_count, &fresh->cap_count, sizeof(config->cap_count));
         }
     }
     free(before);
@@ -55,7 +56,7 @@ static void renew_row(struct config *config, struct config *fresh, const struct 
 
 /* ---- settings of librdkafka ---- */
 
-static struct config_kafka *find(struct config *config, const struct config_kafka *wanted)
+static struct config_kafka *renew_find(struct config *config, const struct config_kafka *wanted)
 {
     const char *name = config_names_canonical(config->names, wanted->name);
 
@@ -80,21 +81,21 @@ static void renew_clients(struct config *config, struct config *fresh, bool *log
 {
     for (size_t i = 0; i < fresh->kafka_count; i++) {
         struct config_kafka *now = &fresh->kafka[i];
-        struct config_kafka *setting = find(config, now);
+        struct config_kafka *setting = renew_find(config, now);
 
         if (setting == NULL || strcmp(setting->value, now->value) != 0) {
             bool is_live = setting != NULL && is_login(now);
 
-            say(now->written, now->value, now->hidden, is_live);
+            renew_say(now->written, now->value, now->hidden, is_live);
             if (is_live) {
-                swap(&setting->value, &now->value, sizeof(setting->value));
+                renew_swap(&setting->value, &now->value, sizeof(setting->value));
                 *login_out = true;
             }
         }
     }
     for (size_t i = 0; i < config->kafka_count; i++) {
-        if (find(fresh, &config->kafka[i]) == NULL) {
-            say(config->kafka[i].written, "", false, false);
+        if (renew_find(fresh, &config->kafka[i]) == NULL) {
+            renew_say(config->kafka[i].written, "", false, false);
         }
     }
 }

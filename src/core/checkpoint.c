@@ -4,6 +4,7 @@
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "core/delivery_producer.h"
+#include "core/topics_outputs.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -49,7 +50,7 @@ static bool save_steps(void *arg, struct err *err)
         checkpoint_progress(&delivery->active->delivered, outputs, &progress_count);
     bool ok = ledger_save_progress(delivery->runtime->ledger, &delivery->active->plan, progress,
                                    progress_count, err) &&
-              topics_store_places(delivery->topics, err);
+              topics_outputs_store(delivery->topics, err);
 
     if (ok && failpoint("checkpoint-before-commit")) {
         ok = err_set(err, ERR_FAILED, 0, "failpoint");
@@ -66,7 +67,7 @@ bool checkpoint_save(struct delivery *delivery, struct err *err)
         !runtime_transaction(delivery->runtime, save_steps, delivery, err)) {
         return false;
     }
-    topics_places_stored(delivery->topics);
+    topics_outputs_stored(delivery->topics);
     return !failpoint("checkpoint-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
 }
 

@@ -1,4 +1,4 @@
-/* How far a batch is delivered, into the ledger and back from it (R8): so a recovery of a long
+/* How far a batch is delivered, into the ledger and back from it (R6): so a recovery of a long
  * batch has little to read. Main thread. */
 #ifndef CHECKPOINT_H
 #define CHECKPOINT_H

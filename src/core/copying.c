@@ -1,292 +1,319 @@
-/* One record of a batch on its way.
+/* The records of a plain copy.
  *
- * Nothing waits for a single record but these, which travel alone: the first record of an output
- * partition after a recovery (R5), and suspects, which a broker may refuse for their content (rule
- * C1). Each is handed over, sent and acknowledged before anything else is.
+ *     reader_take ─► messages of one range ─► relay_record ─► delivery.c
+ *                                                └ known to be delivered: left out
  *
- * The output topic's settings tell what to do with a record:
- *
- *     it fits           sent with others. If the request is refused, all its records are suspects.
- *     it may not fit    a suspect. If the broker refuses it: set aside, or the job stops.
- *     it doesn't fit    set aside without being sent. With on.bad.record=stop: a suspect.
- *
- * So only a broker's own refusal stops the job.
- *
- * A topic's settings may change at any time. Before a record is set aside unsent, they are asked
- * for again if they are older than SETTINGS_AGE_MS; without an answer the record is a suspect. A
- * topic that takes less than before refuses a request, and then its new settings count. */
+ * A record that its output may refuse, by the topic's settings, is the matter of parts/aside. */
 #include "core/copying.h"
 
 #include "base/failpoint.h"
-#include "base/wait.h"
+#include "base/mem.h"
+#include "config/config_client.h"
+#include "core/sent_record.h"
 #include "parts/aside/aside.h"
-#include "core/delivery_producer.h"
 #include "parts/positions/positions.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
-static rd_kafka_message_t *message_of(const struct taken *taken)
+enum { MEANWHILE_MS = 20 };
+
+/* ---- begin and end ---- */
+
+/* Below this offset the range is delivered. A record that was set aside goes to another output than
+ * those behind it, and may be missing there while they have arrived. */
+static int64_t find_missing(const struct delivery *delivery, size_t range)
 {
-    return taken->messages[taken->at];
+    const struct batch *batch = &delivery->active->plan;
+    const struct delivered *delivered = &delivery->active->delivered;
+    size_t first;
+    size_t reach;
+    int64_t lowest;
+
+    if (delivery->transaction != NULL) {
+        return active_batch_missing_from(delivery->active, range);
+    }
+    relay_reach(delivery->copying.relay, range, &first, &reach);
+    lowest = delivered_lowest(delivered, range, first, reach, batch->ranges[range].from);
+    for (size_t i = 0; i < batch->set_aside_count; i++) {
+        const struct set_aside_record *aside = &batch->set_aside[i];
+        int64_t output =
+            outputs_find(&delivery->topics->outputs, aside->error_topic, aside->error_partition);
+
+        if (aside->range == range && aside->offset < lowest &&
+            !delivered_has(delivered, range, (size_t)output, aside->offset, 0)) {
+            lowest = aside->offset;
+        }
+    }
+    return lowest;
 }
 
-static void take_next(struct delivery *delivery)
+static void copying_begin(struct delivery *delivery)
 {
-    struct taken *taken = &delivery->taken;
+    const struct runtime *runtime = delivery->runtime;
+    const struct topics *topics = delivery->topics;
+    const struct batch *batch = &delivery->active->plan;
+    struct copying *copying = &delivery->copying;
+    const struct relay_job job = {
+        .job = runtime->job_hash,
+        .uuid = runtime->identity->uuid,
+        .incarnation = runtime->incarnation,
+        .clusters = {topics->clusters[SIDE_INPUTS], topics->clusters[SIDE_OUTPUTS]},
+    };
 
-    delivery->positions[taken->range] = taken->offset + 1;
-    taken->at++;
-    taken->is_made = false;
-}
+    copying->relay = relay_new(batch, &topics->outputs, &job);
+    copying->view.compressed = config_compresses(runtime->config);
+    copying->positions = mem_array(batch->range_count, sizeof(*copying->positions));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        int64_t lowest = find_missing(delivery, i);
 
-static void drop(rd_kafka_headers_t *headers)
-{
-    if (headers != NULL) {
-        rd_kafka_headers_destroy(headers);
+        copying->positions[i] = lowest < batch->ranges[i].until ? lowest : batch->ranges[i].until;
+    }
+    if (copying->messages == NULL) {
+        copying->messages =
+            mem_array((size_t)runtime->config->fetch_max_records, sizeof(*copying->messages));
     }
 }
 
-/* ---- making the record ---- */
-
-/* Its error topic's partition, when the record was set aside; else where the relay sends it. */
-static size_t choose_output(const struct delivery *delivery, bool *set_aside_out)
+void copying_end(struct copying *copying)
 {
-    const struct taken *taken = &delivery->taken;
-    const struct set_aside_record *mark =
-        batch_find_set_aside(&delivery->active->plan, taken->range, taken->offset);
-
-    *set_aside_out = mark != NULL;
-    return mark != NULL ? (size_t)outputs_find(&delivery->topics->outputs, mark->error_topic,
-                                               mark->error_partition)
-                        : relay_output(delivery->relay, taken->range, message_of(taken));
+    for (; copying->at < copying->count; copying->at++) {
+        rd_kafka_message_destroy(copying->messages[copying->at]);
+    }
+    relay_free(copying->relay);
+    free(copying->positions);
+    free(copying->slice_from);
+    *copying = (struct copying){.messages = copying->messages, .clock = copying->clock};
 }
 
-static bool is_delivered(const struct delivery *delivery, size_t output)
+int64_t *copying_missing_from(struct delivery *delivery)
 {
-    const struct taken *taken = &delivery->taken;
+    int64_t *positions;
 
-    return delivery->active->recovered &&
-           delivered_has(&delivery->active->delivered, taken->range, output, taken->offset, 0);
+    copying_begin(delivery); /* a relay knows which outputs a range reaches */
+    positions = delivery->copying.positions;
+    delivery->copying.positions = NULL;
+    copying_end(&delivery->copying);
+    return positions;
 }
 
-/* Makes the record of the message taken last, and looks whether its output will take it. Makes none
- * if the output has it already. */
-static bool make_record(struct delivery *delivery, struct err *err)
+int64_t copying_position(const struct delivery *delivery, size_t range)
 {
-    struct taken *taken = &delivery->taken;
-    bool set_aside;
-    size_t output = choose_output(delivery, &set_aside);
-    struct output *place = &delivery->topics->outputs.items[output];
+    const struct copying *copying = &delivery->copying;
+    bool is_sent = copying->range != range || copying->at == copying->count;
 
-    if (is_delivered(delivery, output)) {
-        return true;
-    }
-    if (place->next < place->there) {
-        return positions_leave_out(delivery->topics, place, message_of(taken), err) &&
-               delivered_add(&delivery->active->delivered, taken->range, output, taken->offset, 0);
-    }
-    relay_record(delivery->relay, taken->range, output, message_of(taken), taken->text,
-                 &taken->record);
-    taken->record.reason = set_aside ? "refused by the output topic" : NULL;
-    taken->is_made = true;
-    taken->refusal.certainty = REFUSAL_NONE;
-    if (!set_aside) {
-        refusal_foresee(&taken->record, &taken->view, &taken->refusal);
-    }
-    return true;
+    return is_sent && delivery->reader->readings[range].done
+               ? delivery->active->plan.ranges[range].until
+               : copying->positions[range];
 }
+
+/* ---- messages ---- */
+
+/* What is known of the topic that the range's records go to. */
+static void look_at_output(const struct delivery *delivery, size_t range, struct refusal_view *view)
+{
+    const struct batch *batch = &delivery->active->plan;
+    uint32_t output = batch->definition.inputs[batch->ranges[range].input].output;
+
+    view->topic = failpoint_without("settings")
+                      ? NULL
+                      : topic_sides_find(&delivery->topics->metadata, SIDE_OUTPUTS,
+                                         batch->definition.outputs[output].topic);
+    view->wall_ms = clock_wall_ms(&delivery->runtime->clock);
+}
+
+/* Takes messages of the next range that has some. */
+static enum supplied take_messages(struct delivery *delivery, struct err *err)
+{
+    const struct reader *reader = delivery->reader;
+    struct copying *copying = &delivery->copying;
+    bool moved = false;
+    size_t done = 0;
+
+    if (copying->count > 0 && delivery->sent > 0 && failpoint("deliver-middle")) {
+        err_set(err, ERR_FAILED, 0, "failpoint");
+        return SUPPLIED_ERROR;
+    }
+    copying->at = copying->count = 0;
+    if (reader->is_paused) {
+        return SUPPLIED_NOT_YET;
+    }
+    for (size_t i = 0; i < reader->count; i++) {
+        copying->range = copying->turn++ % reader->count;
+        if (reader->readings[copying->range].done) {
+            done++;
+            continue;
+        }
+        if (!reader_take(delivery->reader, copying->range, copying->messages,
+                         (size_t)delivery->runtime->config->fetch_max_records, &copying->count,
+                         &moved, err)) {
+            return SUPPLIED_ERROR;
+        }
+        if (moved) {
+            look_at_output(delivery, copying->range, &copying->view);
+            return SUPPLIED_NONE;
+        }
+    }
+    if (done < reader->count) {
+        return SUPPLIED_NOT_YET;
+    }
+    source_fetch_slowly(reader->source);
+    return SUPPLIED_ALL;
+}
+
+static void leave_behind(struct delivery *delivery)
+{
+    struct copying *copying = &delivery->copying;
+
+    copying->positions[copying->range] = copying->messages[copying->at]->offset + 1;
+    copying->at++;
+    delivery->is_made = false;
+}
+
+/* ---- the record ---- */
 
 static bool refuse_circle(const struct delivery *delivery, struct err *err)
 {
-    const struct taken *taken = &delivery->taken;
+    const struct copying *copying = &delivery->copying;
     const struct batch *batch = &delivery->active->plan;
-    const struct range *range = &batch->ranges[taken->range];
-    const struct output *output = &delivery->topics->outputs.items[taken->record.output];
+    const struct range *range = &batch->ranges[copying->range];
+    const struct output *output = &delivery->topics->outputs.items[delivery->record.output];
     const char *topic = batch->definition.inputs[range->input].topic;
 
     err_set(err, ERR_DECISION, 0,
             "'%s'[%d] offset %" PRId64 " was made from a record of '%s' by another Oncesink "
             "job (its records have %s in the header), and this job writes to '%s': the two "
             "copy in a circle, without end. Stop one of them for good, then start the other",
-            topic, (int)range->partition, taken->offset, output->topic, taken->record.circle,
-            output->topic);
+            topic, (int)range->partition, copying->messages[copying->at]->offset, output->topic,
+            delivery->record.circle, output->topic);
     return err_about(err, topic);
 }
 
-/* ---- a record that is refused ---- */
-
-/* Sets the record aside; `err` says why it was refused. It stays taken, and is sent to its error
- * topic next. `headers`: its own, or NULL; takes them over. */
-static bool set_aside(struct delivery *delivery, rd_kafka_headers_t *headers, struct err *err)
+/* Makes the record of the next message. Makes none if its output has it already. */
+static bool make_record(struct delivery *delivery, struct err *err)
 {
-    struct taken *taken = &delivery->taken;
-    struct err refusal = *err;
+    struct copying *copying = &delivery->copying;
+    struct active_batch *active = delivery->active;
+    rd_kafka_message_t *message = copying->messages[copying->at];
+    const struct set_aside_record *aside =
+        batch_find_set_aside(&active->plan, copying->range, message->offset);
+    size_t output = aside != NULL ? (size_t)outputs_find(&delivery->topics->outputs,
+                                                         aside->error_topic, aside->error_partition)
+                                  : relay_output(copying->relay, copying->range, message);
+    struct output *to = &delivery->topics->outputs.items[output];
 
-    taken->is_made = false;
-    if (headers != NULL) {
-        rd_kafka_message_set_headers(message_of(taken), headers);
-    }
-    return dead_letter_refused(delivery, taken->range, message_of(taken), &refusal, err);
-}
-
-/* The record can't be sent: `err` says why. */
-static bool set_aside_unsent(struct delivery *delivery, struct err *err)
-{
-    struct taken *taken = &delivery->taken;
-    rd_kafka_headers_t *headers = taken->record.headers;
-
-    taken->record.headers = NULL;
-    return set_aside(delivery, headers, err);
-}
-
-/* The settings speak against the record. What do they say now? */
-static bool is_refused_unsent(struct delivery *delivery)
-{
-    struct taken *taken = &delivery->taken;
-
-    if (taken->refusal.certainty == REFUSAL_NONE ||
-        !topics_settings_are_fresh(delivery->topics, taken->view.topic)) {
-        return false;
-    }
-    taken->view.wall_ms = clock_wall_ms(&delivery->runtime->clock);
-    refusal_foresee(&taken->record, &taken->view, &taken->refusal);
-    return delivery->active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE &&
-           refusal_is_sure(&taken->refusal, &delivery->clock, wait_now_ms());
-}
-
-static bool refuse_unsent(struct delivery *delivery, struct err *err)
-{
-    const struct taken *taken = &delivery->taken;
-    const struct output *output = &delivery->topics->outputs.items[taken->record.output];
-
-    if (!delivery_producer_sync(delivery, true, err)) {
-        return false;
-    }
-    err_set(err, ERR_CONTENT, 0, "'%s'[%d] can't take it: %s", output->topic,
-            (int)output->partition, taken->refusal.why);
-    return set_aside_unsent(delivery, err);
-}
-
-/* ---- a record that travels alone ---- */
-
-static bool is_suspect(const struct delivery *delivery)
-{
-    const struct taken *taken = &delivery->taken;
-
-    if (taken->refusal.certainty != REFUSAL_NONE) {
+    if (active->recovered &&
+        delivered_has(&active->delivered, copying->range, output, message->offset, 0)) {
         return true;
     }
-    for (size_t i = 0; i < delivery->suspect_count; i++) {
-        const struct suspect *suspect = &delivery->suspects[i];
+    if (to->next < to->there) { /* R7 */
+        return positions_leave_out(delivery->topics, to, message, err) &&
+               delivered_add(&active->delivered, copying->range, output, message->offset, 0);
+    }
+    relay_record(copying->relay, copying->range, output, message, delivery->text,
+                 &delivery->record);
+    delivery->record.reason = aside != NULL ? "refused by the output topic" : NULL;
+    delivery->is_made = true;
+    return delivery->record.circle[0] == '\0' || refuse_circle(delivery, err);
+}
 
-        if (suspect->range == taken->range && suspect->output == taken->record.output) {
-            return taken->offset >= suspect->from && taken->offset <= suspect->until;
+/* Nothing in the settings of its output speaks against the record. Where that isn't plain,
+ * parts/aside looks closely. */
+static bool surely_fits(const struct copying *copying, struct output_record *record)
+{
+    const struct topic_info *topic = copying->view.topic;
+    int64_t age_ms = copying->view.wall_ms - record->timestamp_ms;
+
+    if (topic == NULL || record->reason != NULL) {
+        return true;
+    }
+    sent_record_complete(record);
+    return (topic->max_message_bytes < 0 ||
+            (int64_t)sent_record_cost(record, false) + PROVENANCE_TEXT_SIZE <=
+                topic->max_message_bytes) &&
+           (record->key != NULL || !topic->compacted) &&
+           (topic->log_append_time || record->timestamp_ms < 0 ||
+            (age_ms <= topic->timestamp_before_max_ms && -age_ms <= topic->timestamp_after_max_ms));
+}
+
+static enum supplied next_record(struct delivery *delivery, struct output_record **record_out,
+                                 struct err *err)
+{
+    struct copying *copying = &delivery->copying;
+
+    if (copying->at == copying->count) {
+        return take_messages(delivery, err);
+    }
+    if (!delivery->is_made) {
+        if (!make_record(delivery, err)) {
+            return SUPPLIED_ERROR;
         }
-    }
-    return false;
-}
-
-/* Before it is handed over. *headers_out: a copy of a suspect's headers, since the producer gets
- * those; NULL = none. */
-static bool prepare_lone(struct delivery *delivery, rd_kafka_headers_t **headers_out,
-                         struct err *err)
-{
-    const struct output_record *record = &delivery->taken.record;
-    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
-
-    if (!delivery_producer_sync(delivery, true, err)) {
-        return false;
-    }
-    if (!is_suspect(delivery)) {
-        return true;
-    }
-    if (!producer_drain(delivery->producer, &patience, err)) {
-        return false;
-    }
-    *headers_out = record->headers == NULL ? NULL : rd_kafka_headers_copy(record->headers);
-    return true;
-}
-
-/* The record was handed over: nothing else goes out until it is acknowledged. The refusal of a
- * suspect is its own, as nothing else was on its way. Takes `headers` over. */
-static bool await_lone(struct delivery *delivery, rd_kafka_headers_t *headers, struct err *err)
-{
-    struct taken *taken = &delivery->taken;
-    struct output *place = &delivery->topics->outputs.items[taken->record.output];
-    rd_kafka_message_t *message = message_of(taken);
-    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
-    bool suspect = is_suspect(delivery);
-    bool acknowledged;
-
-    delivery->lone_message = message;
-    taken->is_made = false;
-    delivery->sent++;
-    acknowledged = producer_drain(delivery->producer, &patience, err);
-    if (!acknowledged && suspect && delivery->lone_message == NULL && err->kind == ERR_PRODUCER &&
-        producer_is_broken_by_content(delivery->producer) &&
-        producer_is_drained(delivery->producer)) {
-        if (err->cause == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
-            refusal_clock_note(&delivery->clock, &taken->refusal, true, wait_now_ms());
+        if (!delivery->is_made) {
+            rd_kafka_message_destroy(copying->messages[copying->at]);
+            leave_behind(delivery);
+            return SUPPLIED_NONE;
         }
-        topics_ask_and_wait(delivery->topics); /* the settings may be new: for the next record */
-        return set_aside(delivery, headers, err);
+        copying->refusal.certainty = REFUSAL_NONE;
+        if (!surely_fits(copying, &delivery->record)) {
+            refusal_foresee(&delivery->record, &copying->view, &copying->refusal);
+        }
+        delivery->record.is_doubtful = copying->refusal.certainty != REFUSAL_NONE;
     }
-    drop(headers);
-    if (delivery->lone_message == NULL) {
-        rd_kafka_message_destroy(message);
+    if (delivery->record.is_doubtful && aside_is_sure(delivery)) {
+        return aside_put_unsent(delivery, err) ? SUPPLIED_NONE : SUPPLIED_ERROR;
     }
-    delivery->lone_message = NULL; /* still on its way: freed when it comes back */
-    take_next(delivery);
-    if (!acknowledged) {
-        return false;
-    }
-    refusal_clock_note(&delivery->clock, &taken->refusal, false, wait_now_ms());
-    place->alone = false;
-    return place->place == place->next || delivery->events.gap_seen(delivery->events.arg, err);
+    *record_out = &delivery->record;
+    return SUPPLIED_RECORD;
 }
 
-/* ---- one record ---- */
-
-bool delivery_record(struct delivery *delivery, bool *moved_out, struct err *err)
+static void record_sent(struct delivery *delivery, bool is_there)
 {
-    struct taken *taken = &delivery->taken;
-    rd_kafka_headers_t *headers = NULL;
-    enum producer_answer answer;
-    bool alone;
-
-    taken->offset = message_of(taken)->offset;
-    if (!taken->is_made && !make_record(delivery, err)) {
-        return false;
+    if (is_there && delivery->record.is_doubtful) {
+        aside_note_taken(delivery);
     }
-    if (!taken->is_made) {
-        rd_kafka_message_destroy(message_of(taken));
-        take_next(delivery);
-        *moved_out = true;
-        return true;
-    }
-    if (taken->record.circle[0] != '\0') {
-        return refuse_circle(delivery, err);
-    }
-    if (is_refused_unsent(delivery)) {
-        *moved_out = true;
-        return refuse_unsent(delivery, err);
-    }
-    alone = delivery->topics->outputs.items[taken->record.output].alone || is_suspect(delivery);
-    if (alone && !prepare_lone(delivery, &headers, err)) {
-        return false;
-    }
-    failpoint_delay_record();
-    answer = producer_add(delivery->producer, &taken->record, err);
-    *moved_out |= answer == PRODUCER_TAKEN || answer == PRODUCER_REFUSED;
-    if (answer == PRODUCER_TAKEN && alone) {
-        return await_lone(delivery, headers, err);
-    }
-    drop(headers);
-    if (answer == PRODUCER_TAKEN) {
-        delivery->sent++;
-        take_next(delivery);
-    } else if (answer == PRODUCER_REFUSED) {
-        return set_aside_unsent(delivery, err);
-    }
-    return answer != PRODUCER_BROKEN;
+    leave_behind(delivery);
 }
+
+static bool step_reader(struct delivery *delivery, struct err *err)
+{
+    const struct copying *copying = &delivery->copying;
+    bool is_idle = copying->at == copying->count && delivery->lone == NULL &&
+                   producer_in_flight(delivery->producer) == 0;
+    bool consumers_ended = false;
+    bool ok = reader_step(delivery->reader, is_idle, &consumers_ended, err);
+
+    if (consumers_ended) {
+        relay_forget_topics(copying->relay);
+    }
+    return ok;
+}
+
+static int wait_meanwhile(struct delivery *delivery)
+{
+    (void)delivery;
+    return MEANWHILE_MS;
+}
+
+static void find_origin(const struct delivery *delivery, const void *cookie,
+                        struct record_origin *origin_out)
+{
+    relay_origin(delivery->copying.relay, cookie, origin_out);
+}
+
+static void release_message(struct delivery *delivery, void *cookie)
+{
+    (void)delivery;
+    rd_kafka_message_destroy(cookie);
+}
+
+const struct supply COPYING_SUPPLY = {
+    .begin = copying_begin,
+    .next = next_record,
+    .sent = record_sent,
+    .refused = aside_put,
+    .turn = step_reader,
+    .meanwhile = wait_meanwhile,
+    .origin = find_origin,
+    .release = release_message,
+    .keeps_input = true,
+};

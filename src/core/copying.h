@@ -1,13 +1,19 @@
-/* One record of a batch on its way: from the messages taken to the producer. Used by delivery.c;
- * main thread. */
-#ifndef DELIVERY_RECORD_H
-#define DELIVERY_RECORD_H
+/* The records of a plain copy: taken from the input as it is read, in the turn of its ranges, and
+ * made into output records (relay.h). Main thread. */
+#ifndef COPYING_H
+#define COPYING_H
 
 #include "core/delivery.h"
 
-/* The next message taken becomes a record: sent, set aside, or dropped because it is known to be
- * delivered. *moved_out is set when one of these happened, and left alone when the producer is
- * full. */
-MUST_CHECK bool delivery_record(struct delivery *delivery, bool *moved_out, struct err *err);
+extern const struct supply COPYING_SUPPLY;
+
+/* Messages that weren't handed over are dropped. Accepts one that never began. */
+void copying_end(struct copying *copying);
+
+/* Phase READ: of each range the first offset that isn't delivered, the caller's to free. */
+int64_t *copying_missing_from(struct delivery *delivery);
+
+/* Up to where the range has been handed over. */
+int64_t copying_position(const struct delivery *delivery, size_t range);
 
 #endif

@@ -1,14 +1,19 @@
-/* Sends a batch's records until each is acknowledged or committed. Main thread. */
+/* Sends a batch's records until each is acknowledged or committed. Main thread.
+ *
+ *     delivery_begin → delivery_run → delivery_end
+ *
+ * Where the records come from is the supply's matter: a plain copy takes them from the input as it
+ * is read (copying.h), a SQL pipeline from its outbox (parts/sql). */
 #ifndef DELIVERY_H
 #define DELIVERY_H
 
-#include "kafka/membership.h"
-#include "core/relay.h"
 #include "core/group_mark.h"
 #include "core/producer.h"
-#include "parts/aside/refusal.h"
-#include "core/transaction.h"
 #include "core/reader.h"
+#include "core/relay.h"
+#include "core/transaction.h"
+#include "kafka/membership.h"
+#include "parts/aside/aside.h"
 
 /* What a delivery tells the job. */
 struct delivery_events {
@@ -21,17 +26,57 @@ struct delivery_events {
     void *arg;
 };
 
-/* Messages taken from the reader and not yet handed to the producer. */
-struct taken {
-    size_t range;                  /* of the batch */
+struct delivery;
+
+enum supplied {
+    SUPPLIED_RECORD,
+    SUPPLIED_NONE,    /* one is left out: it is delivered already, or was set aside */
+    SUPPLIED_NOT_YET, /* nothing is there now */
+    SUPPLIED_ALL,
+    SUPPLIED_ERROR,
+};
+
+struct supply {
+    void (*begin)(struct delivery *delivery);
+
+    /* The next record: the same one again, until it is `sent` or `refused`. */
+    enum supplied (*next)(struct delivery *delivery, struct output_record **record_out,
+                          struct err *err);
+
+    /* The producer has it. `is_there`: it travelled alone, and is acknowledged. */
+    void (*sent)(struct delivery *delivery, bool is_there);
+
+    /* Nobody takes it, because of what it is: `err` says why. Takes its headers over. True: `next`
+     * gives another one in its place. `by_broker`: it was sent. */
+    bool (*refused)(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_broker,
+                    struct err *err);
+
+    /* In each turn of the loop. */
+    bool (*turn)(struct delivery *delivery, struct err *err);
+
+    /* Brokers have something to do: as delivery_events.meanwhile. */
+    int (*meanwhile)(struct delivery *delivery);
+
+    /* What a record's cookie says in its acknowledgement, and that it isn't needed any more. */
+    void (*origin)(const struct delivery *delivery, const void *cookie,
+                   struct record_origin *origin_out);
+    void (*release)(struct delivery *delivery, void *cookie);
+    bool keeps_input; /* each cookie holds an input message until it is released */
+};
+
+/* A plain copy: the messages taken from one range of the batch, and not yet handed to the
+ * producer. */
+struct copying {
+    struct relay *relay;
     rd_kafka_message_t **messages; /* fetch.max.records of them; kept from batch to batch */
     size_t at, count;
-    int64_t offset; /* of messages[at], once it was looked at */
-    bool is_made;   /* `record` is made of messages[at] */
-    struct output_record record;
+    size_t range;             /* of the batch */
+    size_t turn;              /* ranges take turns */
     struct refusal_view view; /* what is known of their output */
-    struct refusal refusal;   /* what that says about `record` */
-    char text[PROVENANCE_TEXT_SIZE];
+    struct refusal refusal;   /* what that says about the next record */
+    struct refusal_clock clock;
+    int64_t *positions;  /* per range: behind the last record sent or skipped, */
+    int64_t *slice_from; /* … and where that was when the transaction began */
 };
 
 struct delivery {
@@ -51,25 +96,24 @@ struct delivery {
     bool unsynced;
 
     /* The batch under way. */
-    struct relay *relay;
-    struct taken taken;
-    int64_t *positions;  /* per range: behind the last record sent or skipped, */
-    int64_t *slice_from; /* … and where that was when the transaction began */
-    uint64_t sent;       /* records of it, by this producer's delivery */
-    int64_t checkpoint_ms;
-    int64_t acknowledged_ms; /* job clock: the last acknowledgement of the last batch */
-
-    /* Records that may have been refused for their content (rule C1): each travels alone. */
-    struct suspect *suspects;
-    size_t suspect_count;
-    struct refusal_clock clock;
-    rd_kafka_message_t
-        *lone_message; /* of the record that travels alone: its acknowledgement doesn't
-                                         free it */
-
+    const struct supply *supply;
+    struct output_record record; /* the next one, */
+    bool is_made;                /* … once it is made */
+    char text[PROVENANCE_TEXT_SIZE];
+    struct copying copying;
+    size_t outbox_at;                       /* a SQL pipeline's: the next record's position, */
+    struct provenance_prefix outbox_prefix; /* … and how their headers begin */
+    uint64_t sent;                          /* records of it, by this producer's delivery */
+    void *lone; /* cookie of the record that travels alone; NULL = it is back, or there is none */
     /* The group has news: the batch ends with the slice under way. Its rest is for whoever has the
      * partitions next. */
     bool interrupted;
+    int64_t checkpoint_ms;
+    int64_t acknowledged_ms; /* job clock: the last acknowledgement of the last batch */
+
+    /* Records that may have been refused for their content (C1): each travels alone. */
+    struct suspect *suspects;
+    size_t suspect_count;
 
     /* Transactional: the open slice. */
     uint64_t slice_sent; /* `sent` when it began */
@@ -79,9 +123,6 @@ struct delivery {
 /* The active batch is planned, or read back after a crash: prepares reading and sending what isn't
  * delivered yet. */
 MUST_CHECK bool delivery_begin(struct delivery *delivery, struct err *err);
-
-/* Phase READ: of each range the first offset that isn't delivered, the caller's to free. */
-int64_t *delivery_missing_from(struct delivery *delivery);
 
 /* Until every record is acknowledged. ERR_PRODUCER: the outcome of some records is unknown:
  * recover. ERR_FORCED: stopped. Others end the process. */

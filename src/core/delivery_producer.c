@@ -10,36 +10,30 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kafka/client_cluster.h"
 #include "parts/clusters/clusters.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ABORT_MS = 3000 };
 
-static void origin(void *arg, const void *cookie, struct record_origin *origin_out)
+static void find_origin(void *arg, const void *cookie, struct record_origin *origin_out)
 {
-    struct delivery *delivery = arg;
-    const struct outbox_record *record = cookie;
+    const struct delivery *delivery = arg;
 
-    if (delivery->active->plan.is_staged) {
-        *origin_out = (struct record_origin){.offset = record - delivery->active->outbox.items};
-        return;
-    }
-    relay_origin(delivery->relay, cookie, origin_out);
+    delivery->supply->origin(delivery, cookie, origin_out);
 }
 
 static void release(void *arg, void *cookie)
 {
     struct delivery *delivery = arg;
 
-    if (delivery->active->plan.is_staged) {
-        return; /* the outbox lives until the batch is settled */
-    }
-    if (cookie == delivery->lone_message) {
-        delivery->lone_message = NULL; /* its sender goes on with it */
+    if (cookie == delivery->lone) {
+        delivery->lone = NULL; /* its sender goes on with it */
     } else {
-        rd_kafka_message_destroy(cookie);
+        delivery->supply->release(delivery, cookie);
     }
 }
 
@@ -79,10 +73,10 @@ static bool make(struct delivery *delivery, bool transactional, struct err *err)
 bool delivery_producer_connect(struct delivery *delivery, struct err *err)
 {
     struct producer_owner owner = {
-        .origin = origin,
+        .origin = find_origin,
         .release = release,
         .arg = delivery,
-        .keeps_input = !delivery->active->plan.is_staged,
+        .keeps_input = delivery->supply->keeps_input,
     };
 
     if (delivery->producer == NULL && !make(delivery, false, err)) {
@@ -198,7 +192,12 @@ bool delivery_producer_sync(struct delivery *delivery, bool wait, struct err *er
 
 bool delivery_producer_check_cluster(const struct delivery *delivery, struct err *err)
 {
-    return delivery->producer == NULL ||
-           topics_clusters_check_producer(delivery->topics, producer_handle(delivery->producer),
-                                          err);
+    char now[CLUSTER_ID_SIZE];
+
+    if (delivery->producer == NULL) {
+        return true;
+    }
+    client_cluster_ask(producer_handle(delivery->producer), now);
+    return strcmp(now, delivery->topics->clusters[SIDE_OUTPUTS]) == 0 ||
+           clusters_check_producer(delivery->topics, producer_handle(delivery->producer), err);
 }

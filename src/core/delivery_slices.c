@@ -5,10 +5,13 @@
  * committed, and how many records that were. */
 #include "core/delivery_slices.h"
 
+#include "core/keeper.h"
+
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "core/topics_there.h"
+#include "core/copying.h"
+#include "core/topics.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,7 +21,9 @@ enum { SLICE_RECORDS_MAX = 500000 };
 
 bool delivery_slice_open(struct delivery *delivery, struct err *err)
 {
-    if (delivery->active->complete || transaction_is_open(delivery->transaction)) {
+    struct copying *copying = &delivery->copying;
+
+    if (delivery->transaction == NULL || transaction_is_open(delivery->transaction)) {
         return true;
     }
     if (producer_is_tainted(delivery->producer)) {
@@ -28,11 +33,11 @@ bool delivery_slice_open(struct delivery *delivery, struct err *err)
     }
     delivery->slice_sent = delivery->sent;
     delivery->slice_ms = clock_now_ms(&delivery->runtime->clock);
-    if (delivery->positions != NULL) {
+    if (copying->positions != NULL) {
         size_t count = delivery->active->plan.range_count;
 
-        delivery->slice_from = mem_grow(delivery->slice_from, count, sizeof(*delivery->slice_from));
-        memcpy(delivery->slice_from, delivery->positions, count * sizeof(*delivery->slice_from));
+        copying->slice_from = mem_grow(copying->slice_from, count, sizeof(*copying->slice_from));
+        memcpy(copying->slice_from, copying->positions, count * sizeof(*copying->slice_from));
     }
     return transaction_begin(delivery->transaction, err);
 }
@@ -41,26 +46,18 @@ bool delivery_slice_full(const struct delivery *delivery)
 {
     uint64_t sent = delivery->sent - delivery->slice_sent;
 
-    if (delivery->transaction == NULL || delivery->active->complete) {
-        return false; /* no slice is open */
-    }
-    return delivery->interrupted || sent >= SLICE_RECORDS_MAX ||
-           (sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=
-                            producer_turn_ms(delivery->runtime->config));
+    return delivery->transaction != NULL &&
+           (delivery->interrupted || sent >= SLICE_RECORDS_MAX ||
+            (sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=
+                             producer_turn_ms(delivery->runtime->config)));
 }
 
 /* Up to where the range has gone into this transaction and those before it. */
 static int64_t position_of(const struct delivery *delivery, size_t range)
 {
-    const struct taken *taken = &delivery->taken;
-    bool is_sent = taken->range != range || taken->at == taken->count;
-
-    if (delivery->active->plan.is_staged) {
-        return delivery->active->plan.ranges[range].until; /* its SQL has read all of it */
-    }
-    return is_sent && reader_range_is_done(delivery->reader, range)
-               ? delivery->active->plan.ranges[range].until
-               : delivery->positions[range];
+    return delivery->active->plan.is_staged
+               ? delivery->active->plan.ranges[range].until /* its SQL has read all of it */
+               : copying_position(delivery, range);
 }
 
 void delivery_cut(struct delivery *delivery)
@@ -72,7 +69,7 @@ void delivery_cut(struct delivery *delivery)
 
         if (until < batch->ranges[r].until) {
             batch->ranges[r].until = until;
-            delivery->reader->epochs[r] = -1; /* records behind it were read too */
+            delivery->reader->readings[r].epoch = -1; /* records behind it were read too */
         }
     }
 }
@@ -102,7 +99,7 @@ static size_t add_offsets(const struct delivery *delivery, bool gone, struct gro
         int64_t range = batch_find_range(batch, input->topic, input->partition);
 
         if (!topics_reads_input(topics, &batch->definition, input) ||
-            (!gone && topics_is_gone(topics, input))) {
+            (!gone && !topics_has_input(topics, input))) {
             continue;
         }
         offsets[count++] = (struct group_offset){
@@ -134,13 +131,14 @@ static struct group_offset *offsets_of(const struct delivery *delivery, size_t *
 static bool check_hidden(const struct delivery *delivery, struct err *err)
 {
     const struct batch *batch = &delivery->active->plan;
+    const struct copying *copying = &delivery->copying;
 
-    for (size_t r = 0; delivery->slice_from != NULL && r < batch->range_count; r++) {
+    for (size_t r = 0; copying->slice_from != NULL && r < batch->range_count; r++) {
         const char *topic = batch->definition.inputs[batch->ranges[r].input].topic;
         const struct topic_info *info =
             topic_sides_find(&delivery->topics->metadata, SIDE_INPUTS, topic);
 
-        if (delivery->positions[r] > delivery->slice_from[r] && info != NULL && info->is_hidden) {
+        if (copying->positions[r] > copying->slice_from[r] && info != NULL && info->is_hidden) {
             return topic_metadata_refuse_hidden(topic, err);
         }
     }
@@ -153,11 +151,10 @@ static bool commit(struct delivery *delivery, bool last, struct err *err)
     const struct active_batch *active = delivery->active;
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
     struct mark_text text = {
-        .delivery = DELIVERY_TRANSACTIONAL,
         .batch = active->plan.number,
         .slice = active->slices + 1,
         .slices = last ? active->slices + 1 : 0,
-        .hold = delivery->topics->shards.shared ? MARK_HELD : MARK_ALONE,
+        .hold = delivery->topics->keeper->shares_inputs ? MARK_HELD : MARK_ALONE,
     };
     struct group_offset *offsets;
     size_t count;
@@ -180,7 +177,7 @@ bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
     struct active_batch *active = delivery->active;
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
 
-    if (active->complete) {
+    if (delivery->transaction == NULL) {
         return true;
     }
     if (!producer_drain(delivery->producer, &patience, err)) {

@@ -1,12 +1,12 @@
-/* The slices of a transactional batch: one transaction each. Used by delivery.c and
- * outbox_delivery.c; main thread. */
+/* The slices of a transactional batch: one transaction each. In idempotent mode there are none, and
+ * the calls do nothing. Used by delivery.c; main thread. */
 #ifndef DELIVERY_SLICES_H
 #define DELIVERY_SLICES_H
 
 #include "core/delivery.h"
 
-/* Before records are added: a transaction is open, unless the whole batch is committed already.
- * ERR_PRODUCER: a request of the slice before had no clean answer (T2). */
+/* Before records are added: a transaction is open. ERR_PRODUCER: a request of the slice before had
+ * no clean answer (T2). */
 MUST_CHECK bool delivery_slice_open(struct delivery *delivery, struct err *err);
 
 /* The slice is as large as one may be, or has lasted as long: end it before anything is added. */

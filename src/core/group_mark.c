@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/wait.h"
-#include "core/topics_there.h"
+#include "core/topics.h"
 
 #include <stdlib.h>
 
@@ -24,7 +24,7 @@ void group_mark_write(struct group_mark *mark)
         const struct ledger_input *input = &topics->inputs.items[i];
 
         if (definition_find_input(&topics->definition, input->topic) < 0 ||
-            topics_is_gone(topics, input)) {
+            !topics_has_input(topics, input)) {
             continue; /* the group would refuse its offset */
         }
         offsets[count++] = (struct group_offset){.topic = input->topic,
@@ -40,6 +40,12 @@ void group_mark_write(struct group_mark *mark)
 static int64_t age_ms(const struct group_mark *mark)
 {
     return clock_now_ms(&mark->runtime->clock) - mark->written_ms;
+}
+
+bool group_mark_is_old(const struct group_mark *mark)
+{
+    return mark->written_ms == 0 ||
+           age_ms(mark) >= broker_settings_mark_age_ms(mark->topics->brokers);
 }
 
 void group_mark_write_owed(struct group_mark *mark, bool at_once)

@@ -6,8 +6,8 @@
 #ifndef GROUP_MARK_H
 #define GROUP_MARK_H
 
-#include "kafka/group_offsets.h"
 #include "core/topics.h"
+#include "kafka/group_offsets.h"
 
 struct group_mark {
     struct runtime *runtime;
@@ -20,6 +20,9 @@ struct group_mark {
                            group_mark_write_first (O5) */
     bool must_be_first; /* … but marks of transactions */
 };
+
+/* The group may forget the mark soon, or has none by this process (T4). */
+bool group_mark_is_old(const struct group_mark *mark);
 
 /* Begins to write the mark of the last settled batch. The writer must be idle. */
 void group_mark_write(struct group_mark *mark);

@@ -19,25 +19,19 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "core/delivery_producer.h"
 #include "core/job_internal.h"
-#include "parts/members/sharing.h"
+#include "core/keeper.h"
+#include "core/plan_ends.h"
+#include "core/plan_limits.h"
+#include "core/topics.h"
+#include "core/topics_outputs.h"
+#include "core/watch.h"
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
-#include "core/plan_ends.h"
-#include "core/plan_limits.h"
-#include "core/until_end.h"
-#include "core/header_check.h"
-#include "core/watch.h"
-#include "core/keeper_ledger.h"
-#include "core/keeper_group.h"
-#include "core/delivery_producer.h"
-#include "parts/held/held_ranges.h"
-#include "parts/acls/acls.h"
-#include "parts/held/topics_stuck.h"
-#include "core/topics_outputs.h"
-#include "core/topics_there.h"
-#include "core/topics_wait.h"
+#include "parts/held/held.h"
+#include "parts/members/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -50,17 +44,21 @@ enum { CLOSE_MARK_MS = 5000 };
 
 static void plan_ahead(void *arg)
 {
-    plan_end_offsets_ask(&((struct job *)arg)->planner);
+    struct job *job = arg;
+
+    if (!job->active.plan.is_staged) { /* a SQL pipeline's next batch is planned already */
+        plan_ends_ask(&job->planner);
+    }
 }
 
 static int work_ahead(void *arg)
 {
-    return stage_next_step(arg);
+    return sql_work_ahead(arg);
 }
 
 static bool read_gaps(void *arg, struct err *err)
 {
-    return late_writes_look(&((struct job *)arg)->recovery, false, err);
+    return watch_look(&((struct job *)arg)->recovery, false, err);
 }
 
 /* Each part learns of those below it. */
@@ -71,7 +69,6 @@ static void link_parts(struct job *job)
     struct topics *topics = &job->topics;
 
     *topics = (struct topics){.runtime = runtime, .config = job->options->config, .active = active};
-    job->status = (struct status){.runtime = runtime, .active = active};
     job->reader = (struct reader){.runtime = runtime, .topics = topics, .active = active};
     job->mark = (struct group_mark){.runtime = runtime, .topics = topics};
     job->delivery = (struct delivery){
@@ -92,11 +89,11 @@ static void link_parts(struct job *job)
 }
 
 /* Two processes can't work with one ledger. Whoever starts a second one may want them to share. */
-static bool refuse_second(const struct config *config, struct err *err)
+static bool refuse_second(const struct job *job, struct err *err)
 {
     const struct err locked = *err;
 
-    return config->group_share
+    return job->topics.keeper->shares_inputs
                ? err_wrap(err, "each process that shares the job needs a ledger of its own: "
                                "start it in another folder, or set another ledger.path")
                : err_set(err, ERR_LOCKED, 0,
@@ -118,13 +115,9 @@ static bool open_ledger(struct job *job, struct err *err)
     bool found;
 
     if (!ledger_open(&options, &runtime->ledger, err)) {
-        return err->kind == ERR_LOCKED && refuse_second(runtime->config, err);
+        return err->kind == ERR_LOCKED && refuse_second(job, err);
     }
     runtime->identity = ledger_identity(runtime->ledger);
-    job->topics.shards.shared = runtime->config->group_share;
-    if (runtime->config->group_share) {
-        runtime->transactional_id = runtime_member_id(runtime, runtime->identity->uuid);
-    }
     /* Set before the next calls, which may wait for a lock. */
     runtime->loop.batch_active = runtime->identity->settled < runtime->identity->batch;
     clock_init(&runtime->clock, &CLOCK_SYSTEM, runtime->identity->last_ms);
@@ -140,7 +133,7 @@ static bool open_ledger(struct job *job, struct err *err)
     if (found) {
         active_batch_find(&job->active);
     }
-    if (!stage_open(job, err) || !reload_note_start(job, err)) {
+    if (!sql_open(job, err) || !start_note_settings(job, false, err)) {
         return false;
     }
     return !failpoint("start-after-ledger") || err_set(err, ERR_FAILED, 0, "failpoint");
@@ -152,9 +145,7 @@ static bool is_stopped_without_threads(void *arg)
     struct job *job = arg;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
 
-    if (job->status.notify.phase == SD_NOTIFY_STARTING) {
-        status_ready(&job->status);
-    }
+    status_ready(job);
     return patience.stopped(patience.arg);
 }
 
@@ -180,7 +171,7 @@ static bool make_clients(struct job *job, struct err *err)
     if (runtime->identity->from_schema_3) {
         group_offsets_leave_out_records(job->mark.writer); /* who reads the marks knows six parts */
     }
-    return sharing_open(job, err);
+    return !job->topics.keeper->shares_inputs || members_open(job, err);
 }
 
 /* Every message goes back to its consumer before that ends. */
@@ -189,13 +180,13 @@ static void close_job(struct job *job)
     client_wait_for_threads(NULL);
     delivery_producer_end(&job->delivery, true);
     delivery_close(&job->delivery);
-    stage_close(job);
+    sql_close(job);
     reader_close(&job->reader);
     read_ahead_drop(&job->ahead);
     membership_free(job->delivery.membership);
     output_reader_free(job->recovery.reader);
     group_offsets_free(job->mark.writer);
-    plan_close(&job->planner);
+    plan_ends_deinit(&job->planner);
     topics_close(&job->topics);
     client_free_admins(job->runtime.admin);
     client_reaper_wait();
@@ -230,14 +221,14 @@ static bool apply_policies(struct job *job, struct err *err)
 /* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
 static bool hold_topic(struct job *job, const struct err *err)
 {
-    return !definition_is_sql(&job->active.plan.definition) && topics_hold_stuck(&job->topics, err);
+    return !definition_is_sql(&job->active.plan.definition) && held_add(&job->topics, err);
 }
 
 /* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
  * stands still. */
 static bool replace_producer(struct job *job, bool is_held, struct err *err)
 {
-    bool transactional = active_batch_is_transactional(&job->active);
+    const struct keeper *keeper = job->topics.keeper;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
     bool is_missing = !is_held && client_errors_is_missing((rd_kafka_resp_err_t)err->cause);
 
@@ -247,7 +238,7 @@ static bool replace_producer(struct job *job, bool is_held, struct err *err)
     } else {
         log_warning("%s; the outcome of what is on its way is unknown: replacing the producer and "
                     "reading %s",
-                    err->text, transactional ? "the mark" : "the outputs back");
+                    err->text, keeper->asks);
     }
     if (!delivery_producer_sync(&job->delivery, true, err)) {
         return false;
@@ -261,14 +252,11 @@ static bool replace_producer(struct job *job, bool is_held, struct err *err)
     if ((is_missing && !topics_wait(&job->topics, err)) || !topics_make_sure(&job->topics, err)) {
         return false;
     }
-    if (!(transactional ? transactional_producer_replace(&job->recovery, err)
-                        : recovery_replace_producer(&job->recovery, err))) {
+    if (!keeper->replace(&job->recovery, err)) {
         return false;
     }
     delivery_end(&job->delivery);
-    /* A transaction that failed doesn't say that a permission is missing. */
-    return topics_losses_met(&job->topics, err) &&
-           (!transactional || topics_acls_check_again(&job->topics, err));
+    return topics_outputs_check_losses(&job->topics, err);
 }
 
 /* Other processes have the batch's partitions now, or its topics stand still. */
@@ -278,35 +266,41 @@ static bool has_lost_all(const struct job *job)
            batch_planned(&job->active.plan) == 0;
 }
 
+/* `err` has ended the delivery: by what it is about, the batch goes on with another producer, or
+ * without a topic. */
+static bool can_go_on(struct job *job, struct err *err)
+{
+    bool is_held = hold_topic(job, err);
+
+    if (!is_held && err_action(err->kind) != ERR_REPLACE) {
+        return false;
+    }
+    return replace_producer(job, is_held, err) ||
+           (job->active.phase == PHASE_READ_BACK && hold_topic(job, err)); /* now another one */
+}
+
 /* Until every record is acknowledged, through as many producers as that takes. */
 static bool deliver_batch(struct job *job, struct err *err)
 {
-    bool transactional = active_batch_is_transactional(&job->active);
-
     for (;;) {
-        bool is_held;
-
-        if (job->active.phase == PHASE_READ &&
-            !(job->active.plan.is_staged ? stage_refill(job, err)
-                                         : held_ranges_leave_out(&job->delivery, err))) {
+        if (job->active.phase == PHASE_READ_BACK &&
+            !(job->active.plan.is_staged
+                  ? sql_refill(job, err)
+                  : job->topics.held_count == 0 || held_shorten(&job->delivery, err))) {
             return false;
         }
         active_batch_move(&job->active, MOVE_DELIVER);
-        job->progress_ms = wait_now_ms();
         if (job->active.recovered && failpoint("recover-deliver")) {
             return err_set(err, ERR_FAILED, 0, "failpoint");
         }
         /* The producer first: a new one has a new incarnation, which the headers name. */
-        if ((!transactional || transactional_producer_ready(&job->recovery, err)) &&
+        if (job->topics.keeper->ready(&job->recovery, err) &&
             (has_lost_all(job) ||
              (delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err)))) {
             active_batch_move(&job->active, MOVE_ACKNOWLEDGE);
-            return late_writes_step(&job->recovery, job->active.recovered, err);
+            return watch_step(&job->recovery, job->active.recovered, err);
         }
-        is_held = hold_topic(job, err);
-        if ((err_action(err->kind) != ERR_REPLACE && !is_held) ||
-            (!replace_producer(job, is_held, err) &&
-             !(job->active.phase == PHASE_READ && hold_topic(job, err)))) {
+        if (!can_go_on(job, err)) {
             return false;
         }
     }
@@ -326,7 +320,7 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
     if (!delivery_producer_check_cluster(&job->delivery, err)) {
         return false;
     }
-    kept = header_check(&job->recovery, &lost);
+    kept = watch_headers(&job->recovery, &lost);
     if (!kept && lost.kind != ERR_DECISION) {
         *err = lost;
         return false;
@@ -344,15 +338,15 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
 
 /* The batch that was in doubt was finished in the mode that it was planned in; what follows is in
  * today's. A mark on its way must not arrive after the first transaction (T7). */
-static bool change_mode(struct job *job, struct err *err)
+static bool change_keeper(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
-    bool transactional = topics_is_transactional(&job->topics);
+    const struct keeper *keeper = start_choose_keeper(job);
 
-    if (transactional == (job->active.plan.definition.delivery == DELIVERY_TRANSACTIONAL)) {
+    if (keeper == job->topics.keeper) {
         return true;
     }
-    log_notice("delivery.mode is %s from now on", transactional ? "transactional" : "idempotent");
+    log_notice("delivery.mode is %s from now on", keeper->mode);
     settle_write_mark(job, true);
     while (!group_offsets_idle(job->mark.writer)) {
         if (!loop_turn(&runtime->loop, err)) {
@@ -361,10 +355,8 @@ static bool change_mode(struct job *job, struct err *err)
         loop_wait(&runtime->loop, JOB_SLICE_MS);
     }
     delivery_producer_end(&job->delivery, false);
-    if (transactional) {
-        late_writes_stop(
-            &job->recovery); /* gaps between a transaction's records are aborted ones */
-    }
+    watch_end(&job->recovery); /* gaps between a transaction's records are aborted ones */
+    job->topics.keeper = keeper;
     job->mark.written_ms = 0;
     job->mark.is_first = job->mark.must_be_first = true;
     return true;
@@ -378,23 +370,7 @@ static bool finish_recovered(struct job *job, struct err *err)
         return false;
     }
     reader_close(&job->reader);
-    return reader_open(&job->reader, err) && change_mode(job, err);
-}
-
-static bool store_places(void *arg, struct err *err)
-{
-    return topics_store_places(arg, err);
-}
-
-/* Transactions have gone on so far, maybe of other ledgers, too: what they left in the outputs lies
- * below the places. Once the mark says otherwise, nothing but the ledger tells so. */
-static bool begin_idempotent(struct job *job, struct err *err)
-{
-    if (!runtime_transaction(&job->runtime, store_places, &job->topics, err)) {
-        return false;
-    }
-    topics_places_stored(&job->topics);
-    return group_mark_write_first(&job->mark, err);
+    return reader_open(&job->reader, err) && change_keeper(job, err);
 }
 
 static bool begin_ticks(struct job *job, struct err *err)
@@ -404,14 +380,14 @@ static bool begin_ticks(struct job *job, struct err *err)
 
     tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
     topics_recheck_soon(&job->topics);
-    if (!start_refresh(job, err) || (job->mark.is_first && !topics_is_transactional(&job->topics) &&
-                                     !begin_idempotent(job, err))) {
+    if (!start_refresh(job, err) || !job->topics.keeper->begin(&job->recovery, err) ||
+        !start_note_settings(job, true, err)) {
         return false;
     }
     if (!job->planner.until_end) {
         return true;
     }
-    if (!until_end_begin(&job->planner, err)) {
+    if (!plan_ends_set_goals(&job->planner, err)) {
         return false;
     }
     tick_init_at_once(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock),
@@ -419,13 +395,16 @@ static bool begin_ticks(struct job *job, struct err *err)
     return true;
 }
 
-static bool stage(struct job *job, struct err *err)
+/* A SQL pipeline's batch is read as a whole, and its SQL run. The next one is begun meanwhile. */
+static bool prepare_batch(struct job *job, struct err *err)
 {
-    if (job->active.phase == PHASE_PLANNED && definition_is_sql(&job->active.plan.definition) &&
-        !stage_batch(job, err)) {
+    if (job->sql == NULL) {
+        return true;
+    }
+    if (job->active.phase == PHASE_PLANNED && !sql_stage(job, err)) {
         return false;
     }
-    stage_next_plan(job);
+    sql_plan_next(job);
     return true;
 }
 
@@ -433,17 +412,17 @@ static bool loop(struct job *job, struct err *err)
 {
     bool done = false;
 
-    status_started(&job->status);
-    if ((job->active.phase == PHASE_READ && !finish_recovered(job, err)) ||
+    status_started(job);
+    if ((job->active.phase == PHASE_READ_BACK && !finish_recovered(job, err)) ||
         !begin_ticks(job, err)) {
         return false;
     }
     while (!done) {
         if (job->active.phase == PHASE_IDLE) {
-            if (!job_idle(job, &done, err) && !topics_hold_stuck(&job->topics, err)) {
+            if (!job_idle(job, &done, err) && !held_add(&job->topics, err)) {
                 return false;
             }
-        } else if (!stage(job, err) || !deliver_batch(job, err) ||
+        } else if (!prepare_batch(job, err) || !deliver_batch(job, err) ||
                    !check_and_settle(job, true, err) || !job_keep_ledger_small(job, err)) {
             return false;
         }
@@ -465,7 +444,7 @@ static void finish_mark(struct job *job)
            (mark->owed || !group_offsets_idle(mark->writer)) &&
            clock_now_ms(&runtime->clock) < end_ms && !stop_forced(&runtime->loop.stop)) {
         stop_serve(&runtime->loop.stop);
-        status_turn(&job->status);
+        status_turn(job);
         settle_write_mark(job, true);
         if (!group_offsets_step(mark->writer, &err)) {
             log_error("%s", err.text);
@@ -494,19 +473,18 @@ static bool conclude(struct job *job, bool ok, struct err *err)
 {
     const struct ledger_identity *identity = job->runtime.identity;
 
-    batch_log_end(&job->log, clock_now_ms(&job->runtime.clock));
-    ok = topics_losses_met(&job->topics, err) && ok;
+    ok = topics_outputs_check_losses(&job->topics, err) && ok;
     if (!ok && err->kind == ERR_STOPPED && stop_forced(&job->runtime.loop.stop)) {
         err->kind = ERR_FORCED;
     }
     if (ok || err->kind == ERR_STOPPED) { /* stopped while waiting, with nothing under way */
         finish_mark(job);
-        sharing_end(job);
-        sharing_leave(job);
+        members_release(job);
+        members_leave(job);
         note_end(job, EVENT_STOP, "stopped");
         return true;
     }
-    if (err->kind == ERR_FORCED && job->topics.shards.shared) {
+    if (err->kind == ERR_FORCED && job->topics.keeper->shares_inputs) {
         log_warning("%s; whoever has the partitions next goes on with them", err->text);
     } else if (err->kind == ERR_FORCED && identity->settled == identity->batch) {
         log_warning("%s, between batches: everything is settled", err->text);
@@ -533,30 +511,27 @@ bool job_run(const struct job_options *options, struct err *err)
     runtime->identity = &NOT_OPEN;
     clock_init(&runtime->clock, &CLOCK_SYSTEM, 0);
     link_parts(job);
+    job->topics.keeper = start_choose_keeper(job);
     job->planner.until_end = options->until_end;
     job->topics.needs_all = options->until_end;
-    status_open(&job->status);
+    status_open(job);
     job_tasks_add_first(job);
     ok = stop_init(&runtime->loop.stop, config->shutdown_graceful, config->shutdown_timeout_ms,
                    err) &&
-         open_ledger(job, err) && status_listen(&job->status, err) && make_clients(job, err);
+         open_ledger(job, err) && status_listen(job, err) && make_clients(job, err);
     if (ok) {
         job_tasks_add(job);
         log_notice("ready: job '%s', ledger %s (%.12s, batch %" PRId64 "), start %s%s",
                    config->job_name, config->ledger_path, runtime->identity->uuid,
                    runtime->identity->batch, runtime->incarnation,
                    job->active.phase == PHASE_IN_DOUBT ? ", a batch is in doubt" : "");
-        status_ready(&job->status);
+        status_ready(job);
         ok = start_run(job, err) && loop(job, err);
     }
     if (runtime->ledger != NULL) {
         ok = conclude(job, ok, err);
     }
-    if (ok) {
-        log_notice("stopped: everything is settled up to batch %" PRId64,
-                   runtime->identity->settled);
-    }
-    status_ended(&job->status, ok, err);
+    status_ended(job, ok, err);
     close_job(job);
     free(job);
     return ok;

@@ -2,8 +2,8 @@
 #ifndef JOB_H
 #define JOB_H
 
-#include "config/config.h"
 #include "base/err.h"
+#include "config/config.h"
 
 struct job_options {
     struct config *config; /* SIGHUP changes some of it */

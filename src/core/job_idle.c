@@ -1,13 +1,11 @@
 /* Between two batches: waiting for the tick, planning, and what needs doing now and then. */
 #include "core/job_internal.h"
-#include "parts/members/sharing.h"
+#include "parts/members/members.h"
 
 #include "base/mem.h"
-#include "core/open_transactions.h"
+#include "core/keeper.h"
 #include "core/plan_ends.h"
-#include "core/until_end.h"
 #include "core/watch.h"
-#include "core/keeper_group.h"
 
 #include <stdlib.h>
 
@@ -17,23 +15,6 @@ enum {
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
 };
-
-/* The group forgets a mark that is too old (T4). */
-static bool refresh_mark(struct job *job, struct err *err)
-{
-    struct group_mark *mark = &job->mark;
-    bool due = job->delivery.membership == NULL && /* a group with members forgets nothing */
-               (mark->written_ms == 0 || clock_now_ms(&job->runtime.clock) - mark->written_ms >=
-                                             broker_settings_mark_age_ms(job->topics.brokers));
-
-    if (topics_is_transactional(&job->topics)) {
-        return !due || transactional_mark_refresh(&job->recovery, err);
-    }
-    if (due && job->runtime.identity->settled > 0 && group_offsets_idle(mark->writer)) {
-        group_mark_write(mark);
-    }
-    return true;
-}
 
 /* What batches took goes back to the system once none has come for a while. */
 static void trim_memory(struct job *job)
@@ -70,7 +51,7 @@ static bool rest(struct job *job, struct err *err)
     size_t count = 0;
     bool ok;
 
-    if (source_rests(job->reader.source) || !plan_end_offsets_reached(&job->planner) ||
+    if (source_rests(job->reader.source) || !plan_ends_reached(&job->planner) ||
         clock_now_ms(&job->runtime.clock) - job->delivery.acknowledged_ms < REST_AFTER_MS) {
         return true;
     }
@@ -93,10 +74,10 @@ static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
     bool marks_rest = group_offsets_idle(job->mark.writer) && !job->mark.owed;
     int64_t slice_ms = marks_rest ? REST_SLICE_MS : JOB_SLICE_MS;
 
-    if (!refresh_mark(job, err)) {
+    if (!job->topics.keeper->idle(&job->recovery, err)) {
         return false;
     }
-    open_transactions_look(&job->planner);
+    status_idle(job);
     trim_memory(job);
     loop_wait(&job->runtime.loop, (int)(wait_ms < slice_ms ? wait_ms : slice_ms));
     return true;
@@ -110,9 +91,8 @@ static bool plan(struct job *job, struct err *err)
         !start_refresh(job, err)) {
         return false;
     }
-    return (!topics_is_transactional(&job->topics) ||
-            transactional_producer_ready(&job->recovery, err)) &&
-           (!job->retries || stage_retry(job, err)) &&
+    return job->topics.keeper->ready(&job->recovery, err) &&
+           (!job->retries || sql_plan_retry(job, err)) &&
            (job->active.phase != PHASE_IDLE || plan_make(&job->planner, err));
 }
 
@@ -120,17 +100,18 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     int64_t wait_ms;
-    bool nothing_ours;
+    bool nothing_ours = false;
 
     if (!loop_turn(&runtime->loop, err)) {
         return false;
     }
     *done_out = stop_requested(&runtime->loop.stop) ||
-                (job->planner.until_end && !job->retries && until_end_is_reached(&job->planner));
+                (job->planner.until_end && !job->retries && plan_ends_goals_reached(&job->planner));
     if (*done_out) {
         return true;
     }
-    if (!late_writes_step(&job->recovery, false, err) || !sharing_step(job, &nothing_ours, err)) {
+    if (!watch_step(&job->recovery, false, err) ||
+        (job->delivery.membership != NULL && !members_step(job, &nothing_ours, err))) {
         return false;
     }
     if (nothing_ours) {
@@ -150,8 +131,8 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
         return true;
     }
     if (job->planner.tick.interval_ms == 0) {
-        open_transactions_look(&job->planner);
+        status_idle(job);
         loop_wait(&runtime->loop, BUSY_IDLE_MS);
     }
-    return rest(job, err) && refresh_mark(job, err);
+    return rest(job, err) && job->topics.keeper->idle(&job->recovery, err);
 }

@@ -3,37 +3,35 @@
 
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "parts/status/input_lag.h"
+#include "config/config_renew.h"
+#include "kafka/client.h"
 #include "parts/held/held.h"
 
 #include <inttypes.h>
 
-/* Of the batch under way, with what recovery found. */
-static int64_t acknowledged(const struct job *job)
-{
-    return job->active.phase != PHASE_DELIVERING
-               ? 0
-               : job->active.found_delivered +
-                     (int64_t)(job->delivery.sent - producer_in_flight(job->delivery.producer));
-}
-
-static int64_t marked(const struct job *job)
-{
-    return job->mark.writer == NULL ? 0 : group_offsets_written(job->mark.writer);
-}
-
 /* ---- signals ---- */
 
-static void log_state(const struct job *job)
+/* A bad file changes nothing. */
+static void reload_settings(struct job *job)
 {
-    const struct runtime *runtime = &job->runtime;
+    const struct job_options *options = job->options;
+    struct config *fresh = NULL;
+    bool login = false;
+    struct err err;
 
-    log_notice("state: %s, batch %" PRId64 ", settled %" PRId64 ", in flight %" PRIu64
-               ", acknowledged %" PRId64 ", mark %" PRId64 ", WAL %" PRId64 " bytes",
-               active_batch_phase_name(job->active.phase), runtime->identity->batch,
-               runtime->identity->settled, producer_in_flight(job->delivery.producer),
-               acknowledged(job), marked(job),
-               runtime->ledger == NULL ? 0 : ledger_wal_bytes(runtime->ledger));
+    if (!options->read_again(options->arg, &fresh, &err)) {
+        log_error("SIGHUP: the settings stay as they were: %s", err.text);
+        return;
+    }
+    log_notice("SIGHUP: the settings were read again");
+    config_renew(options->config, fresh, &login);
+    if (login) {
+        client_renew_login(options->config);
+    }
+    log_set_level((enum log_level)options->config->log_level);
+    log_set_format((enum log_format)options->config->log_format);
+    config_free(fresh);
+    held_try_all(&job->topics);
 }
 
 static void serve_signals(void *arg)
@@ -44,7 +42,7 @@ static void serve_signals(void *arg)
     stop_serve(stop);
     if (stop->state_wanted) {
         stop->state_wanted = false;
-        log_state(job);
+        status_log(job);
     }
     if (stop->reload_wanted) { /* also while a broker is waited for: it may be for the password */
         stop->reload_wanted = false;
@@ -73,79 +71,24 @@ static bool step_stop(void *arg, struct err *err)
 
 /* ---- status ---- */
 
-/* Topics of the settings that the next plan leaves out, because they aren't there. */
-static size_t missing_inputs(const struct job *job)
-{
-    return job->topics.missing.count;
-}
-
-/* What was last seen of a partition that another process reads now would look like a backlog. */
-static void forget_ends_of_others(struct topics *topics)
-{
-    for (size_t i = 0; topics->shards.shared && i < topics->inputs.count; i++) {
-        struct ledger_input *input = &topics->inputs.items[i];
-
-        if (shards_state(&topics->shards, input->topic, input->partition) != SHARD_OURS) {
-            input->end_offset = -1;
-        }
-    }
-}
-
-static void fill_status(void *arg, struct status_snapshot *snapshot_out)
-{
-    struct job *job = arg;
-
-    forget_ends_of_others(&job->topics);
-    *snapshot_out = (struct status_snapshot){
-        /* A transaction brings its mark with it. */
-        .marked =
-            topics_is_transactional(&job->topics) ? job->runtime.identity->settled : marked(job),
-        .in_flight = producer_in_flight(job->delivery.producer),
-        .acknowledged = acknowledged(job),
-        .missing_inputs = missing_inputs(job),
-        .inputs = job->topics.inputs.items,
-        .input_count = job->topics.inputs.count,
-        .ends_known = job->planner.ends_ms > 0 || job->planner.log_ends_ms > 0,
-    };
-    job_trouble_find(job, snapshot_out);
-}
-
 static bool step_status(void *arg, struct err *err)
 {
-    struct job *job = arg;
-
     (void)err;
-    status_turn(&job->status);
-    batch_log_turn(&job->log, &job->active, acknowledged(job), clock_now_ms(&job->runtime.clock));
+    status_turn(arg);
     return true;
 }
 
 static void alive_status(void *arg)
 {
-    status_alive(&((struct job *)arg)->status);
+    status_alive(arg);
 }
 
 /* ---- brokers ---- */
 
 static bool step_brokers(void *arg, struct err *err)
 {
-    struct job *job = arg;
-
     (void)err;
-    job_trouble_step(job);
-    broker_settings_step(job->topics.brokers);
-    return true;
-}
-
-static void alive_lag(void *arg)
-{
-    input_lag_turn(&((struct job *)arg)->planner);
-}
-
-static bool step_lag(void *arg, struct err *err)
-{
-    (void)err;
-    alive_lag(arg);
+    broker_settings_step(((struct job *)arg)->topics.brokers);
     return true;
 }
 
@@ -171,7 +114,7 @@ static int fd_reader(void *arg)
 {
     const struct job *job = arg;
 
-    return job->reader.part_count > 0 ? source_fd(job->reader.source) : -1;
+    return job->reader.count > 0 ? source_fd(job->reader.source) : -1;
 }
 
 /* ---- the mark ---- */
@@ -179,17 +122,17 @@ static int fd_reader(void *arg)
 static bool step_mark(void *arg, struct err *err)
 {
     struct job *job = arg;
-    int64_t before = marked(job);
+    int64_t before = group_offsets_written(job->mark.writer);
 
     if (!group_offsets_step(job->mark.writer, err)) {
-        if (!topics_is_held(&job->topics, err->topic)) {
+        if (!held_has(&job->topics, err->topic)) {
             return false;
         }
         log_debug("%s", err->text);
         job->mark.owed = true; /* the next one is written without that topic */
     }
     settle_write_mark(job, false);
-    if (marked(job) > before && failpoint("mark-after")) {
+    if (group_offsets_written(job->mark.writer) > before && failpoint("mark-after")) {
         return err_set(err, ERR_FAILED, 0, "failpoint");
     }
     return true;
@@ -205,13 +148,13 @@ static int fd_mark(void *arg)
 static bool step_next_batch(void *arg, struct err *err)
 {
     (void)err;
-    stage_next_make_room(arg);
+    sql_make_room(arg);
     return true;
 }
 
 static void alive_next_batch(void *arg)
 {
-    stage_next_make_room(arg);
+    sql_make_room(arg);
 }
 
 /* ---- all of them ---- */
@@ -233,8 +176,6 @@ void job_tasks_add_first(struct job *job)
         {.name = "status", .step = step_status, .alive = alive_status},
     };
 
-    job->status.fill = fill_status;
-    job->status.arg = job;
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
 }
 
@@ -243,12 +184,15 @@ void job_tasks_add(struct job *job)
     static const struct loop_task TASKS[] = {
         {.name = "stop", .step = step_stop},
         {.name = "brokers", .step = step_brokers},
-        {.name = "lag", .step = step_lag, .alive = alive_lag},
         {.name = "producer", .step = step_producer, .fd = fd_producer},
         {.name = "reader", .fd = fd_reader},
         {.name = "mark", .step = step_mark, .fd = fd_mark},
-        {.name = "next batch", .step = step_next_batch, .alive = alive_next_batch},
     };
+    static const struct loop_task NEXT_BATCH = {
+        .name = "next batch", .step = step_next_batch, .alive = alive_next_batch};
 
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
+    if (job->sql != NULL) {
+        add(job, &NEXT_BATCH, 1);
+    }
 }

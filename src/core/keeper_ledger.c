@@ -1,4 +1,5 @@
-/* Idempotent mode: the outputs tell what has arrived.
+/* The outputs tell what has arrived: always in idempotent mode, and in transactional mode when the
+ * group has no mark.
  *
  *     at start                          in the running process
  *     the ledger's places               the producer is purged and destroyed (R2)
@@ -10,18 +11,21 @@
  *                           │
  *            delivered: per source and output partition the highest offset found
  *                           │
- *            the rest is sent, each partition's first record alone; late_writes.c watches (R5) */
+ *            the rest is sent, each partition's first record alone; watch.c watches (R5) */
 #include "core/keeper_ledger.h"
 
-#include "core/watch.h"
-#include "core/delivery_producer.h"
-#include "parts/positions/positions.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "core/output_scan.h"
 #include "base/mem.h"
-#include "kafka/list_offsets.h"
 #include "base/wait.h"
+#include "core/delivery_producer.h"
+#include "core/keeper.h"
+#include "core/output_scan.h"
+#include "core/ownership.h"
+#include "core/topics_outputs.h"
+#include "core/watch.h"
+#include "kafka/list_offsets.h"
+#include "parts/positions/positions.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -108,13 +112,13 @@ static void after_look(const struct output_scan *scan, bool recovered)
     for (size_t i = 0; i < scan->count; i++) {
         outputs_looked_through(&outputs->items[scan->outputs[i]], scan->spans[i].until, wall_ms);
     }
-    if (topics_is_transactional(recovery->topics)) {
+    if (!recovery->topics->keeper->reads_outputs) {
         return; /* nothing that comes late can be there */
     }
     for (size_t i = 0; recovered && i < outputs->count; i++) {
         outputs->items[i].alone = true;
     }
-    late_writes_watch(recovery, recovered ? 0 : settle_ms(recovery));
+    watch_begin(recovery, recovered ? 0 : settle_ms(recovery));
 }
 
 static bool note_found(struct recovery *recovery, const struct output_scan *scan, struct err *err)
@@ -135,10 +139,14 @@ static bool note_found(struct recovery *recovery, const struct output_scan *scan
                         active->plan.number, active->found_delivered, planned, scan->doubled);
 }
 
-bool recovery_connect(struct recovery *recovery, struct err *err)
+/* The reader of the batch's outputs connects while other things are asked. */
+static bool connect_reader(struct recovery *recovery, struct err *err)
 {
     const struct definition *definition = &recovery->active->plan.definition;
 
+    if (recovery->active->phase != PHASE_IN_DOUBT) {
+        return true;
+    }
     if (!output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
         return false;
     }
@@ -151,7 +159,7 @@ bool recovery_connect(struct recovery *recovery, struct err *err)
 bool recovery_look(struct recovery *recovery, struct err *err)
 {
     bool in_doubt = recovery->active->phase == PHASE_IN_DOUBT;
-    bool is_told = topics_is_transactional(recovery->topics) || (!in_doubt && recovery->is_told);
+    bool is_told = !recovery->topics->keeper->reads_outputs || (!in_doubt && recovery->is_told);
     struct output_scan scan;
     bool ok;
 
@@ -159,7 +167,8 @@ bool recovery_look(struct recovery *recovery, struct err *err)
         return err_set(err, ERR_FAILED, 0, "failpoint");
     }
     output_scan_init(&scan, recovery, SCAN_BATCH);
-    ok = (in_doubt || positions_check_topics(recovery->topics, err)) &&
+    ok = (in_doubt || recovery->topics->definition.provenance != PROVENANCE_POSITIONS ||
+          positions_check_topics(recovery->topics, err)) &&
          output_scan_choose(&scan, false, err);
     if (ok && scan.count > 0 && !is_told) {
         ok = in_doubt ? wait_and_read(&scan, recovery->runtime->began_ms, err)
@@ -247,7 +256,7 @@ static bool await_answers(struct recovery *recovery, struct err *err)
     return true;
 }
 
-bool recovery_replace_producer(struct recovery *recovery, struct err *err)
+static bool replace_producer(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
@@ -277,7 +286,7 @@ bool recovery_replace_producer(struct recovery *recovery, struct err *err)
         active_batch_move(active, MOVE_READ_BACK);
         return true;
     }
-    if (!late_writes_look(recovery, false, err) ||
+    if (!watch_look(recovery, false, err) ||
         !runtime_new_incarnation(recovery->runtime, active->producers_replaced > 1, err)) {
         return false;
     }
@@ -290,3 +299,50 @@ bool recovery_replace_producer(struct recovery *recovery, struct err *err)
     output_scan_deinit(&scan);
     return ok;
 }
+
+/* ---- the keeper ---- */
+
+static bool store_places(void *arg, struct err *err)
+{
+    return topics_outputs_store(arg, err);
+}
+
+/* O5. If transactions have gone on so far, maybe of other ledgers, too, then what they left in the
+ * outputs lies below the places. Once the mark says otherwise, nothing but the ledger tells so. */
+static bool write_first_mark(struct recovery *recovery, struct err *err)
+{
+    if (!recovery->delivery->mark->is_first) {
+        return true;
+    }
+    if (!runtime_transaction(recovery->runtime, store_places, recovery->topics, err)) {
+        return false;
+    }
+    topics_outputs_stored(recovery->topics);
+    return group_mark_write_first(recovery->delivery->mark, err);
+}
+
+static bool renew_mark(struct recovery *recovery, struct err *err)
+{
+    struct group_mark *mark = recovery->delivery->mark;
+
+    (void)err;
+    if (group_mark_is_old(mark) && recovery->runtime->identity->settled > 0 &&
+        group_offsets_idle(mark->writer)) {
+        group_mark_write(mark);
+    }
+    return true;
+}
+
+const struct keeper KEEPER_LEDGER = {
+    .mode = "idempotent",
+    .asks = "the outputs back",
+    .stores_plans = true,
+    .reads_outputs = true,
+    .marks_later = true,
+    .start = connect_reader,
+    .check = ownership_check,
+    .begin = write_first_mark,
+    .ready = keeper_nothing,
+    .replace = replace_producer,
+    .idle = renew_mark,
+};

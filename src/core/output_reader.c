@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "core/source.h"
 #include "base/wait.h"
+#include "core/source_partition.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -15,17 +15,15 @@
 enum {
     TAKE_MAX = 1000,
     TELL_EVERY_MS = 5000,
+    LOG_START_MS = 2000,
 };
 
 struct output_reader {
     struct source *source;
     struct definition
-        definition;       /* its inputs are the outputs that are read; only their topics are set */
-    struct range *ranges; /* of the spans that aren't empty */
-    size_t *span_of;      /* beside ranges */
-    bool *done;           /* beside ranges */
-    size_t count;
-    size_t left; /* ranges that aren't done */
+        definition; /* its inputs are the outputs that are read; only their topics are set */
+    struct source_reading *readings; /* beside the spans */
+    size_t left;                     /* readings that aren't done */
     int64_t records;
     int64_t told_ms;
     rd_kafka_message_t *messages[TAKE_MAX];
@@ -36,7 +34,7 @@ bool output_reader_new(const struct config *config, enum client_purpose purpose,
 {
     struct output_reader *output_reader = mem_zero(sizeof(*output_reader));
 
-    if (!source_new_back(config, purpose, 0, &output_reader->source, err)) {
+    if (!source_new(config, purpose, 0, &output_reader->source, err)) {
         free(output_reader);
         return false;
     }
@@ -59,9 +57,7 @@ void output_reader_free(struct output_reader *output_reader)
         free(output_reader->definition.inputs[i].topic);
     }
     free(output_reader->definition.inputs);
-    free(output_reader->ranges);
-    free(output_reader->span_of);
-    free(output_reader->done);
+    free(output_reader->readings);
     free(output_reader);
 }
 
@@ -81,20 +77,14 @@ static uint32_t topic_index(struct output_reader *output_reader, const char *top
     return (uint32_t)count;
 }
 
-static void make_ranges(struct output_reader *output_reader, const struct output_span *spans,
-                        size_t count)
+static void make_readings(struct output_reader *output_reader, const struct output_span *spans,
+                          size_t count)
 {
-    output_reader->ranges =
-        mem_grow(output_reader->ranges, count, sizeof(output_reader->ranges[0]));
-    output_reader->span_of =
-        mem_grow(output_reader->span_of, count, sizeof(output_reader->span_of[0]));
-    output_reader->done = mem_grow(output_reader->done, count, sizeof(output_reader->done[0]));
-    output_reader->count = 0;
+    free(output_reader->readings);
+    output_reader->readings = mem_array(count, sizeof(*output_reader->readings));
+    output_reader->left = 0;
     for (size_t i = 0; i < count; i++) {
-        if (spans[i].from >= spans[i].until) {
-            continue;
-        }
-        output_reader->ranges[output_reader->count] = (struct range){
+        output_reader->readings[i].range = (struct range){
             .input = topic_index(output_reader, spans[i].topic),
             .partition = spans[i].partition,
             .from = spans[i].from,
@@ -102,32 +92,42 @@ static void make_ranges(struct output_reader *output_reader, const struct output
             .leader_epoch = -1,
             .end_epoch = -1,
         };
-        output_reader->done[output_reader->count] = false;
-        output_reader->span_of[output_reader->count++] = i;
+        output_reader->left += spans[i].from < spans[i].until ? 1 : 0;
     }
-    output_reader->left = output_reader->count;
 }
 
-static bool refuse(struct output_reader *output_reader, size_t index,
-                   const struct output_span *span, const char *why, struct err *err)
+/* Asked of the partition's leader; −1 = no answer. */
+static int64_t log_start_of(const struct source_partition *partition)
+{
+    int64_t low = -1;
+    int64_t high = -1;
+
+    return rd_kafka_query_watermark_offsets(partition->consumer->client, partition->topic,
+                                            partition->partition, &low, &high,
+                                            LOG_START_MS) == RD_KAFKA_RESP_ERR_NO_ERROR
+               ? low
+               : -1;
+}
+
+static bool refuse(const struct source_reading *reading, const struct output_span *span,
+                   const char *why, struct err *err)
 {
     return err_set(err, ERR_DECISION, 0,
                    "output %s[%" PRId32 "] can't be read back from offset %" PRId64
                    " (its log begins at %" PRId64 ", −1 = unknown): %s",
-                   span->topic, span->partition, span->from,
-                   source_log_start(output_reader->source, index), why);
+                   span->topic, span->partition, span->from, log_start_of(reading->partition), why);
 }
 
-/* One look at one range; *moved_out when something came of it. */
-static bool read_some(struct output_reader *output_reader, size_t index, struct output_span *spans,
+/* One look at one span; *moved_out when something came of it. */
+static bool read_some(struct output_reader *output_reader, size_t at, struct output_span *spans,
                       output_reader_found found, void *arg, bool *moved_out, struct err *err)
 {
-    size_t at = output_reader->span_of[index];
+    struct source_reading *reading = &output_reader->readings[at];
     struct output_span *span = &spans[at];
     struct source_taken taken;
     bool fine = true;
 
-    if (!source_take(output_reader->source, index, output_reader->messages, TAKE_MAX, &taken,
+    if (!source_take(output_reader->source, reading, output_reader->messages, TAKE_MAX, &taken,
                      err)) {
         return err_wrap(err, "reading back");
     }
@@ -141,20 +141,20 @@ static bool read_some(struct output_reader *output_reader, size_t index, struct 
         }
         rd_kafka_message_destroy(output_reader->messages[i]);
     }
-    output_reader->ranges[index].until = span->until; /* `found` may have moved it */
+    reading->range.until = span->until; /* `found` may have moved it */
     if (fine && taken.trouble != SOURCE_FINE) {
-        return refuse(output_reader, index, span, taken.text, err);
+        return refuse(reading, span, taken.text, err);
     }
-    if (fine && taken.done) {
+    if (fine && reading->done) {
         span->from = span->until;
-        output_reader->done[index] = true;
         output_reader->left--;
     }
-    *moved_out |= taken.count > 0 || taken.done;
+    *moved_out |= taken.count > 0 || reading->done;
     return fine;
 }
 
-static void tell_progress(struct output_reader *output_reader, const struct output_span *spans)
+static void tell_progress(struct output_reader *output_reader, const struct output_span *spans,
+                          size_t count)
 {
     int64_t now_ms = wait_now_ms();
     int64_t left = 0;
@@ -163,10 +163,8 @@ static void tell_progress(struct output_reader *output_reader, const struct outp
         return;
     }
     output_reader->told_ms = now_ms;
-    for (size_t i = 0; i < output_reader->count; i++) {
-        const struct output_span *span = &spans[output_reader->span_of[i]];
-
-        left += span->until - span->from;
+    for (size_t i = 0; i < count; i++) {
+        left += spans[i].from < spans[i].until ? spans[i].until - spans[i].from : 0;
     }
     log_info("reading back outputs: %" PRId64 " records read, %" PRId64
              " offsets left in %zu partitions",
@@ -179,12 +177,12 @@ bool output_reader_read(struct output_reader *output_reader, struct output_span 
 {
     struct wait wait;
 
-    make_ranges(output_reader, spans, count);
-    if (output_reader->count == 0) {
+    make_readings(output_reader, spans, count);
+    if (output_reader->left == 0) {
         return true;
     }
-    if (!source_begin(output_reader->source, &output_reader->definition, output_reader->ranges,
-                      output_reader->count, err)) {
+    if (!source_begin(output_reader->source, &output_reader->definition, output_reader->readings,
+                      count, err)) {
         return false;
     }
     wait_init(&wait, patience);
@@ -193,8 +191,8 @@ bool output_reader_read(struct output_reader *output_reader, struct output_span 
     while (output_reader->left > 0) {
         bool moved = false;
 
-        for (size_t i = 0; i < output_reader->count; i++) {
-            if (!output_reader->done[i] &&
+        for (size_t i = 0; i < count; i++) {
+            if (!output_reader->readings[i].done &&
                 !read_some(output_reader, i, spans, found, arg, &moved, err)) {
                 return false;
             }
@@ -202,7 +200,7 @@ bool output_reader_read(struct output_reader *output_reader, struct output_span 
         if (!wait_check(&wait, err)) {
             return err_wrap(err, "reading back %zu output partitions", output_reader->left);
         }
-        tell_progress(output_reader, spans);
+        tell_progress(output_reader, spans, count);
         if (moved) {
             wait_init(&wait, patience);
         } else {

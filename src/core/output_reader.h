@@ -6,9 +6,9 @@
 #ifndef OUTPUT_READER_H
 #define OUTPUT_READER_H
 
-#include "config/config.h"
 #include "base/err.h"
-#include "base/patience.h"
+#include "base/wait.h"
+#include "config/config.h"
 #include "kafka/client.h"
 
 #include <librdkafka/rdkafka.h>

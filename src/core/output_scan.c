@@ -10,19 +10,21 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "kafka/list_offsets.h"
-#include "core/open_transactions.h"
-#include "core/ownership.h"
-#include "parts/positions/positions.h"
-#include "core/topics_inputs.h"
-#include "kafka/record_headers.h"
 #include "base/wait.h"
+#include "config/config_tools.h"
+#include "core/ownership.h"
+#include "core/topics_inputs.h"
+#include "core/topics_outputs.h"
+#include "kafka/client.h"
+#include "kafka/leader_ends.h"
+#include "kafka/record_headers.h"
+#include "parts/positions/positions.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { OPEN_WAIT_MS = 100, LATE_WAIT_MS = 3000 };
+enum { OPEN_WAIT_MS = 100, LATE_WAIT_MS = 3000, HIDDEN_WAIT_MS = 2000 };
 
 void output_scan_init(struct output_scan *scan, struct recovery *recovery,
                       enum output_scan_purpose purpose)
@@ -43,6 +45,7 @@ void output_scan_deinit(struct output_scan *scan)
     free(scan->outputs);
     free(scan->doubles);
     free(scan->seen);
+    client_free(scan->consumer, "the consumer that looks for hidden records");
 }
 
 void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int64_t until)
@@ -333,7 +336,7 @@ static bool is_one_source(const struct output_scan *scan, size_t span)
 
     return !scan->seen[span].has_others && scan->seen[span].last == scan->spans[span].until - 1 &&
            (batch->is_staged ||
-            topics_fills_alone(topics, &batch->definition, scan->spans[span].topic));
+            topics_outputs_keep_apart(topics, &batch->definition, scan->spans[span].topic));
 }
 
 bool output_scan_check_compaction(const struct output_scan *scan, struct err *err)
@@ -402,7 +405,7 @@ static bool wait_for_stable(struct output_scan *scan, struct listed_offset *item
         }
         if (!told) {
             char *advice =
-                open_transactions_advice(recovery->runtime->config, SIDE_OUTPUTS, items[open].topic,
+                config_tools_transaction(recovery->runtime->config, SIDE_OUTPUTS, items[open].topic,
                                          items[open].partition, items[open].offset);
 
             log_warning("output '%s'[%d]: a transaction is open at offset %" PRId64
@@ -482,10 +485,29 @@ bool output_scan_read(struct output_scan *scan, struct err *err)
            tell_doubles(scan, err);
 }
 
+/* R3: looks whether readers see all that the leaders have now. Without replicas they do. */
+static bool find_hidden(struct output_scan *scan, const struct listed_offset *ends, struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    const struct client_options options = {.purpose = CLIENT_OUTPUT_END,
+                                           .partitions = (uint32_t)scan->count};
+    struct patience patience = loop_patience(&recovery->runtime->loop, HIDDEN_WAIT_MS);
+
+    scan->hidden = -1;
+    if (!topic_metadata_is_replicated(recovery->topics->metadata.known[SIDE_OUTPUTS])) {
+        return true;
+    }
+    if (scan->consumer == NULL &&
+        !client_new(recovery->runtime->config, &options, &scan->consumer, err)) {
+        return false;
+    }
+    scan->hidden = leader_ends_await(scan->consumer, ends, scan->count, &patience);
+    return true;
+}
+
 bool output_scan_extend(struct output_scan *scan, struct err *err)
 {
     struct runtime *runtime = scan->recovery->runtime;
-    struct listed_offset *there = mem_array(scan->count, sizeof(*there));
     struct listed_offset *ends = mem_array(scan->count, sizeof(*ends));
     const struct active_batch *active = scan->recovery->active;
     /* Only a recovered batch can't be settled without the answer. */
@@ -494,26 +516,20 @@ bool output_scan_extend(struct output_scan *scan, struct err *err)
     struct patience patience = loop_patience(&runtime->loop, can_wait ? LATE_WAIT_MS : -1);
     bool ok;
 
-    place_items(scan, there);
     place_items(scan, ends);
-    /* In this order: what the leader has by now is readable if the second answer reaches the
-     * first. */
-    ok = (scan->purpose != SCAN_BATCH ||
-          list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LEADER_END, there, scan->count,
-                           &patience, err)) &&
-         list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends, scan->count,
+    ok = list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends, scan->count,
                           &patience, err);
+    if (ok && scan->purpose == SCAN_BATCH) {
+        ok = find_hidden(scan, ends, err) &&
+             list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends, scan->count,
+                              &patience, err);
+    }
     scan->ends_ms = wait_now_ms();
-    scan->hidden = -1;
     for (size_t i = 0; ok && i < scan->count; i++) {
         if (ends[i].offset > scan->spans[i].until) {
             scan->spans[i].until = ends[i].offset;
         }
-        if (ends[i].offset < there[i].offset) {
-            scan->hidden = (int64_t)i;
-        }
     }
-    free(there);
     free(ends);
     return ok;
 }

@@ -37,10 +37,12 @@ struct output_scan {
     struct output_doubles *doubles;
     struct output_seen *seen;
     size_t count;
-    bool committed; /* read_committed, with a reader of its own (transactional batches) */
-    int64_t hidden; /* after output_scan_extend: a span behind whose end the leader has records that
-                             nobody can read yet, since a replica is slow; −1 = none */
-    int64_t found;  /* records of the batch */
+    bool committed;       /* read_committed, with a reader of its own (transactional batches) */
+    rd_kafka_t *consumer; /* for leader_ends_await; NULL = not needed yet */
+    /* After output_scan_extend: a span behind whose end the leader has records that nobody can read
+     * yet, since a replica is slow; −1 = none. */
+    int64_t hidden;
+    int64_t found;        /* records of the batch */
     int64_t earlier;      /* records of this ledger's earlier batches */
     int64_t doubled;      /* records that are there twice */
     int64_t ends_ms;      /* CLOCK_MONOTONIC: when the spans' ends were answered */

@@ -3,9 +3,10 @@
 
 #include "base/mem.h"
 #include "config/config_tools.h"
+#include "core/keeper.h"
+#include "core/topics_outputs.h"
 #include "kafka/list_offsets.h"
 #include "parts/positions/positions.h"
-#include "core/topics_outputs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -44,8 +45,8 @@ static bool judge(const struct recovery *recovery, const struct output *output,
         }
         return true;
     case OUTPUT_LOST:
-        return topics_losses_stop(recovery->topics, output, found->other_id ? 0 : found->log_end,
-                                  err);
+        return topics_outputs_refuse_loss(recovery->topics, output,
+                                          found->other_id ? 0 : found->log_end, err);
     case OUTPUT_LOG_START:
         return err_set(
             err, ERR_DECISION, 0,
@@ -71,7 +72,7 @@ static bool choose_one(struct output_scan *scan, size_t index, int64_t log_start
         topic_sides_find(&recovery->topics->metadata, SIDE_OUTPUTS, output->topic);
     struct output_found found = {
         .in_doubt = recovery->active->phase == PHASE_IN_DOUBT && output->reached,
-        .told = topics_is_transactional(recovery->topics) && !scan->committed,
+        .told = !recovery->topics->keeper->reads_outputs && !scan->committed,
         .exists = info == NULL || output->partition < info->partitions, /* error topics: NULL */
         .other_id = info != NULL && info->topic_id[0] != '\0' && output->topic_id[0] != '\0' &&
                     strcmp(info->topic_id, output->topic_id) != 0,

@@ -1,7 +1,7 @@
 /* The group's mark at start.
  *
  * This reading is early: a stale ledger must not fence the live owner (T5), so what is pending in a
- * transaction isn't waited for. In transactional mode recovery_transactional.c reads once more,
+ * transaction isn't waited for. In transactional mode resume.c reads once more,
  * after its producer has fenced all others, and that reading decides.
  *
  * The offsets of every input partition are read; of the marks among them one counts: another
@@ -12,7 +12,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "parts/members/recovery_alone.h"
+#include "core/keeper.h"
+#include "parts/members/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -199,6 +200,9 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
         }
         return ownership_refuse(recovery, verdict, &found.text, err);
     case MARK_AHEAD:
+        return (recovery->may_follow && found.incarnation_known &&
+                found.text.delivery == DELIVERY_TRANSACTIONAL) ||
+               ownership_refuse(recovery, verdict, &found.text, err);
     case MARK_COPY:
         return ownership_refuse(recovery, verdict, &found.text, err);
     }
@@ -233,8 +237,16 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     ok = group_offsets_read(recovery->runtime->admin[SIDE_INPUTS],
                             recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, items, count,
                             &patience, err) &&
-         (!was_member(recovery, items, count) || alone_follow_group(recovery, items, count, err)) &&
+         (!was_member(recovery, items, count) ||
+          members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
     free(items);
     return ok;
+}
+
+bool keeper_nothing(struct recovery *recovery, struct err *err)
+{
+    (void)recovery;
+    (void)err;
+    return true;
 }

@@ -4,7 +4,7 @@
 
 #include "core/recovery.h"
 
-/* ERR_DECISION: another ledger, a stale one, a copy. job->facts knows the inputs' partitions. */
+/* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
 MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
 
 /* The job's true ledger is another one: what to do, up to a command that takes config_path. */

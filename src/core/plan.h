@@ -1,41 +1,22 @@
 /* Decides when the next batch begins, how far it goes, and what limits it. Main thread.
  *
- * plan.c makes the plan, plan_end_offsets.c knows where the inputs end, plan_limits.c what a batch
- * may take, until_end.c how far --until-end reads, open_transactions.c what can't be read yet,
- * input_lag.c how far the job is behind. */
+ * plan.c makes the plan. Behind it, plan_ends.c knows where the inputs end, plan_limits.c what a
+ * batch may take, rate.c has the arithmetic of that, and tick.c the times. */
 #ifndef PLAN_H
 #define PLAN_H
 
-#include "kafka/list_offsets.h"
 #include "core/rate.h"
-#include "core/tick.h"
 #include "core/reader.h"
+#include "core/tick.h"
+#include "kafka/list_offsets.h"
 
-/* A question for the next plan's end offsets that is under way, or answered. */
-struct ends_ahead {
-    struct list_offsets *question; /* NULL = none */
-    struct listed_offset *items;
-    size_t count;
-    int64_t asked_ms;       /* job clock */
-    int64_t counted_ms;     /* topics->counted_ms by then, */
-    uint64_t shard_changes; /* … and topics->shards.changes */
-};
-
-/* Where an input's log ended, for all readers, at the last look for open transactions that nothing
- * waited for. */
-struct written {
-    int64_t until;
-    bool told; /* the log says that records wait */
-};
-
-/* A question for the ends of all logs, while no plan asks. */
-struct lag_look {
-    struct list_offsets *question; /* NULL = none is under way */
-    struct listed_offset *items;
-    size_t count;
-    struct config_list names; /* the items' topics */
-    int64_t asked_ms;         /* job clock, as the next: the last question */
-    int64_t noted_ms;         /* when the ledger last got the ends */
+/* Where the inputs end, and what that is an answer to. */
+struct ends {
+    struct listed_offset *items; /* in the inputs' order; topics are borrowed */
+    size_t count;                /* 0 = not asked yet */
+    int64_t asked_ms;            /* job clock */
+    int64_t counted_ms;          /* topics->counted_ms by then, */
+    uint64_t shard_changes; /* … and topics->shards.changes: the same inputs while both stay */
 };
 
 struct planner {
@@ -50,24 +31,11 @@ struct planner {
     int64_t quiet_ms;   /* job clock: since when no record has come; −1 = SQL has run since */
     bool found_nothing; /* to read, when the ends were last looked at */
 
-    /* plan_end_offsets.c */
-    struct listed_offset *ends; /* as last asked, in the inputs' order; topics are borrowed */
-    size_t end_count;           /* 0 = not asked yet */
-    int64_t ends_ms;            /* job clock: when that was */
-    int64_t ends_counted_ms;    /* topics->counted_ms by then, */
-    uint64_t ends_changes; /* … and topics->shards.changes: the same inputs while both stay */
-    struct ends_ahead ahead;
-    int64_t
-        log_ends_ms; /* job clock: when it was last asked where the inputs end for all readers */
-
-    struct lag_look lag; /* input_lag.c */
-
-    /* open_transactions.c */
-    struct written *written; /* beside the topics' inputs */
-    size_t written_count;
-    int64_t looked_ms; /* job clock: when the last look was */
-
-    /* until_end.c */
+    /* plan_ends.c */
+    struct ends ends;              /* as last asked */
+    struct ends ahead;             /* those that are asked for the next plan, */
+    struct list_offsets *question; /* … and how; NULL = none are */
+    int64_t log_ends_ms;           /* when it was last asked where they end for all readers */
     bool until_end;
     struct listed_offset *goals; /* the inputs' ends at start, in their order; topics are owned */
     size_t goal_count;
@@ -91,6 +59,12 @@ bool plan_is_due(const struct planner *planner);
 MUST_CHECK bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
                              int wait_ms, struct batch *batch, struct err *err);
 
+/* The batch's ranges: what the inputs have, as far as `split` lets them give it. Also says what has
+ * cut the batch, and the rate in force, whether it cuts or not. True: a partition with a cap has
+ * records. One without, beside others that have one, gives the minimum, however long it waits. */
+bool plan_ranges(const struct planner *planner, const struct rate_split *split,
+                 struct batch *batch);
+
 /* [txn] Stores the plan, and the outputs' places from which a recovery reads. */
 MUST_CHECK bool plan_store(struct planner *planner, struct batch *batch, struct err *err);
 
@@ -103,7 +77,5 @@ bool plan_is_stored_first(const struct planner *planner);
  * then. */
 void plan_adopt(struct planner *planner, struct batch *batch);
 void plan_stored(struct planner *planner);
-
-void plan_close(struct planner *planner); /* accepts one that never planned */
 
 #endif

@@ -9,13 +9,15 @@
  * has moved back is seen by the reader. */
 #include "core/plan_ends.h"
 
+#include "core/keeper.h"
+
 #include "base/mem.h"
 #include "base/wait.h"
-#include "core/until_end.h"
 #include "core/topics_inputs.h"
+#include "kafka/group_offsets.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     ENDS_WAIT_MS = 3000,
@@ -25,9 +27,11 @@ enum {
     AHEAD_WAIT_MS = 50,
     CROWD = 2000,
     CROWD_AGE_MS_MAX = 10000,
+    OTHERS_ASK_MS = 500,
+    OTHERS_WAIT_MS = 3000,
 };
 
-int64_t plan_end_offsets_range(const struct planner *planner, size_t input)
+int64_t plan_ends_range(const struct planner *planner, size_t input)
 {
     const struct ledger_input *known = &planner->topics->inputs.items[input];
 
@@ -37,42 +41,52 @@ int64_t plan_end_offsets_range(const struct planner *planner, size_t input)
                : batch_find_range(&planner->active->plan, known->topic, known->partition);
 }
 
-int64_t plan_end_offsets_next(const struct planner *planner, size_t input)
+int64_t plan_ends_next(const struct planner *planner, size_t input)
 {
-    int64_t range = plan_end_offsets_range(planner, input);
+    int64_t range = plan_ends_range(planner, input);
 
     return range >= 0 ? planner->active->plan.ranges[range].until
                       : planner->topics->inputs.items[input].next_offset;
 }
 
-static enum offset_kind which(const struct planner *planner)
+static enum offset_kind ends_kind(const struct planner *planner)
 {
     return planner->runtime->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
                                                                            : OFFSET_LOG_END;
 }
 
-/* The partitions to ask for, in the inputs' order; the caller frees the list. */
-static struct listed_offset *list_partitions(const struct topics *topics, size_t *count_out)
+/* What there is to ask for, as things are now. */
+static struct ends ends_to_ask(const struct planner *planner, int64_t now_ms)
 {
-    struct listed_offset *items = mem_array(topics->inputs.count, sizeof(*items));
-    size_t count = 0;
+    const struct topics *topics = planner->topics;
+    struct ends ends = {
+        .items = mem_array(topics->inputs.count, sizeof(*ends.items)),
+        .asked_ms = now_ms,
+        .counted_ms = topics->counted_ms,
+        .shard_changes = topics->shards.changes,
+    };
 
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
-        items[count++] =
+        ends.items[ends.count++] =
             (struct listed_offset){.topic = input->topic, .partition = input->partition};
     }
-    *count_out = count;
-    return items;
+    return ends;
+}
+
+static bool ends_are_current(const struct planner *planner, const struct ends *ends)
+{
+    return ends->counted_ms == planner->topics->counted_ms &&
+           ends->shard_changes == planner->topics->shards.changes;
 }
 
 /* A lower end than our offset isn't truncation until a newer leader says so (rule I2). */
-static bool check_end(struct planner *planner, size_t input, const struct listed_offset *end,
-                      struct err *err)
+static bool ends_check(struct planner *planner, size_t input, const struct listed_offset *end,
+                       struct err *err)
 {
     const struct ledger_input *known = &planner->topics->inputs.items[input];
-    int64_t next = plan_end_offsets_next(planner, input);
+    int64_t next = plan_ends_next(planner, input);
 
     if (end->offset >= next) {
         return true;
@@ -86,18 +100,31 @@ static bool check_end(struct planner *planner, size_t input, const struct listed
                                     end->offset, err);
 }
 
-int64_t plan_end_offsets_of(const struct planner *planner, size_t input, size_t at)
+/* How far the input partition is to be read; INT64_MAX without --until-end. */
+static int64_t goal_of(const struct planner *planner, const char *topic, int32_t partition)
 {
-    const struct ledger_input *known = &planner->topics->inputs.items[input];
-    int64_t goal = until_end_of(planner, known->topic, known->partition);
+    const struct listed_offset wanted = {.topic = topic, .partition = partition};
+    const struct listed_offset *found;
 
-    return planner->ends[at].offset < goal ? planner->ends[at].offset : goal;
+    if (!planner->until_end) {
+        return INT64_MAX;
+    }
+    found = bsearch(&wanted, planner->goals, planner->goal_count, sizeof(*found),
+                    listed_offset_compare);
+    return found == NULL ? 0 : found->offset; /* added since, or no longer read */
 }
 
-bool plan_end_offsets_known(const struct planner *planner)
+int64_t plan_ends_of(const struct planner *planner, size_t input, size_t at)
 {
-    return planner->end_count > 0 && planner->ends_counted_ms == planner->topics->counted_ms &&
-           planner->ends_changes == planner->topics->shards.changes;
+    const struct ledger_input *known = &planner->topics->inputs.items[input];
+    int64_t goal = goal_of(planner, known->topic, known->partition);
+
+    return planner->ends.items[at].offset < goal ? planner->ends.items[at].offset : goal;
+}
+
+bool plan_ends_known(const struct planner *planner)
+{
+    return planner->ends.count > 0 && ends_are_current(planner, &planner->ends);
 }
 
 /* Interval 0 with a backlog: the ends of a moment ago still leave a whole batch. Asking again for
@@ -109,29 +136,28 @@ static bool ends_will_do(const struct planner *planner, int64_t now_ms)
     int64_t left = 0;
     size_t at = 0;
 
-    if (planner->tick.interval_ms > 0 || most == 0 || !plan_end_offsets_known(planner) ||
-        now_ms - planner->ends_ms >= ENDS_AGE_MS) {
+    if (planner->tick.interval_ms > 0 || most == 0 || !plan_ends_known(planner) ||
+        now_ms - planner->ends.asked_ms >= ENDS_AGE_MS) {
         return false;
     }
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
-        int64_t more = plan_end_offsets_of(planner, (size_t)i, at++) -
-                       plan_end_offsets_next(planner, (size_t)i);
+        int64_t more = plan_ends_of(planner, (size_t)i, at++) - plan_ends_next(planner, (size_t)i);
 
         left += more > 0 ? more : 0;
     }
     return left >= most;
 }
 
-bool plan_end_offsets_reached(const struct planner *planner)
+bool plan_ends_reached(const struct planner *planner)
 {
     const struct topics *topics = planner->topics;
     size_t at = 0;
 
-    if (!plan_end_offsets_known(planner)) {
+    if (!plan_ends_known(planner)) {
         return false;
     }
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
-        if (planner->ends[at++].offset > plan_end_offsets_next(planner, (size_t)i)) {
+        if (planner->ends.items[at++].offset > plan_ends_next(planner, (size_t)i)) {
             return false;
         }
     }
@@ -139,11 +165,11 @@ bool plan_end_offsets_reached(const struct planner *planner)
 }
 
 /* Nothing was there when the brokers were last asked, and the reader has met nothing since. */
-static bool is_still(const struct planner *planner)
+static bool inputs_are_still(const struct planner *planner)
 {
     const struct topics *topics = planner->topics;
     bool still = planner->active->phase == PHASE_IDLE &&
-                 source_waits_at_ends(planner->reader->source) && plan_end_offsets_reached(planner);
+                 source_waits_at_ends(planner->reader->source) && plan_ends_reached(planner);
 
     for (int64_t i = topics_next_input(topics, -1); still && i >= 0;
          i = topics_next_input(topics, i)) {
@@ -156,112 +182,108 @@ static bool is_still(const struct planner *planner)
 
 /* Thousands of partitions cost so much to ask about that this is done less often while nothing
  * comes: 10,000 every 10 s. */
-static bool is_quiet_crowd(const struct planner *planner, int64_t now_ms)
+static bool inputs_are_quiet_crowd(const struct planner *planner, int64_t now_ms)
 {
-    int64_t count = (int64_t)planner->end_count;
+    int64_t count = (int64_t)planner->ends.count;
     int64_t rest_ms = count < CROWD_AGE_MS_MAX ? count : CROWD_AGE_MS_MAX;
 
     return count >= CROWD && planner->active->phase == PHASE_IDLE &&
-           now_ms - planner->ends_ms < rest_ms && plan_end_offsets_reached(planner);
+           now_ms - planner->ends.asked_ms < rest_ms && plan_ends_reached(planner);
 }
 
-/* `items` are the answer to a question of asked_ms. Takes them. */
-static bool take_ends(struct planner *planner, enum offset_kind kind, struct listed_offset *items,
-                      size_t count, int64_t asked_ms, struct err *err)
+/* They are answered: planner->ends takes them. */
+static bool ends_take(struct planner *planner, enum offset_kind kind, const struct ends *ends,
+                      struct err *err)
 {
     struct topics *topics = planner->topics;
     bool is_log_end = kind == OFFSET_LOG_END;
     size_t at = 0;
 
-    free(planner->ends);
-    planner->ends = items;
-    planner->end_count = count;
-    planner->ends_ms = asked_ms;
-    planner->ends_counted_ms = topics->counted_ms;
-    planner->ends_changes = topics->shards.changes;
-    planner->log_ends_ms = is_log_end ? asked_ms : planner->log_ends_ms;
+    free(planner->ends.items);
+    planner->ends = *ends;
+    planner->log_ends_ms = is_log_end ? ends->asked_ms : planner->log_ends_ms;
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        const struct listed_offset *end = &ends->items[at++];
         int64_t *log_end = &topics->inputs.items[i].end_offset;
 
-        *log_end = is_log_end || items[at].offset > *log_end ? items[at].offset : *log_end;
-        if (!check_end(planner, (size_t)i, &items[at++], err)) {
+        *log_end = is_log_end || end->offset > *log_end ? end->offset : *log_end;
+        if (!ends_check(planner, (size_t)i, end, err)) {
             return false;
         }
     }
     return true;
 }
 
-static bool ask_now(struct planner *planner, enum offset_kind kind, int64_t now_ms, int wait_ms,
-                    struct err *err)
+static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t now_ms,
+                         int wait_ms, struct err *err)
 {
-    size_t count;
-    struct listed_offset *items = list_partitions(planner->topics, &count);
-    int64_t most_ms = (wait_ms >= 0 ? wait_ms : ENDS_WAIT_MS) + (int64_t)count / PARTITIONS_A_MS;
+    struct ends ends = ends_to_ask(planner, now_ms);
+    int64_t most_ms =
+        (wait_ms >= 0 ? wait_ms : ENDS_WAIT_MS) + (int64_t)ends.count / PARTITIONS_A_MS;
     struct patience patience = loop_patience(&planner->runtime->loop, most_ms);
 
-    planner->end_count = 0;
-    if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, items, count, &patience,
-                          err)) {
-        free(items);
+    planner->ends.count = 0;
+    if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, ends.items, ends.count,
+                          &patience, err)) {
+        free(ends.items);
         return false;
     }
-    return take_ends(planner, kind, items, count, now_ms, err);
+    return ends_take(planner, kind, &ends, err);
 }
 
 /* Most likely nothing has come. If so, the logs' ends say it, and they also tell how many records
  * wait behind open transactions. Only if there are some, the last stable offsets are needed. */
-static bool ask_again(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
+static bool ends_ask_again(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
 {
-    return ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err) &&
-           (which(planner) == OFFSET_LOG_END || plan_end_offsets_reached(planner) ||
-            ask_now(planner, which(planner), now_ms, wait_ms, err));
+    return ends_ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err) &&
+           (ends_kind(planner) == OFFSET_LOG_END || plan_ends_reached(planner) ||
+            ends_ask_now(planner, ends_kind(planner), now_ms, wait_ms, err));
 }
 
-/* ── asked ahead ─────────────────────────────────────────────────────────────────────────────── */
+/* ---- asked ahead ---- */
 
-void plan_end_offsets_ask(struct planner *planner)
+void plan_ends_ask(struct planner *planner)
 {
-    struct ends_ahead *ahead = &planner->ahead;
+    struct ends *ahead = &planner->ahead;
     int64_t now_ms = clock_now_ms(&planner->runtime->clock);
 
-    if (planner->tick.interval_ms > 0 || ahead->question != NULL ||
+    if (planner->tick.interval_ms > 0 || planner->question != NULL ||
         planner->topics->inputs.count > LIST_OFFSETS_AT_ONCE || ends_will_do(planner, now_ms)) {
         return;
     }
     topics_inputs_ask_ids(planner->topics);
-    ahead->items = list_partitions(planner->topics, &ahead->count);
-    ahead->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS], which(planner),
-                                       ahead->items, ahead->count);
-    ahead->asked_ms = now_ms;
-    ahead->counted_ms = planner->topics->counted_ms;
-    ahead->shard_changes = planner->topics->shards.changes;
+    *ahead = ends_to_ask(planner, now_ms);
+    planner->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS], ends_kind(planner),
+                                         ahead->items, ahead->count);
 }
 
-void plan_end_offsets_forget(struct planner *planner)
+static void ahead_forget(struct planner *planner)
 {
-    list_offsets_free(planner->ahead.question);
+    list_offsets_free(planner->question);
+    planner->question = NULL;
     free(planner->ahead.items);
-    planner->ahead = (struct ends_ahead){0};
+    planner->ahead = (struct ends){0};
 }
 
-/* The answer to what was asked ahead, for all partitions; else what is the matter is found out by
- * asking again. */
-static bool is_answered(struct ends_ahead *ahead, int wait_ms)
+/* The answer to what was asked ahead has come, for all partitions. Else what is the matter is found
+ * out by asking again. */
+static bool ahead_is_answered(struct planner *planner)
 {
-    int64_t until_ms = wait_now_ms() + wait_ms;
+    int64_t until_ms = wait_now_ms() + AHEAD_WAIT_MS;
     bool done = false;
     struct err trouble;
 
     while (!done) {
         int64_t left_ms = until_ms - wait_now_ms();
 
-        if (!list_offsets_wait(ahead->question, left_ms > 0 ? (int)left_ms : 0, &done, &trouble) ||
+        if (!list_offsets_wait(planner->question, left_ms > 0 ? (int)left_ms : 0, &done,
+                               &trouble) ||
             (!done && left_ms <= 0)) {
             return false;
         }
     }
-    for (size_t i = 0; i < ahead->count; i++) {
-        if (ahead->items[i].error != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (size_t i = 0; i < planner->ahead.count; i++) {
+        if (planner->ahead.items[i].error != RD_KAFKA_RESP_ERR_NO_ERROR) {
             return false;
         }
     }
@@ -269,39 +291,114 @@ static bool is_answered(struct ends_ahead *ahead, int wait_ms)
 }
 
 /* *taken_out: planner->ends are what was asked ahead. */
-static bool take_ahead(struct planner *planner, int64_t now_ms, bool *taken_out, struct err *err)
+static bool ends_take_ahead(struct planner *planner, int64_t now_ms, bool *taken_out,
+                            struct err *err)
 {
-    struct ends_ahead *ahead = &planner->ahead;
+    struct ends *ahead = &planner->ahead;
     bool ok = true;
 
-    *taken_out = ahead->question != NULL && ahead->counted_ms == planner->topics->counted_ms &&
-                 ahead->shard_changes == planner->topics->shards.changes &&
-                 now_ms - ahead->asked_ms < ENDS_AGE_MS && is_answered(ahead, AHEAD_WAIT_MS);
+    *taken_out = planner->question != NULL && ends_are_current(planner, ahead) &&
+                 now_ms - ahead->asked_ms < ENDS_AGE_MS && ahead_is_answered(planner);
     if (*taken_out) {
-        ok = take_ends(planner, which(planner), ahead->items, ahead->count, ahead->asked_ms, err);
+        ok = ends_take(planner, ends_kind(planner), ahead, err);
         ahead->items = NULL;
     }
-    plan_end_offsets_forget(planner);
+    ahead_forget(planner);
     return ok;
 }
 
-bool plan_end_offsets_learn(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
+bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
 {
-    bool still = is_still(planner);
+    bool still = inputs_are_still(planner);
     bool taken = false;
 
     /* A reading that hangs wouldn't tell of new records, so that isn't believed for long. */
-    if ((still && now_ms - planner->ends_ms < STILL_AGE_MS) || is_quiet_crowd(planner, now_ms)) {
+    if ((still && now_ms - planner->ends.asked_ms < STILL_AGE_MS) ||
+        inputs_are_quiet_crowd(planner, now_ms)) {
         return true;
     }
     /* They are needed if there is something to read, and of thousands of partitions only then. */
-    if (planner->end_count < CROWD || !planner->found_nothing) {
+    if (planner->ends.count < CROWD || !planner->found_nothing) {
         topics_inputs_ask_ids(planner->topics);
     }
     if (still) {
-        return ask_again(planner, now_ms, wait_ms, err);
+        return ends_ask_again(planner, now_ms, wait_ms, err);
     }
-    return take_ahead(planner, now_ms, &taken, err) &&
+    return ends_take_ahead(planner, now_ms, &taken, err) &&
            (taken || ends_will_do(planner, now_ms) ||
-            ask_now(planner, which(planner), now_ms, wait_ms, err));
+            ends_ask_now(planner, ends_kind(planner), now_ms, wait_ms, err));
+}
+
+/* ---- --until-end ---- */
+
+bool plan_ends_set_goals(struct planner *planner, struct err *err)
+{
+    const struct topics *topics = planner->topics;
+    struct patience patience = loop_patience(&planner->runtime->loop, -1);
+
+    planner->goals = mem_array(topics->inputs.count, sizeof(*planner->goals));
+    for (size_t i = 0; i < topics->inputs.count; i++) { /* those of other processes too */
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (definition_find_input(&topics->definition, input->topic) >= 0) {
+            planner->goals[planner->goal_count++] = (struct listed_offset){
+                .topic = mem_text(input->topic), .partition = input->partition};
+        }
+    }
+    return list_offsets_get(planner->runtime->admin[SIDE_INPUTS], ends_kind(planner),
+                            planner->goals, planner->goal_count, &patience, err);
+}
+
+/* Several processes share the job: have they done the rest? Their offsets are the group's. */
+static bool goals_others_reached(struct planner *planner)
+{
+    struct runtime *runtime = planner->runtime;
+    struct patience patience = loop_patience(&runtime->loop, OTHERS_WAIT_MS);
+    int64_t now_ms = clock_now_ms(&runtime->clock);
+    struct group_offset *items;
+    struct err trouble;
+    bool reached;
+
+    if (now_ms - planner->others_asked_ms < OTHERS_ASK_MS) {
+        return false;
+    }
+    planner->others_asked_ms = now_ms;
+    items = mem_array(planner->goal_count, sizeof(*items));
+    for (size_t i = 0; i < planner->goal_count; i++) {
+        items[i] = (struct group_offset){.topic = planner->goals[i].topic,
+                                         .partition = planner->goals[i].partition};
+    }
+    reached =
+        group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id,
+                           OFFSETS_AS_THEY_ARE, items, planner->goal_count, &patience, &trouble);
+    for (size_t i = 0; reached && i < planner->goal_count; i++) {
+        reached = items[i].offset >= planner->goals[i].offset;
+    }
+    free(items);
+    return reached;
+}
+
+bool plan_ends_goals_reached(struct planner *planner)
+{
+    const struct topics *topics = planner->topics;
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (shards_state(&topics->shards, input->topic, input->partition) == SHARD_OURS &&
+            input->next_offset < goal_of(planner, input->topic, input->partition)) {
+            return false;
+        }
+    }
+    return !topics->keeper->shares_inputs || goals_others_reached(planner);
+}
+
+void plan_ends_deinit(struct planner *planner)
+{
+    ahead_forget(planner);
+    free(planner->ends.items);
+    for (size_t i = 0; i < planner->goal_count; i++) {
+        free((char *)(uintptr_t)planner->goals[i].topic);
+    }
+    free(planner->goals);
 }

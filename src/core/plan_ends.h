@@ -1,35 +1,41 @@
-/* Where the inputs end, for the plan: asked, asked ahead, or known well enough. Main thread. */
-#ifndef PLAN_END_OFFSETS_H
-#define PLAN_END_OFFSETS_H
+/* Where the inputs end, for the plan: asked, asked ahead, or known well enough. With --until-end
+ * the plan reads no further than where they ended at the start. Main thread. */
+#ifndef PLAN_ENDS_H
+#define PLAN_ENDS_H
 
 #include "core/plan.h"
 
 /* Interval 0: the batch under way has been sent. While its last acknowledgements come, brokers are
  * asked already for the ends that the next plan needs, unless these are known. */
-void plan_end_offsets_ask(struct planner *planner);
+void plan_ends_ask(struct planner *planner);
 
 /* Sets planner->ends, or finds that what stands there will do; asks for the topics' ids too. Waits
  * at most wait_ms; < 0: as long as a plan may. ERR_TEMPORARY: brokers are away, or a topic is. */
-MUST_CHECK bool plan_end_offsets_learn(struct planner *planner, int64_t now_ms, int wait_ms,
-                                       struct err *err);
-
-/* Forgets a question that is under way. */
-void plan_end_offsets_forget(struct planner *planner);
+MUST_CHECK bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms,
+                                struct err *err);
 
 /* How far the input (an index into the topics' inputs) may be read; `at` is its place among the
  * ends. */
-int64_t plan_end_offsets_of(const struct planner *planner, size_t input, size_t at);
+int64_t plan_ends_of(const struct planner *planner, size_t input, size_t at);
 
 /* The input's range in the batch that is being delivered or settled, or −1. */
-int64_t plan_end_offsets_range(const struct planner *planner, size_t input);
+int64_t plan_ends_range(const struct planner *planner, size_t input);
 
 /* The input's next offset; behind its range while a batch is being delivered or settled. */
-int64_t plan_end_offsets_next(const struct planner *planner, size_t input);
+int64_t plan_ends_next(const struct planner *planner, size_t input);
 
 /* planner->ends are of the inputs that there are now. */
-bool plan_end_offsets_known(const struct planner *planner);
+bool plan_ends_known(const struct planner *planner);
 
 /* The brokers were asked, and nothing is left to be planned. */
-bool plan_end_offsets_reached(const struct planner *planner);
+bool plan_ends_reached(const struct planner *planner);
+
+/* --until-end: the goals are where the inputs end now. */
+MUST_CHECK bool plan_ends_set_goals(struct planner *planner, struct err *err);
+
+/* Every input has reached its goal, whichever process did the work. */
+bool plan_ends_goals_reached(struct planner *planner);
+
+void plan_ends_deinit(struct planner *planner); /* also while a question is under way */
 
 #endif

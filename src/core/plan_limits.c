@@ -149,8 +149,31 @@ void plan_limits_warn_of_caps(const struct planner *planner)
     }
 }
 
-static bool is_stale(const struct planner *planner, const struct rate_estimate *estimate,
-                     int64_t planned_ms)
+bool plan_limits_allow(const struct planner *planner, int64_t now_ms)
+{
+    const struct topics *topics = planner->topics;
+    const struct config *config = planner->runtime->config;
+    int64_t smallest = 0;
+    int64_t largest = 0;
+
+    if (planner->tick.interval_ms > 0 || !has_caps(config)) {
+        return true;
+    }
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+        int64_t cap = config_cap_of(config, input->topic, input->partition);
+
+        if (cap > 0) {
+            smallest = smallest == 0 || cap < smallest ? cap : smallest;
+            largest = cap > largest ? cap : largest;
+        }
+    }
+    return rate_split_is_worth_it(now_ms - planner->planned_ms, smallest, largest,
+                                  config->rate_min_per_partition);
+}
+
+static bool estimate_is_stale(const struct planner *planner, const struct rate_estimate *estimate,
+                              int64_t planned_ms)
 {
     return rate_estimate_is_stale(estimate, planner->runtime->clock_began_ms, planned_ms,
                                   planner->runtime->config->rate_state_max_age_ms);
@@ -160,7 +183,7 @@ struct rate_split plan_limits_split(const struct planner *planner,
                                     const struct rate_estimate *estimate, int64_t started_ms)
 {
     const struct config *config = planner->runtime->config;
-    bool stale = is_stale(planner, estimate, started_ms);
+    bool stale = estimate_is_stale(planner, estimate, started_ms);
 
     return (struct rate_split){
         .interval_ms = planner->tick.interval_ms > 0 ? planner->tick.interval_ms
@@ -197,7 +220,7 @@ void plan_limits_count(const struct planner *planner, struct ledger_settlement *
     if (!config->backpressure || settlement->recovered) {
         return;
     }
-    if (is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
+    if (estimate_is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
         log_notice("the rate of %" PRId64 " records/s is %" PRId64 " ms old and dropped: more than "
                    "backpressure.state.max.age.ms = %" PRId64,
                    planner->estimate.published,

@@ -1,11 +1,10 @@
 /* What limits a job's batches: the settings and the estimator's state, brought together for the
- * split (rate_split.c). The state itself is planner->estimate; it changes only once the settling
+ * split (rate.c). The state itself is planner->estimate; it changes only once the settling
  * that carries it is durable. Main thread. */
 #ifndef PLAN_LIMITS_H
 #define PLAN_LIMITS_H
 
 #include "core/plan.h"
-#include "core/rate_split.h"
 
 /* The batch of the last tick was cut by `limited`: does the next one follow at once? It does when
  * only the size has cut that batch. It doesn't with a cap or back-pressure, which say how much a
@@ -19,6 +18,9 @@ MUST_CHECK bool plan_limits_open(struct planner *planner, struct err *err);
 /* The inputs are known: warns of caps for partitions that aren't there, and of partitions that give
  * next to nothing or nothing. */
 void plan_limits_warn_of_caps(const struct planner *planner);
+
+/* Interval 0: is there time enough since the last plan for a batch? */
+bool plan_limits_allow(const struct planner *planner, int64_t now_ms);
 
 /* For a plan that begins at `started_ms`, with the estimator's state as it is then. */
 struct rate_split plan_limits_split(const struct planner *planner,

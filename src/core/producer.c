@@ -1,14 +1,14 @@
 /* A producer's life, and how it gets its records. producer_reports.c notes what became of them. */
 #include "core/producer_internal.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "base/watchdog.h"
+#include "core/sent_record.h"
 #include "kafka/client.h"
 #include "kafka/client_conf.h"
-#include "core/sent_record.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -25,6 +25,8 @@ enum {
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
+    /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). */
+    FORGOTTEN_MS = 12 * 3600 * 1000,
 };
 
 int64_t producer_turn_ms(const struct config *config)
@@ -52,6 +54,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
 
     producer->fd = -1;
     producer->outputs = options->outputs;
+    producer->first_alone = !options->transactional && !client_sends_in_order();
     send_window_init(&producer->window,
                      &(struct send_window_options){
                          .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
@@ -123,6 +126,7 @@ void producer_free(struct producer *producer)
     for (size_t i = 0; i < producer->topic_count; i++) {
         free(producer->topics[i]->name);
         free(producer->topics[i]->outputs);
+        free(producer->topics[i]->heard_ms);
         free(producer->topics[i]);
     }
     free(producer->topics);
@@ -178,8 +182,11 @@ static void note_output(struct producer_topic *topic, int32_t partition, size_t 
 {
     if (partition >= topic->partitions) {
         topic->outputs = mem_grow(topic->outputs, (size_t)partition + 1, sizeof(*topic->outputs));
+        topic->heard_ms =
+            mem_grow(topic->heard_ms, (size_t)partition + 1, sizeof(*topic->heard_ms));
         for (int32_t p = topic->partitions; p <= partition; p++) {
             topic->outputs[p] = SIZE_MAX;
+            topic->heard_ms[p] = NEVER_HEARD;
         }
         topic->partitions = partition + 1;
     }
@@ -188,7 +195,7 @@ static void note_output(struct producer_topic *topic, int32_t partition, size_t 
 
 static struct producer_topic *topic_of(struct producer *producer, size_t output)
 {
-    const struct output *place = &producer->outputs->items[output];
+    const struct output *to = &producer->outputs->items[output];
 
     if (output >= producer->topic_of_count) {
         size_t count = producer->outputs->count;
@@ -199,24 +206,36 @@ static struct producer_topic *topic_of(struct producer *producer, size_t output)
         producer->topic_of_count = count;
     }
     if (producer->topic_of[output] == NULL) {
-        producer->topic_of[output] = find_topic(producer, place->topic);
-        note_output(producer->topic_of[output], place->partition, output);
+        producer->topic_of[output] = find_topic(producer, to->topic);
+        note_output(producer->topic_of[output], to->partition, output);
     }
     return producer->topic_of[output];
 }
 
-static enum producer_answer refuse(const struct output *place, rd_kafka_resp_err_t code,
+/* R1, with a librdkafka that keeps a partition's requests in order only while its leader stays. A
+ * new leader could get the second request before the first, and would accept it from a producer
+ * that it doesn't know. So the first record is acknowledged before the partition gets another. */
+static void note_first(const struct producer *producer, int64_t *heard_ms)
+{
+    if (producer->first_alone &&
+        (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > FORGOTTEN_MS)) {
+        *heard_ms = FIRST_UNDER_WAY;
+    }
+}
+
+static enum producer_answer refuse(const struct output *to, rd_kafka_resp_err_t code,
                                    const char *why, struct err *err)
 {
-    err_set(err, ERR_CONTENT, (int)code, "'%s'[%d] can't take it: %s", place->topic,
-            (int)place->partition, why);
+    err_set(err, ERR_CONTENT, (int)code, "'%s'[%d] can't take it: %s", to->topic,
+            (int)to->partition, why);
     return PRODUCER_REFUSED;
 }
 
 enum producer_answer producer_add(struct producer *producer, struct output_record *record,
                                   struct err *err)
 {
-    const struct output *place = &producer->outputs->items[record->output];
+    const struct output *to = &producer->outputs->items[record->output];
+    const struct producer_topic *topic;
     rd_kafka_error_t *error;
     enum producer_answer answer;
     uint64_t cost;
@@ -225,23 +244,25 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
         *err = producer->trouble;
         return PRODUCER_BROKEN;
     }
-    assert(place->reached && producer->delivered != NULL);
+    assert(to->reached && producer->delivered != NULL);
     sent_record_complete(record);
     cost = sent_record_cost(record, producer->owner.keeps_input);
-    if (!send_window_takes(&producer->window, cost)) {
+    topic = topic_of(producer, record->output);
+    if (!send_window_takes(&producer->window, cost) ||
+        topic->heard_ms[to->partition] == FIRST_UNDER_WAY) {
         return PRODUCER_FULL;
     }
 #ifndef ONCESINK_RDKAFKA_TIMESTAMP_ZERO
     if (record->timestamp_ms == 0) {
-        return refuse(place, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
+        return refuse(to, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
                       "this build's librdkafka can't send a timestamp of 0", err);
     }
 #endif
     /* Look at each result: a refused record doesn't make its transaction fail. That would be
      * committed without the record. */
-    error = sent_record_give(producer->handle, topic_of(producer, record->output)->handle,
-                             place->partition, record);
+    error = sent_record_give(producer->handle, topic->handle, to->partition, record);
     if (error == NULL) {
+        note_first(producer, &topic->heard_ms[to->partition]);
         record->headers = NULL;
         producer->in_flight++;
         send_window_add(&producer->window, cost);
@@ -250,10 +271,10 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     if (rd_kafka_error_code(error) == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
         answer = PRODUCER_FULL;
     } else if (client_errors_kind(rd_kafka_error_code(error)) == ERR_CONTENT) {
-        answer = refuse(place, rd_kafka_error_code(error), rd_kafka_error_string(error), err);
+        answer = refuse(to, rd_kafka_error_code(error), rd_kafka_error_string(error), err);
     } else {
         producer_look_for_fatal(producer); /* its error says more than this one */
-        producer_break(producer, rd_kafka_error_code(error), place->topic, place->partition,
+        producer_break(producer, rd_kafka_error_code(error), to->topic, to->partition,
                        rd_kafka_error_string(error));
         *err = producer->trouble;
         answer = PRODUCER_BROKEN;

@@ -14,7 +14,7 @@
 #define PRODUCER_H
 
 #include "base/err.h"
-#include "base/patience.h"
+#include "base/wait.h"
 #include "config/config.h"
 #include "core/record.h"
 #include "protocol/delivered.h"

@@ -11,10 +11,15 @@
 struct producer_topic {
     rd_kafka_topic_t *handle;
     char *name;
-    size_t *outputs; /* partition → index into the outputs */
+    size_t *outputs;   /* partition → index into the outputs */
+    int64_t *heard_ms; /* partition → when it last acknowledged a record, by the boot clock */
     int32_t partitions;
     struct producer *producer;
 };
+
+/* Of heard_ms. */
+#define NEVER_HEARD     INT64_MIN
+#define FIRST_UNDER_WAY INT64_MAX /* the partition takes no other record (R1) */
 
 struct producer {
     rd_kafka_t *handle;
@@ -31,6 +36,7 @@ struct producer {
     struct send_window window; /* of the records in flight, with what is kept beside them */
     uint64_t unknown;          /* records that are neither acknowledged nor refused */
     bool holding;              /* producer_hold */
+    bool first_alone;          /* R1: a partition's first record travels alone */
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */

@@ -16,9 +16,10 @@
  * takes no further record. */
 #include "core/producer_internal.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
-#include "kafka/client.h"
 #include "core/sent_record.h"
+#include "kafka/client.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -161,6 +162,8 @@ void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message
     } else if (producer->unknown > 0) {
         producer->unknown++;
     } else if (outputs_delivered(&producer->outputs->items[output], message->offset)) {
+        topic->heard_ms[message->partition] =
+            producer->first_alone ? CLOCK_SYSTEM.boot_ms(NULL) : NEVER_HEARD;
         delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
     } else {
         note_loss(producer, message);

@@ -1,4 +1,6 @@
-/* The limits of a batch, applied in this order:
+/* The arithmetic of the limits.
+ *
+ * They are applied in this order:
  *
  *     rate (estimator, else initial) shared out by lag ─► cap ─► × interval ─► minimum
  *     ─► what is there ─► records_max (as a default only if none of the others is in force)
@@ -6,13 +8,24 @@
  * The numbers are Spark's to the bit: doubles, each operation in the order written, truncated once.
  * A sum of limits that isn't above zero means no limit at all: that covers "no limit is set" as
  * well as the NaN of a rate shared out over no lag. */
-#include "core/rate_split.h"
-
-#include "core/rate_number.h"
+#include "core/rate.h"
 
 #include <assert.h>
+#include <math.h>
 
 enum { SLOWEST_WAIT_MS = 1000 };
+
+/* As Java casts: NaN is 0, what is too large or too small is the nearest number. A plain cast of a
+ * double that doesn't fit is undefined in C. */
+static int64_t rate_truncated(double number)
+{
+    if (number != number) {
+        return 0;
+    }
+    return number >= 0x1p63 ? INT64_MAX : number < -0x1p63 ? INT64_MIN : (int64_t)number;
+}
+
+/* ---- what each partition gives ---- */
 
 static int64_t add_saturated(int64_t a, int64_t b)
 {
@@ -21,7 +34,7 @@ static int64_t add_saturated(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
-static int64_t lag_of(const struct rate_share *share)
+static int64_t share_lag(const struct rate_share *share)
 {
     return share->latest > share->current ? share->latest - share->current : 0;
 }
@@ -44,14 +57,14 @@ static struct rate rate_in_force(const struct rate_split *split, const struct ra
         rate = (struct rate){.records_per_s = split->initial, .source = LIMITED_INITIAL};
     }
     for (size_t i = 0; i < count; i++) {
-        rate.lag = add_saturated(rate.lag, lag_of(&shares[i]));
+        rate.lag = add_saturated(rate.lag, share_lag(&shares[i]));
     }
     return rate;
 }
 
 /* Records per second of one partition, and which limit gave it. */
-static double limit_of(const struct rate *rate, const struct rate_share *share,
-                       enum limited_by *source_out)
+static double share_limit(const struct rate *rate, const struct rate_share *share,
+                          enum limited_by *source_out)
 {
     double cap = (double)share->cap;
     double part;
@@ -60,7 +73,7 @@ static double limit_of(const struct rate *rate, const struct rate_share *share,
     if (rate->records_per_s <= 0) {
         return cap;
     }
-    part = (double)lag_of(share) / (double)rate->lag * (double)rate->records_per_s;
+    part = (double)share_lag(share) / (double)rate->lag * (double)rate->records_per_s;
     if (share->cap > 0 && cap < part) { /* false for a NaN, which stays one */
         return cap;
     }
@@ -68,8 +81,8 @@ static double limit_of(const struct rate *rate, const struct rate_share *share,
     return part;
 }
 
-static bool is_limited(const struct rate_split *split, const struct rate *rate,
-                       const struct rate_share *shares, size_t count)
+static bool shares_are_limited(const struct rate_split *split, const struct rate *rate,
+                               const struct rate_share *shares, size_t count)
 {
     enum limited_by source;
     double sum = 0;
@@ -78,7 +91,7 @@ static bool is_limited(const struct rate_split *split, const struct rate *rate,
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        sum += limit_of(rate, &shares[i], &source);
+        sum += share_limit(rate, &shares[i], &source);
     }
     return sum > 0; /* false for a NaN */
 }
@@ -89,15 +102,15 @@ static enum limited_by share_take(const struct rate_split *split, const struct r
                                   struct rate_share *share)
 {
     enum limited_by source;
-    double limit = limit_of(rate, share, &source);
+    double limit = share_limit(rate, share, &source);
 
-    share->take = rate_number_truncated((double)split->interval_ms / 1000.0 * limit);
+    share->take = rate_truncated((double)split->interval_ms / 1000.0 * limit);
     if (share->take < share->minimum) {
         share->take = share->minimum;
         source = LIMITED_MINIMUM;
     }
-    if (share->take >= lag_of(share)) {
-        share->until = share->current + lag_of(share);
+    if (share->take >= share_lag(share)) {
+        share->until = share->current + share_lag(share);
         return LIMITED_NONE;
     }
     share->until = share->current + share->take;
@@ -105,7 +118,7 @@ static enum limited_by share_take(const struct rate_split *split, const struct r
 }
 
 /* Shares `records_max` out by what each partition would have given. */
-static bool cut_to_records(int64_t records_max, struct rate_share *shares, size_t count)
+static bool shares_cut_to_records(int64_t records_max, struct rate_share *shares, size_t count)
 {
     int64_t wanted_all = 0;
     int64_t left = records_max;
@@ -118,8 +131,7 @@ static bool cut_to_records(int64_t records_max, struct rate_share *shares, size_
     }
     for (size_t i = 0; i < count; i++) {
         int64_t wanted = shares[i].until - shares[i].current;
-        int64_t take =
-            rate_number_truncated((double)wanted / (double)wanted_all * (double)records_max);
+        int64_t take = rate_truncated((double)wanted / (double)wanted_all * (double)records_max);
 
         /* Rounding may not make the parts more than the whole. */
         take = take < wanted ? take : wanted;
@@ -141,14 +153,6 @@ int64_t rate_split_rate(const struct rate_split *split)
     return rate_in_force(split, NULL, 0).records_per_s;
 }
 
-bool rate_split_is_limited(const struct rate_split *split, const struct rate_share *shares,
-                           size_t count)
-{
-    struct rate rate = rate_in_force(split, shares, count);
-
-    return is_limited(split, &rate, shares, count);
-}
-
 bool rate_split_is_worth_it(int64_t passed_ms, int64_t cap_smallest, int64_t cap_largest,
                             int64_t minimum)
 {
@@ -160,11 +164,11 @@ bool rate_split_is_worth_it(int64_t passed_ms, int64_t cap_smallest, int64_t cap
             (passed_s * (double)cap_smallest >= least || passed_ms >= SLOWEST_WAIT_MS));
 }
 
-void rate_split(const struct rate_split *split, struct rate_share *shares, size_t count,
+bool rate_split(const struct rate_split *split, struct rate_share *shares, size_t count,
                 enum limited_by *limited_out)
 {
     struct rate rate = rate_in_force(split, shares, count);
-    bool limited = is_limited(split, &rate, shares, count);
+    bool limited = shares_are_limited(split, &rate, shares, count);
     enum limited_by limited_by = LIMITED_NONE;
     int64_t held_back_most = 0;
 
@@ -177,19 +181,102 @@ void rate_split(const struct rate_split *split, struct rate_share *shares, size_
         assert(share->minimum >= 0);
         if (!limited) {
             share->take = INT64_MAX;
-            share->until = share->current + lag_of(share);
+            share->until = share->current + share_lag(share);
             continue;
         }
         source = share_take(split, &rate, share);
-        held_back = share->current + lag_of(share) - share->until;
+        held_back = share->current + share_lag(share) - share->until;
         if (held_back > held_back_most) { /* the batch is named after the limit that tells most */
             held_back_most = held_back;
             limited_by = source;
         }
     }
     if (!(limited && split->records_max_yields) &&
-        cut_to_records(split->records_max, shares, count)) {
+        shares_cut_to_records(split->records_max, shares, count)) {
         limited_by = LIMITED_RECORDS;
     }
     *limited_out = limited_by;
+    return limited;
+}
+
+/* ---- back-pressure ---- */
+
+bool rate_estimate_is_allowed(const struct rate_estimate_settings *settings)
+{
+    return settings->interval_ms > 0 && settings->proportional >= 0 && settings->integral >= 0 &&
+           settings->derived >= 0 && settings->rate_min > 0 && isfinite(settings->proportional) &&
+           isfinite(settings->integral) && isfinite(settings->derived) &&
+           isfinite(settings->rate_min);
+}
+
+void rate_estimate_init(struct rate_estimate *estimate)
+{
+    *estimate = (struct rate_estimate){.first = true, .time_ms = -1, .rate = -1, .error = -1};
+}
+
+/* As Java's Math.max: a NaN stays one. */
+static double rate_greater(double a, double b)
+{
+    return a < b ? b : a;
+}
+
+/* Each operation in the order written:
+ *
+ *     counts only if time > latestTime, n > 0, processing > 0
+ *
+ *     dt   = (time − latestTime) / 1000.0
+ *     pr   = n / processing × 1000                what the batch reached, records/s
+ *     err  = latestRate − pr
+ *     hist = scheduling × pr / interval           what has piled up, records/s
+ *     dErr = (err − latestError) / dt
+ *     new  = max(latestRate − P·err − I·hist − D·dErr, minRate)
+ *
+ *     first batch that counts: latestRate = pr, latestError = 0, nothing is published
+ *     any other:               latestRate = new, latestError = err, trunc(new) is published */
+bool rate_estimate_add(struct rate_estimate *estimate,
+                       const struct rate_estimate_settings *settings,
+                       const struct rate_estimate_batch *batch)
+{
+    int64_t passed_ms;
+    double passed_s, reached, error, piled_up, error_change, rate;
+
+    assert(rate_estimate_is_allowed(settings));
+    if (batch->time_ms <= estimate->time_ms || batch->records <= 0 || batch->processing_ms <= 0) {
+        return false;
+    }
+    if (__builtin_sub_overflow(batch->time_ms, estimate->time_ms, &passed_ms)) {
+        passed_ms = INT64_MAX; /* only from −1, whose rate isn't used */
+    }
+    passed_s = (double)passed_ms / 1000.0;
+    reached = (double)batch->records / (double)batch->processing_ms * 1000;
+    error = estimate->rate - reached;
+    piled_up = (double)batch->scheduling_ms * reached / (double)settings->interval_ms;
+    error_change = (error - estimate->error) / passed_s;
+    rate = rate_greater(estimate->rate - settings->proportional * error -
+                            settings->integral * piled_up - settings->derived * error_change,
+                        settings->rate_min);
+    estimate->time_ms = batch->time_ms;
+    if (estimate->first) {
+        estimate->first = false;
+        estimate->rate = reached;
+        estimate->error = 0;
+        return false;
+    }
+    estimate->rate = rate;
+    estimate->error = error;
+    estimate->published = rate_truncated(rate);
+    return true;
+}
+
+bool rate_estimate_is_stale(const struct rate_estimate *estimate, int64_t began_ms, int64_t now_ms,
+                            int64_t age_max_ms)
+{
+    return !estimate->first && estimate->time_ms < began_ms &&
+           now_ms - estimate->time_ms > age_max_ms;
+}
+
+bool rate_estimate_is_sound(const struct rate_estimate *estimate)
+{
+    return isfinite(estimate->rate) && isfinite(estimate->error) && estimate->time_ms >= -1 &&
+           estimate->published >= 0;
 }

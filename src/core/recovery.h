@@ -1,14 +1,14 @@
 /* Finds out what of an unfinished batch has arrived, and whether this ledger is the job's newest.
  * Main thread.
  *
- * recovery_idempotent.c reads the outputs back, recovery_transactional.c reads the mark;
- * late_writes.c watches for requests that arrive late, ownership.c judges the group's mark at
- * start. */
+ * What two keepers share (keeper.h): the ledger with the outputs (keeper_ledger.c), or the
+ * group (keeper_group.c). watch.c looks at the outputs while the job runs, ownership.c judges the
+ * group's mark at the start. */
 #ifndef RECOVERY_H
 #define RECOVERY_H
 
-#include "core/output_reader.h"
 #include "core/delivery.h"
+#include "core/output_reader.h"
 
 struct recovery {
     struct runtime *runtime;
@@ -17,13 +17,16 @@ struct recovery {
     struct delivery *delivery;
     struct output_reader *reader; /* made when it is needed, ended when it isn't */
     struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
-    int64_t headers_checked; /* header_check.c: the definition that was checked last; 0 = none */
+    /* keeper_group.c: if the group is ahead of the ledger, a power failure has cost that its newest
+     * batches, and the job goes on without them (T8). */
+    bool may_follow;
+    int64_t headers_checked; /* watch.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
     bool is_told;
     bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
 
-    /* late_writes.c */
+    /* watch.c */
     int64_t watch_until_ms; /* job clock; 0 = nothing late can come any more */
     int64_t look_ms;        /* CLOCK_MONOTONIC: when to look next */
 };

@@ -155,12 +155,12 @@ static bool is_circle(const struct relay *relay, size_t range, const struct prov
     const struct definition *definition = &relay->batch->definition;
     uint32_t output = definition->inputs[relay->batch->ranges[range].input].output;
     const char *topic = definition->outputs[output].topic;
-    int64_t place = strcmp(provenance->topic, topic) == 0 && is_from_home(relay, provenance)
+    int64_t index = strcmp(provenance->topic, topic) == 0 && is_from_home(relay, provenance)
                         ? outputs_find(relay->outputs, topic, provenance->partition)
                         : -1;
 
-    return place >= 0 && relay->outputs->items[place].looked &&
-           provenance->offset >= relay->outputs->items[place].began;
+    return index >= 0 && relay->outputs->items[index].looked &&
+           provenance->offset >= relay->outputs->items[index].began;
 }
 
 /* Takes the headers out of the message. If `ours` will be added, another Oncesink job's is dropped.

@@ -1,154 +1,493 @@
-/* The group's marks beside the ledger's places. */
+/* Where a transactional job goes on, by its group's offsets.
+ *
+ *     offsets read, pending ones waited for (T5): nothing of ours can change them any more
+ *        │
+ *        ├ known    on from there
+ *        ├ untold   the outputs are asked (O4), or the ledger decides; the marks are written (T7)
+ *        └ else     refused: another ledger, an old one, a copy, a person */
 #include "core/resume.h"
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/keeper_ledger.h"
 #include "core/ownership.h"
-#include "core/topics_there.h"
+#include "core/topics.h"
+#include "core/topics_inputs.h"
+#include "ledger/ledger_repair.h"
+#include "protocol/takeover.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-void marks_init(struct marks *marks, const struct recovery *recovery)
+/* ---- what the group has ---- */
+
+/* Each input partition of the definition in force. */
+struct resume {
+    struct recovery *recovery;
+    struct group_offset *items;    /* the group's */
+    struct takeover_place *places; /* the same, beside what the ledger knows */
+    enum takeover_answer *answers;
+    int64_t *ranges; /* of each: index into the batch under way, −1 = it doesn't read it */
+    size_t count;
+    const struct mark_text *newest; /* of the batch under way; NULL = nothing of it is committed */
+    size_t told;                    /* answers that are KNOWN or LEDGER */
+    size_t begun;                   /* ranges of which the newest mark tells */
+};
+
+static void resume_init(struct resume *resume, struct recovery *recovery)
 {
     const struct topics *topics = recovery->topics;
     const struct active_batch *active = recovery->active;
     const struct definition *definition = topics_definition_in_force(topics);
+    size_t room = topics->inputs.count;
 
-    *marks = (struct marks){
-        .offsets = mem_array(topics->inputs.count, sizeof(*marks->offsets)),
-        .places = mem_array(topics->inputs.count, sizeof(*marks->places)),
-        .ranges = mem_array(topics->inputs.count, sizeof(*marks->ranges)),
+    *resume = (struct resume){
+        .recovery = recovery,
+        .items = mem_array(room, sizeof(*resume->items)),
+        .places = mem_array(room, sizeof(*resume->places)),
+        .answers = mem_array(room, sizeof(*resume->answers)),
+        .ranges = mem_array(room, sizeof(*resume->ranges)),
     };
-    for (size_t i = 0; i < topics->inputs.count; i++) {
+    for (size_t i = 0; i < room; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
         int64_t range = active->phase == PHASE_IDLE
                             ? -1
                             : batch_find_range(&active->plan, input->topic, input->partition);
 
-        if (definition_find_input(definition, input->topic) < 0 || topics_is_gone(topics, input)) {
-            continue; /* no longer read */
+        if (definition_find_input(definition, input->topic) < 0 ||
+            !topics_has_input(topics, input)) {
+            continue; /* the group has no offset for it */
         }
-        marks->offsets[marks->count] =
+        resume->items[resume->count] =
             (struct group_offset){.topic = input->topic, .partition = input->partition};
-        marks->ranges[marks->count] = range;
-        marks->places[marks->count++] = (struct mark_place){
-            .planned = range >= 0,
+        resume->ranges[resume->count] = range;
+        resume->places[resume->count++] = (struct takeover_place){
             .from = range >= 0 ? active->plan.ranges[range].from : input->next_offset,
             .until = range >= 0 ? active->plan.ranges[range].until : input->next_offset,
         };
     }
 }
 
-void marks_deinit(struct marks *marks)
+static void resume_deinit(struct resume *resume)
 {
-    free(marks->offsets);
-    free(marks->places);
-    free(marks->ranges);
+    free(resume->items);
+    free(resume->places);
+    free(resume->answers);
+    free(resume->ranges);
 }
 
-static bool read_group(struct marks *marks, const struct recovery *recovery, const char *group,
-                       enum group_offsets_reading reading, struct err *err)
+static bool may_be_behind(const struct resume *resume)
 {
-    struct runtime *runtime = recovery->runtime;
+    return resume->recovery->may_follow &&
+           !definition_is_sql(topics_definition_in_force(resume->recovery->topics));
+}
+
+/* Which answers count: one transaction commits all partitions, so the newest mark is everywhere but
+ * where a range had ended before, or somebody has written over it. */
+static void resume_sum_up(struct resume *resume)
+{
+    const struct active_batch *active = resume->recovery->active;
+
+    resume->newest = NULL;
+    resume->told = resume->begun = 0;
+    for (size_t i = 0; i < resume->count; i++) {
+        const struct mark_text *text = &resume->places[i].text;
+
+        resume->told += resume->answers[i] <= TAKEOVER_LEDGER;
+        if (resume->answers[i] == TAKEOVER_KNOWN && active->phase != PHASE_IDLE &&
+            text->batch == active->plan.number &&
+            (resume->newest == NULL || text->slice > resume->newest->slice)) {
+            resume->newest = text;
+        }
+    }
+    for (size_t i = 0; resume->newest != NULL && i < resume->count; i++) {
+        const struct takeover_place *place = &resume->places[i];
+
+        if (resume->answers[i] != TAKEOVER_KNOWN) {
+            continue;
+        }
+        if (place->text.batch == resume->newest->batch &&
+            (place->text.slice == resume->newest->slice || place->offset == place->until)) {
+            resume->begun += resume->ranges[i] >= 0;
+        } else {
+            resume->answers[i] = TAKEOVER_UNTOLD;
+        }
+    }
+}
+
+static bool resume_read(struct resume *resume, const char *group,
+                        enum group_offsets_reading reading, struct err *err)
+{
+    struct runtime *runtime = resume->recovery->runtime;
     struct verdict_self self = runtime_self(runtime);
     struct patience patience = loop_patience(&runtime->loop, -1);
+    bool by_transaction = runtime->identity->settled_by_mark || self.in_doubt > 0;
 
-    if (!group_offsets_read(runtime->admin[SIDE_INPUTS], group, reading, marks->offsets,
-                            marks->count, &patience, err)) {
+    if (!group_offsets_read(runtime->admin[SIDE_INPUTS], group, reading, resume->items,
+                            resume->count, &patience, err)) {
         return false;
     }
-    for (size_t i = 0; i < marks->count; i++) {
-        struct mark_place *place = &marks->places[i];
-        struct mark_text *text = &marks->offsets[i].text;
+    for (size_t i = 0; i < resume->count; i++) {
+        struct takeover_place *place = &resume->places[i];
+        struct mark_text *text = &resume->items[i].text;
 
-        if (marks->offsets[i].ours && text->without_records && marks->ranges[i] >= 0) {
-            text->records = batch_records_below(&recovery->active->plan, (size_t)marks->ranges[i],
-                                                marks->offsets[i].offset);
+        if (resume->items[i].ours && text->without_records && resume->ranges[i] >= 0) {
+            text->records = batch_records_below(&resume->recovery->active->plan,
+                                                (size_t)resume->ranges[i], resume->items[i].offset);
         }
-        place->offset = marks->offsets[i].offset;
-        place->ours = marks->offsets[i].ours;
+        place->offset = resume->items[i].offset;
+        place->ours = resume->items[i].ours;
         place->text = *text;
-        if (place->ours && !ledger_knows_incarnation(runtime->ledger, place->text.incarnation,
+        if (place->ours && !ledger_knows_incarnation(runtime->ledger, text->incarnation,
                                                      &place->incarnation_known, err)) {
             return false;
         }
+        resume->answers[i] = takeover_judge(&self, by_transaction, may_be_behind(resume), place);
     }
-    marks->verdict = verdict_on_marks(&self, marks->places, marks->count,
-                                      runtime->identity->settled_by_mark, &marks->place);
+    resume_sum_up(resume);
     return true;
 }
 
-bool marks_read(struct marks *marks, const struct recovery *recovery,
-                enum group_offsets_reading reading, struct err *err)
+/* The partition with the worst answer. */
+static size_t resume_worst(const struct resume *resume)
 {
-    return read_group(marks, recovery, recovery->runtime->config->group_id, reading, err);
+    size_t worst = 0;
+
+    for (size_t i = 1; i < resume->count; i++) {
+        worst = resume->answers[i] > resume->answers[worst] ? i : worst;
+    }
+    return worst;
 }
 
-bool marks_read_last_group(struct marks *marks, const struct recovery *recovery, struct err *err)
+/* ERR_DECISION in words, if the job must stop because of an answer. */
+static bool resume_check(const struct resume *resume, struct err *err)
 {
-    const char *today = recovery->runtime->config->group_id;
-    char *group;
-    bool ok = true;
+    const struct config *config = resume->recovery->runtime->config;
+    const struct group_offset *found;
+    const struct takeover_place *place;
+    size_t worst = resume_worst(resume);
 
-    if (!ledger_last_setting(recovery->runtime->ledger, SETTING_GROUP, &group, err)) {
-        return false;
-    }
-    if (group != NULL && strcmp(group, today) != 0) {
-        ok = read_group(marks, recovery, group, OFFSETS_STABLE, err);
-        if (!ok && err->kind == ERR_DECISION) {
-            log_notice("%s; the outputs may tell as well", err->text);
-            marks->verdict = MARKS_ABSENT;
-            ok = true;
-        } else if (ok && marks->verdict > MARKS_WHOLE) {
-            marks->verdict = MARKS_ABSENT; /* another job may have that group by now */
-        } else if (ok) {
-            log_notice("group.id was '%s' when batch %" PRId64 " began: that group tells how much "
-                       "of it is committed",
-                       group, recovery->active->plan.number);
-        }
-    }
-    free(group);
-    return ok;
-}
-
-bool marks_check(const struct marks *marks, const struct recovery *recovery, struct err *err)
-{
-    const char *group = recovery->runtime->config->group_id;
-    const struct group_offset *found = &marks->offsets[marks->place];
-    const struct mark_place *known = &marks->places[marks->place];
-
-    switch (marks->verdict) {
-    case MARKS_SETTLED:
-    case MARKS_PART:
-    case MARKS_WHOLE:
-    case MARKS_ABSENT:
-    case MARKS_BEHIND:
+    if (resume->count == 0) {
         return true;
-    case MARKS_OTHER_LEDGER:
-        return ownership_refuse(recovery, MARK_OTHER_LEDGER, &found->text, err);
-    case MARKS_AHEAD:
-        return ownership_refuse(recovery, MARK_AHEAD, &found->text, err);
-    case MARKS_COPY:
-        return ownership_refuse(recovery, MARK_COPY, &found->text, err);
-    case MARKS_MIXED:
-        return err_set(err, ERR_DECISION, 0,
-                       "group '%s' carries a part of batch %" PRId64
-                       " only: '%s'[%d] stands at %" PRId64
-                       " with another mark than the others, though one transaction commits all: "
-                       "somebody moved it. To see both sides: oncesink-recover reconcile %s",
-                       group, recovery->active->plan.number, found->topic, (int)found->partition,
-                       found->offset, config_path(recovery->runtime->config));
-    case MARKS_MOVED:
+    }
+    found = &resume->items[worst];
+    place = &resume->places[worst];
+    switch (resume->answers[worst]) {
+    case TAKEOVER_KNOWN:
+    case TAKEOVER_LEDGER:
+    case TAKEOVER_UNTOLD:
+        return true;
+    case TAKEOVER_OTHER_LEDGER:
+        return ownership_refuse(resume->recovery, MARK_OTHER_LEDGER, &found->text, err);
+    case TAKEOVER_AHEAD:
+        return ownership_refuse(resume->recovery, MARK_AHEAD, &found->text, err);
+    case TAKEOVER_COPY:
+        return ownership_refuse(resume->recovery, MARK_COPY, &found->text, err);
+    case TAKEOVER_MOVED:
         return err_set(err, ERR_DECISION, 0,
                        "the offset of group '%s' at '%s'[%d] is %" PRId64 " (%s), but the ledger "
                        "expects between %" PRId64 " and %" PRId64
                        ": somebody moved it, and in transactional mode the group decides; "
                        "to see both sides and mend it: oncesink-recover reconcile %s",
-                       group, found->topic, (int)found->partition, found->offset,
+                       config->group_id, found->topic, (int)found->partition, found->offset,
                        found->ours ? "with a mark of this job" : "without a mark of this job",
-                       known->from, known->until, config_path(recovery->runtime->config));
+                       place->from, place->until, config_path(config));
     }
     return false;
+}
+
+/* ---- the marks are written ---- */
+
+/* By a transaction of their own: those of the last settled batch, or of the batch under way as far
+ * as it is committed. */
+static bool resume_write(struct resume *resume, struct err *err)
+{
+    struct runtime *runtime = resume->recovery->runtime;
+    struct delivery *delivery = resume->recovery->delivery;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct mark_text text = {
+        .batch = runtime->identity->settled,
+        .slice = 1,
+        .slices = 1,
+    };
+
+    if (resume->newest != NULL) {
+        text = *resume->newest;
+    }
+    memcpy(text.uuid, runtime->identity->uuid, UUID_SIZE);
+    memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);
+    for (size_t i = 0; i < resume->count; i++) {
+        const struct takeover_place *place = &resume->places[i];
+
+        resume->items[i].offset = resume->newest != NULL && resume->answers[i] == TAKEOVER_KNOWN
+                                      ? place->offset
+                                      : place->from;
+    }
+    if (!transaction_begin(delivery->transaction, err) ||
+        !transaction_commit(delivery->transaction, resume->items, resume->count, &text, &patience,
+                            err)) {
+        return false;
+    }
+    group_mark_committed(delivery->mark);
+    return true;
+}
+
+/* They are those of the last settled batch. */
+static bool are_marks_fresh(const struct resume *resume)
+{
+    bool are_fresh = true;
+
+    for (size_t i = 0; are_fresh && i < resume->count; i++) {
+        const struct mark_text *text = &resume->places[i].text;
+
+        are_fresh = resume->answers[i] == TAKEOVER_KNOWN && text->slices > 0 &&
+                    text->batch == resume->recovery->runtime->identity->settled &&
+                    text->hold == MARK_ALONE; /* others must know whom to end (G2) */
+    }
+    return are_fresh;
+}
+
+/* ---- a mark is missing ---- */
+
+static bool note_absent(struct recovery *recovery, struct err *err)
+{
+    struct runtime *runtime = recovery->runtime;
+
+    if (runtime->identity->batch == 0) {
+        return true; /* a new ledger */
+    }
+    log_warning("group '%s' carries no mark of a transaction (expired, reset, written over by a "
+                "consumer, or the input was made anew): asking the outputs",
+                runtime->config->group_id);
+    return ledger_event(runtime->ledger, EVENT_MARK, 0, clock_wall_ms(&runtime->clock), err,
+                        "group '%s' carries no mark", runtime->config->group_id);
+}
+
+/* If group.id has changed, the last start's group knows how much of the batch in doubt is
+ * committed. Today's group gets the same marks before anything is sent, since from then on it is
+ * the one that is asked. */
+static bool ask_last_group(struct resume *resume, struct err *err)
+{
+    struct runtime *runtime = resume->recovery->runtime;
+    char *group;
+    bool ok = true;
+
+    if (!ledger_last_setting(runtime->ledger, SETTING_GROUP, &group, err)) {
+        return false;
+    }
+    if (group != NULL && strcmp(group, runtime->config->group_id) != 0) {
+        struct resume last;
+        struct err trouble;
+
+        resume_init(&last, resume->recovery);
+        if (!resume_read(&last, group, OFFSETS_STABLE, &trouble)) {
+            ok = trouble.kind == ERR_DECISION;
+            *err = trouble;
+        } else if (last.told > 0 && resume_check(&last, &trouble) &&
+                   (last.newest == NULL || resume->recovery->active->plan.is_staged ||
+                    last.begun == resume->recovery->active->plan.range_count)) {
+            log_notice("group.id was '%s' when batch %" PRId64 " began: that group tells how much "
+                       "of it is committed",
+                       group, resume->recovery->active->plan.number);
+            ok = resume_write(&last, err);
+            resume_deinit(resume);
+            *resume = last;
+            last = (struct resume){0};
+        }
+        resume_deinit(&last);
+    }
+    free(group);
+    return ok;
+}
+
+/* Is there something that only the outputs can tell? In a batch under way the ranges of which no
+ * mark tells; else whether other ledgers have been at work. */
+static bool must_ask_outputs(const struct resume *resume)
+{
+    const struct active_batch *active = resume->recovery->active;
+
+    return resume->told == 0 ||
+           (active->phase != PHASE_IDLE && resume->newest != NULL && !active->plan.is_staged &&
+            resume->begun < active->plan.range_count);
+}
+
+/* ---- what follows ---- */
+
+/* The batch under way learns up to where each of its ranges is committed. Where no mark tells, the
+ * outputs were asked, and `delivered` has their answer; else it is empty. */
+static void adopt_ranges(const struct resume *resume)
+{
+    struct active_batch *active = resume->recovery->active;
+    const struct batch *batch = &active->plan;
+    int64_t *until = mem_array(batch->range_count, sizeof(*until));
+    int64_t *records = mem_array(batch->range_count, sizeof(*records));
+    bool is_whole = resume->newest != NULL && resume->newest->slices > 0;
+
+    for (size_t r = 0; r < batch->range_count; r++) {
+        until[r] = is_whole ? batch->ranges[r].until : active_batch_missing_from(active, r);
+        records[r] = delivered_records(&active->delivered, r);
+    }
+    for (size_t i = 0; resume->newest != NULL && i < resume->count; i++) {
+        if (resume->ranges[i] >= 0 && resume->answers[i] == TAKEOVER_KNOWN) {
+            until[resume->ranges[i]] = resume->places[i].offset;
+            records[resume->ranges[i]] = resume->places[i].text.records;
+        }
+    }
+    active_batch_take_marks(active, until, records,
+                            resume->newest != NULL ? resume->newest->slice : 0, is_whole);
+}
+
+static bool resume_adopt(const struct resume *resume, struct err *err)
+{
+    struct recovery *recovery = resume->recovery;
+    struct active_batch *active = recovery->active;
+    const struct batch *batch = &active->plan;
+    const struct mark_text *newest = resume->newest;
+
+    if (batch->is_staged) { /* its outbox is committed in order, up to the position in the mark */
+        active_batch_take_position(
+            active,
+            newest != NULL ? newest->records : delivered_committed_until(&active->delivered, 0, 0),
+            newest != NULL ? newest->slice : 0, newest != NULL && newest->slices > 0);
+    } else {
+        adopt_ranges(resume);
+    }
+    if (active->phase != PHASE_IN_DOUBT) {
+        return true; /* planned a moment ago: nothing can be there */
+    }
+    active_batch_move(active, MOVE_READ_BACK);
+    log_info("recovery of batch %" PRId64 ": %s; going on", batch->number,
+             active->complete                                ? "the mark says that it is whole"
+             : newest != NULL || active->found_delivered > 0 ? "a part of it is there"
+                                                             : "nothing of it was committed");
+    return ledger_event(
+        recovery->runtime->ledger, EVENT_RECOVERY, batch->number,
+        clock_wall_ms(&recovery->runtime->clock), err,
+        "batch %" PRId64 ": the mark says that %" PRId64 " slices of it were committed%s",
+        batch->number, active->slices, active->complete ? ", and that it is whole" : "");
+}
+
+/* A power failure has cost the ledger its newest batches: it learns where the group is. */
+static bool follow_steps(void *arg, struct err *err)
+{
+    const struct resume *resume = arg;
+    struct runtime *runtime = resume->recovery->runtime;
+    int64_t last = 0;
+    bool ok;
+
+    for (size_t i = 0; i < resume->count; i++) {
+        if (resume->answers[i] == TAKEOVER_KNOWN && resume->places[i].text.batch > last) {
+            last = resume->places[i].text.batch;
+        }
+    }
+    ok = ledger_renumber(runtime->ledger, last, err);
+    for (size_t i = 0; ok && i < resume->count; i++) {
+        const struct ledger_input *input = topics_inputs_find(
+            resume->recovery->topics, resume->items[i].topic, resume->items[i].partition);
+
+        ok = resume->answers[i] != TAKEOVER_KNOWN ||
+             input->next_offset == resume->places[i].offset ||
+             topics_inputs_follow(runtime, input, resume->places[i].offset,
+                                  "this process, and not noted", err);
+    }
+    return ok;
+}
+
+static bool is_ledger_behind(const struct resume *resume)
+{
+    const struct ledger_identity *identity = resume->recovery->runtime->identity;
+
+    for (size_t i = 0; i < resume->count; i++) {
+        if (resume->answers[i] == TAKEOVER_KNOWN &&
+            resume->places[i].text.batch > identity->batch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool resume_follow(struct resume *resume, struct err *err)
+{
+    log_notice("the ledger lacks the last batches, as after a power failure: going on where the "
+               "group '%s' is",
+               resume->recovery->runtime->config->group_id);
+    if (!runtime_transaction(resume->recovery->runtime, follow_steps, resume, err)) {
+        return false;
+    }
+    active_batch_deinit(resume->recovery->active); /* it was whole */
+    resume->recovery->runtime->loop.batch_active = false;
+    return topics_inputs_load(resume->recovery->topics, err);
+}
+
+/* The ledger decides: its offsets are written over others'. */
+static bool note_foreign(const struct resume *resume, struct err *err)
+{
+    for (size_t i = 0; i < resume->count; i++) {
+        if (resume->answers[i] == TAKEOVER_LEDGER && !resume->places[i].ours) {
+            return ownership_note_foreign(resume->recovery, err);
+        }
+    }
+    return true;
+}
+
+static bool take_inputs(struct resume *resume, struct err *err)
+{
+    struct recovery *recovery = resume->recovery;
+    bool is_idle = recovery->active->phase == PHASE_IDLE;
+
+    if (!resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) ||
+        (resume->told == 0 && recovery->active->phase == PHASE_IN_DOUBT &&
+         !ask_last_group(resume, err)) ||
+        !resume_check(resume, err)) {
+        return false;
+    }
+    if (is_ledger_behind(resume)) {
+        return resume_follow(resume, err);
+    }
+    if (must_ask_outputs(resume) && ((resume->told == 0 && !note_absent(recovery, err)) ||
+                                     !recovery_ask_outputs(recovery, err))) {
+        return false;
+    }
+    if (!is_idle) {
+        return resume_adopt(resume, err);
+    }
+    return are_marks_fresh(resume) || (note_foreign(resume, err) && resume_write(resume, err));
+}
+
+/* ---- the calls ---- */
+
+bool resume_begin(struct recovery *recovery, struct err *err)
+{
+    struct resume resume;
+    bool ok;
+
+    resume_init(&resume, recovery);
+    ok = take_inputs(&resume, err);
+    resume_deinit(&resume);
+    return ok;
+}
+
+bool resume_check_others(struct recovery *recovery, struct err *err)
+{
+    struct resume resume;
+    bool ok;
+
+    resume_init(&resume, recovery);
+    ok = resume_read(&resume, recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, err) &&
+         (resume.count == 0 || resume.answers[resume_worst(&resume)] <= TAKEOVER_MOVED ||
+          resume_check(&resume, err));
+    resume_deinit(&resume);
+    return ok;
+}
+
+bool resume_renew_marks(struct recovery *recovery, struct err *err)
+{
+    struct resume resume;
+    bool ok;
+
+    resume_init(&resume, recovery);
+    ok = resume_write(&resume, err);
+    resume_deinit(&resume);
+    return ok;
 }

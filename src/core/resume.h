@@ -1,37 +1,22 @@
-/* The group's marks where transactions carry them, beside the ledger's places: read, judged,
- * refused (T4, T5, T7). Used by recovery_transactional.c; main thread. */
-#ifndef MARKS_H
-#define MARKS_H
+/* Where a transactional job goes on, by its group's offsets (T4, T5, T7, O4). Main thread. */
+#ifndef RESUME_H
+#define RESUME_H
 
 #include "core/recovery.h"
 
-#define SETTING_GROUP "group.id" /* as the ledger notes it */
+/* As the ledger notes them. */
+#define SETTING_GROUP    "group.id"
+#define SETTING_PRODUCER "transactional.id"
 
-/* Every input partition of the definition in force. */
-struct marks {
-    struct group_offset *offsets; /* the group's */
-    struct mark_place *places;    /* the same, with the ledger's place */
-    int64_t *ranges; /* of each: index into the active batch's ranges, −1 = not planned */
-    size_t count;
-    enum marks_verdict verdict; /* after marks_read */
-    size_t place;               /* the one that the verdict is about */
-};
+/* Our producer has ended all those before it. A batch under way learns what of it is committed, and
+ * one in doubt goes to READ; between batches, marks that are old or missing are written.
+ * ERR_DECISION: another ledger, a copy, or a person has been at work. */
+MUST_CHECK bool resume_begin(struct recovery *recovery, struct err *err);
 
-void marks_init(struct marks *marks, const struct recovery *recovery);
-void marks_deinit(struct marks *marks);
+/* Our producer was fenced. ERR_DECISION: by another ledger's process, or by a copy's. */
+MUST_CHECK bool resume_check_others(struct recovery *recovery, struct err *err);
 
-/* Reads the group's offsets and judges them: `verdict`. */
-MUST_CHECK bool marks_read(struct marks *marks, const struct recovery *recovery,
-                           enum group_offsets_reading reading, struct err *err);
-
-/* This group knows nothing of the batch in doubt. If group.id has changed since the last start,
- * asks that one's group. The verdict stays ABSENT unless it knows how much of the batch is
- * committed. */
-MUST_CHECK bool marks_read_last_group(struct marks *marks, const struct recovery *recovery,
-                                      struct err *err);
-
-/* The verdict is that the job must stop: ERR_DECISION in words; returns false. Otherwise true. */
-MUST_CHECK bool marks_check(const struct marks *marks, const struct recovery *recovery,
-                            struct err *err);
+/* Nothing is under way: writes the marks of the last settled batch again. */
+MUST_CHECK bool resume_renew_marks(struct recovery *recovery, struct err *err);
 
 #endif

@@ -11,14 +11,96 @@
 
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "core/settlement.h"
-#include "kafka/client.h"
-#include "core/plan_limits.h"
+#include "base/mem.h"
 #include "core/delivery_producer.h"
+#include "core/keeper.h"
+#include "core/plan_limits.h"
+#include "core/topics_outputs.h"
+#include "kafka/client.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { JOIN_WAIT_MS = 200 };
+
+/* What the batch leaves in the ledger. */
+struct settlement {
+    struct ledger_settlement row; /* borrows the arrays below */
+    struct ledger_input *inputs;  /* beside the batch's ranges */
+    int64_t *input_records;
+    struct rate_estimate estimate; /* the rate's state with this batch */
+};
+
+/* Its inputs were settled when it was staged. */
+static void fill_staged(struct ledger_settlement *row, const struct active_batch *active)
+{
+    row->was_staged = true;
+    row->records = active->plan.sql.records;
+    row->outputs = (int64_t)(active->outbox.count - active->outbox.lost);
+}
+
+static void fill_inputs(struct settlement *settlement, const struct job *job)
+{
+    const struct batch *batch = &job->active.plan;
+    struct ledger_settlement *row = &settlement->row;
+
+    settlement->inputs = mem_array(batch->range_count, sizeof(*settlement->inputs));
+    settlement->input_records = mem_array(batch->range_count, sizeof(int64_t));
+    for (size_t r = 0; r < batch->range_count; r++) {
+        const struct range *range = &batch->ranges[r];
+        const struct definition_input *input = &batch->definition.inputs[range->input];
+
+        if (range->until == range->from) {
+            continue; /* another process has it now */
+        }
+        settlement->inputs[r] = (struct ledger_input){
+            .topic = input->topic,
+            .partition = range->partition,
+            .next_offset = range->until,
+            .leader_epoch = job->reader.readings[r].epoch,
+        };
+        memcpy(settlement->inputs[r].topic_id, input->topic_id, TOPIC_ID_SIZE);
+        settlement->input_records[r] = active_batch_records(&job->active, r);
+        row->records += settlement->input_records[r];
+    }
+    row->outputs = row->records; /* each record makes one */
+    row->inputs = settlement->inputs;
+    row->input_records = settlement->input_records;
+    row->input_count = batch->range_count;
+}
+
+static void settlement_init(struct settlement *settlement, const struct job *job)
+{
+    const struct active_batch *active = &job->active;
+    int64_t acknowledged_ms = job->delivery.acknowledged_ms;
+    int64_t scheduling_ms = active->plan.started_ms - active->plan.tick_ms;
+
+    *settlement = (struct settlement){
+        .row =
+            {
+                .batch = active->plan.number,
+                .ended_ms = acknowledged_ms,
+                .settled_wall_ms = clock_wall_ms(&job->runtime.clock),
+                .processing_ms = acknowledged_ms - active->plan.started_ms,
+                .scheduling_ms = scheduling_ms > 0 ? scheduling_ms : 0,
+                .found = active->found_delivered,
+                .recovered = active->recovered,
+            },
+    };
+    if (active->plan.is_staged) {
+        fill_staged(&settlement->row, active);
+    } else {
+        fill_inputs(settlement, job);
+    }
+    plan_limits_count(&job->planner, &settlement->row, &settlement->estimate);
+}
+
+static void settlement_deinit(struct settlement *settlement)
+{
+    free(settlement->inputs);
+    free(settlement->input_records);
+}
 
 struct settling {
     struct job *job;
@@ -50,9 +132,9 @@ static bool store_next(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
 
-    return settling->is_next_staged         ? stage_next_store(job, err)
+    return settling->is_next_staged         ? sql_store_next(job, err)
            : settling->next.range_count > 0 ? plan_store(&job->planner, &settling->next, err)
-                                            : topics_store_places(&job->topics, err);
+                                            : topics_outputs_store(&job->topics, err);
 }
 
 static bool settle_steps(void *arg, struct err *err)
@@ -91,23 +173,26 @@ static bool commit_with_next(struct settling *settling, struct err *err)
 }
 
 /* With a next plan the disk may still be writing when this returns: the producer holds that batch's
- * records until then (R0). Where the ledger is only a diary, nothing but its next entry waits
- * for the disk. */
+ * records until then (R0). Where the group leads, nothing but the ledger's next entry waits for the
+ * disk. But before a rest it does: after a power failure the ledger then knows whether something
+ * was on its way. */
 static bool commit(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
-    bool is_diary = job->topics.shards.shared;
-    bool ahead = is_diary || (settling->next.range_count > 0 && client_can_hold_sending());
+    const struct keeper *keeper = job->topics.keeper;
+    bool group_leads = !keeper->reads_outputs;
+    bool ahead = !keeper->stores_plans ||
+                 (settling->next.range_count > 0 && (group_leads || client_can_hold_sending()));
     bool synced;
 
-    if (is_diary && !ledger_synced(job->runtime.ledger, true, &synced, err)) {
+    if (group_leads && !ledger_synced(job->runtime.ledger, true, &synced, err)) {
         return false;
     }
     if (!(ahead ? runtime_transaction_unsynced(&job->runtime, settle_steps, settling, err)
                 : runtime_transaction(&job->runtime, settle_steps, settling, err))) {
         return false;
     }
-    job->delivery.unsynced |= ahead && !is_diary;
+    job->delivery.unsynced |= ahead && !group_leads;
     if (settling->next.range_count == 0 && !delivery_producer_sync(&job->delivery, true, err)) {
         return false;
     }
@@ -115,23 +200,6 @@ static bool commit(struct settling *settling, struct err *err)
 }
 
 /* ---- what is committed ---- */
-
-/* One relation of the time settings shows only while the job runs. */
-static void warn_of_pace(struct job *job, const struct ledger_settlement *row)
-{
-    const struct config *config = job->runtime.config;
-    double rate;
-
-    if (!config->warn_of_pace || job->active.recovered ||
-        !session_pace_add(&job->pace, row->records, row->processing_ms, config->fetch_max_records,
-                          config->session_timeout_ms, &rate)) {
-        return;
-    }
-    log_warning("fetch.max.records = %" PRId64 " records take %.0f ms at the %.0f records/s of the "
-                "last batches, which should be below session.timeout.ms = %" PRId64 "; going on",
-                config->fetch_max_records, (double)config->fetch_max_records * 1000 / rate, rate,
-                config->session_timeout_ms);
-}
 
 /* Nothing is under way any more. */
 static void end_batch(struct job *job, enum batch_move move)
@@ -146,25 +214,22 @@ static void end_batch(struct job *job, enum batch_move move)
 
 void settle_nothing(struct job *job)
 {
-    log_info(job->topics.shards.shared ? "other processes have the partitions of this batch"
-                                       : "nothing is left of this batch");
+    log_info("nothing is left of this batch: its partitions are others' now, or stand still");
     end_batch(job, MOVE_DROP);
 }
 
 /* Memory learns what the ledger knows. */
 static void apply(struct job *job, const struct settlement *settlement)
 {
-    if (job->topics.shards.shared) {
+    if (!job->topics.keeper->stores_plans) {
         plan_stored(&job->planner);
     }
     if (!job->active.plan.is_staged) {
         topics_settled(&job->topics, &job->active.plan, settlement->inputs);
     }
-    topics_places_stored(&job->topics);
+    topics_outputs_stored(&job->topics);
     job->planner.estimate = settlement->estimate;
-    batch_log_settled(&job->log, &job->active, &settlement->row, clock_now_ms(&job->runtime.clock));
-    warn_of_pace(job, &settlement->row);
-    job->mark.owed |= !active_batch_is_transactional(&job->active);
+    job->mark.owed |= job->topics.keeper->marks_later;
     end_batch(job, MOVE_SETTLE);
 }
 
@@ -177,6 +242,28 @@ void settle_write_mark(struct job *job, bool at_once)
 
 /* ---- all of it ---- */
 
+/* With `join`, the next batch comes along if it is ready. */
+static bool commit_all(struct settling *settling, bool join, struct err *err)
+{
+    struct job *job = settling->job;
+
+    if (!group_mark_wait(&job->mark, err)) {
+        return false;
+    }
+    if (join && job->sql != NULL && sql_joins(job)) {
+        if (!commit_with_next(settling, err)) {
+            return false;
+        }
+        if (settling->is_next_staged) {
+            return true;
+        }
+    } else if (join && plan_is_stored_first(&job->planner) && plan_is_due(&job->planner) &&
+               !prepare_next(settling, err)) {
+        return false;
+    }
+    return commit(settling, err);
+}
+
 bool settle_batch(struct job *job, bool join, struct err *err)
 {
     struct settling settling = {.job = job};
@@ -187,19 +274,17 @@ bool settle_batch(struct job *job, bool join, struct err *err)
                      plan_limits_next_at_once(&job->runtime, job->active.plan.limited_by));
     }
     settlement_init(&settling.settlement, job);
-    ok = group_mark_wait(&job->mark, err) &&
-         (!join || !plan_is_stored_first(&job->planner) || !plan_is_due(&job->planner) ||
-          prepare_next(&settling, err)) &&
-         (!join || !stage_next_joins(job) || commit_with_next(&settling, err)) &&
-         (settling.is_next_staged || commit(&settling, err));
+    ok = commit_all(&settling, join, err);
     if (ok) {
         apply(job, &settling.settlement);
         if (job->mark.owed && failpoint("mark-before")) {
             ok = err_set(err, ERR_FAILED, 0, "failpoint");
         }
         settle_write_mark(job, false);
-        status_settled(&job->status);
-        stage_next_begin(job, settling.is_next_staged);
+        status_settled(job, &settling.settlement.row);
+        if (job->sql != NULL) {
+            sql_begin_next(job, settling.is_next_staged);
+        }
     }
     if (ok && settling.next.range_count > 0) {
         plan_adopt(&job->planner, &settling.next);

@@ -1,48 +1,67 @@
-/* Reads the inputs exactly: of each range [from, until) of a batch every record, in order, no more
+/* Reads partitions exactly: of each range [from, until) of a batch every record, in order, no more
  * and no less.
  *
- *     source_new → source_begin → source_take… until every range is done → source_begin …
+ *     source_new → source_begin → source_take… until every reading is done → source_begin …
  *     → source_free
  *
- * Each partition has a queue of its own, and one eventfd tells that any of them filled. One
- * consumer reads all partitions, until source_retry gives some of them to a fresh one. Records
- * beyond `until` that were fetched ahead stay for the next batch. A range is done when one of these
- * holds:
+ * Each partition has a queue of its own, and one eventfd tells that any of them filled. Records
+ * beyond `until` that were fetched ahead stay for the next batch. A reading is done when one of
+ * these holds:
  *
  * - its last record (until − 1) was taken;
  * - a record at or above `until` has arrived;
  * - the position, or the partition's end that was reached, is at or above `until`;
- * - nothing comes though the log goes on beyond `until`, and a fresh consumer finds nothing either
- *   (a compacted tail: source_stall.c).
+ * - nothing comes though the log goes on beyond `until`, and another consumer finds nothing either
+ *   (a compacted tail: slow_look).
  *
  * Every message taken must be destroyed (rd_kafka_message_destroy) before source_free. Main
  * thread. */
 #ifndef SOURCE_H
 #define SOURCE_H
 
-#include "kafka/client.h"
 #include "base/err.h"
 #include "config/config.h"
-#include "protocol/batch.h"
-#include "core/source_types.h"
+#include "core/source_reading.h"
+#include "kafka/client.h"
 
 #include <librdkafka/rdkafka.h>
 
-/* A range that gave nothing for so long is looked at closely; half of fetch.timeout.ms if that is
- * sooner. */
-enum { SOURCE_STALL_MS = 5000 };
-
 struct source;
 
-/* Makes the consumer; doesn't wait for a broker. `partitions`: how many will be read, which divides
- * the memory; 0 = unknown. */
-MUST_CHECK bool source_new(const struct config *config, uint32_t partitions,
-                           struct source **source_out, struct err *err);
+/* Why a partition can't be read on. */
+enum source_trouble {
+    SOURCE_FINE,
+    /* The caller decides what these mean (retention, truncation), and calls source_skip or gives
+     * up. */
+    SOURCE_OUT_OF_RANGE, /* the next offset is below the log's start or above its end */
+    SOURCE_TRUNCATED, /* the leader's log isn't the one that was read before (unclean election) */
+    /* parts/slow/ deals with these. */
+    SOURCE_DIVERGED, /* librdkafka says that the log is another one */
+    SOURCE_UNSURE,   /* it may be another one */
+    SOURCE_DAMAGED,  /* what comes next couldn't be decoded */
+};
 
-/* The same with another purpose than CLIENT_INPUT, to read back what is there: always from the
- * leader. */
-MUST_CHECK bool source_new_back(const struct config *config, enum client_purpose purpose,
-                                uint32_t partitions, struct source **source_out, struct err *err);
+/* What one source_take gave. */
+struct source_taken {
+    size_t count;       /* messages put into the array */
+    int64_t empty_from; /* the range has ended because nothing is left from here on; else −1 */
+    enum source_trouble trouble;
+    const char *text; /* with trouble: librdkafka's words, until the next source_take */
+};
+
+/* The first record that a partition still has to give. */
+struct source_start {
+    const char *topic; /* borrowed */
+    int32_t partition;
+    int64_t offset;
+    int32_t leader_epoch; /* of the record before it; −1 = unknown */
+};
+
+/* Makes the consumer; doesn't wait for a broker. `purpose`: CLIENT_INPUT, or another one to read
+ * back what is there, always from the leader. `partitions`: how many will be read, which divides
+ * the memory; 0 = unknown. */
+MUST_CHECK bool source_new(const struct config *config, enum client_purpose purpose,
+                           uint32_t partitions, struct source **source_out, struct err *err);
 
 /* Accepts NULL. */
 void source_free(struct source *source);
@@ -53,44 +72,37 @@ void source_expect(struct source *source, const char *topic);
 
 /* ── a batch ─────────────────────────────────────────────────────────────────────────────────── */
 
-/* Begins a batch. `ranges` and `definition`, which has their topics, are borrowed until the next
- * source_begin or source_free.
+/* Begins a batch: of each reading `range` is set, and the rest zero. They are borrowed until the
+ * last source_take; `definition`, which has the ranges' topics, only for this call.
  *
  * A partition that stands at its range's `from` already goes on with the records that it kept. Any
  * other is assigned at `from`, with its leader epoch. Partitions that aren't in this batch may stay
  * assigned and keep what they hold, within the limits of their queues. */
 MUST_CHECK bool source_begin(struct source *source, const struct definition *definition,
-                             const struct range *ranges, size_t count, struct err *err);
+                             struct source_reading *readings, size_t count, struct err *err);
 
-/* Takes the records of ranges[index] that are there, at most `max`, without waiting. All of them
- * lie in [max(from, position), until). Errors: ERR_DECISION (not permitted, topic gone, record
- * damaged), ERR_SETTINGS; never ERR_TEMPORARY, as librdkafka tries again by itself. */
-MUST_CHECK bool source_take(struct source *source, size_t index, rd_kafka_message_t **messages,
-                            size_t max, struct source_taken *taken_out, struct err *err);
+/* Takes the records of a reading that are there, at most `max`, without waiting. All of them lie in
+ * [next, until). Errors: ERR_DECISION (not permitted, topic gone, record damaged), ERR_SETTINGS;
+ * never ERR_TEMPORARY, as librdkafka tries again by itself. */
+MUST_CHECK bool source_take(struct source *source, struct source_reading *reading,
+                            rd_kafka_message_t **messages, size_t max,
+                            struct source_taken *taken_out, struct err *err);
 
-/* Readable when a queue that was empty has records. source_take clears it for all ranges: so when
- * it was readable, call source_take for every range that isn't done. */
+/* Readable when a queue that was empty has records. source_take clears it for all readings: so when
+ * it was readable, call source_take for each that isn't done. */
 int source_fd(const struct source *source);
 
-/* How long the caller may wait for source_fd: `most`, or less when a slow range may need a second
- * consumer sooner. */
+/* How long the caller may wait for source_fd: `most`, or less to notice slow readings in time. */
 int source_wait_ms(const struct source *source, int most);
 
-/* Goes on at `offset` in ranges[index]: the records before it are lost, or known to be delivered.
- * `offset` is at or above the position; after trouble the position itself makes it fetch again. At
- * or beyond `until` the range is done. */
-MUST_CHECK bool source_skip(struct source *source, size_t index, int64_t offset, struct err *err);
+/* After trouble: goes on at `offset`, which is at or above `next`. The records between them are
+ * lost. At or beyond `until` the reading is done with the next source_take. */
+MUST_CHECK bool source_skip(struct source *source, struct source_reading *reading, int64_t offset,
+                            struct err *err);
 
-/* First offset of ranges[index] that wasn't taken yet. */
-int64_t source_position(const struct source *source, size_t index);
-
-/* Leader epoch of the last record taken from ranges[index], or the range's own before the first
- * one. When a range that is done has no record at its end (transaction markers, aborted data), its
- * end_epoch. */
-int32_t source_leader_epoch(const struct source *source, size_t index);
-
-/* Where the log of ranges[index] begins, asked of its leader (up to 2 s); −1 = no answer. */
-int64_t source_log_start(struct source *source, size_t index);
+/* Consumers that were replaced (slow.h) are still open: they have to be closed once no message
+ * taken is in use any more. */
+bool source_has_replaced(const struct source *source);
 
 /* ── between batches ─────────────────────────────────────────────────────────────────────────── */
 
@@ -99,9 +111,9 @@ int64_t source_log_start(struct source *source, size_t index);
 void source_fetch_slowly(struct source *source);
 
 /* Every partition is read to its end. `places` are where the next batch begins in all of them. If
- * there is memory for all at the same time, those that aren't assigned are, and leaders may keep a
- * fetch request until a record arrives (up to 900 ms). If there isn't, fetching only slows down, or
- * ends, where it would be for a few of many partitions. */
+ * there is memory for all at the same time, all are assigned. Leaders may then keep a fetch request
+ * for up to 900 ms, until a record arrives. If there isn't, fetching only slows down, or ends,
+ * where it would be for a few of many partitions. */
 MUST_CHECK bool source_wait_at_ends(struct source *source, const struct source_start *places,
                                     size_t count, struct err *err);
 
@@ -113,22 +125,5 @@ bool source_waits_at_ends(const struct source *source);
 
 /* The source rests, and by the leader's last answer this partition is at its end. */
 bool source_is_at_end(const struct source *source, const char *topic, int32_t partition);
-
-/* ── a fresh consumer: source_retry.c ────────────────────────────────────────────────────────── */
-
-/* The ranges of these `indexes` got nothing for too long: a fresh consumer, which they share, reads
- * them on from their positions. When no consumer can be made (logged) they stay where they are.
- * Only while source_can_retry. */
-MUST_CHECK bool source_retry(struct source *source, const size_t *indexes, size_t count,
-                             struct err *err);
-
-/* false while too many replaced consumers are open: see source_close_replaced. */
-bool source_can_retry(const struct source *source);
-
-/* A replaced consumer reads nothing more, but it can't be closed before every message taken from it
- * is destroyed. source_has_replaced: there is such a consumer. source_close_replaced: neither the
- * caller nor the producer holds a message any more; closes all of them, without waiting. */
-bool source_has_replaced(const struct source *source);
-void source_close_replaced(struct source *source);
 
 #endif

@@ -10,19 +10,16 @@
  * at the same time. The others wait for their turn. When many turns have passed with less, the next
  * ones get less memory, and more partitions are read at the same time.
  *
- * A partition that gives nothing, as its leader is away, mustn't keep its memory from the others.
- * It gives way to one that hadn't a turn in this batch, and whenever a fresh consumer takes it
- * over. */
+ * A partition that gives nothing, as its leader is away, mustn't keep its memory from the others:
+ * parts/slow/ makes it give way. */
 #include "core/source_internal.h"
 
 #include "base/log.h"
-#include "base/wait.h"
 #include "kafka/client_conf.h"
 
 #include <assert.h>
 
 enum {
-    SILENT_MS = 1000,
     LARGEST_RECORD_BYTES = 1 << 20, /* that Kafka allows by default */
     /* Each batch lowers the peak by this part of what it is above queue_bytes_bound. */
     PEAK_DECAY = 16,
@@ -52,7 +49,7 @@ static size_t room(const struct source *source)
 
 static size_t count_readers(const struct source *source)
 {
-    size_t count = source_hedge_readers(source->hedge);
+    size_t count = 0;
 
     for (size_t i = 0; i < source->consumer_count; i++) {
         count += source->consumers[i]->assigned;
@@ -67,40 +64,39 @@ size_t source_budget_spare(const struct source *source)
     return room(source) > used ? room(source) - used : 0;
 }
 
-static void assign(struct source *source, struct source_partition *partition)
+/* The one that has waited longest comes first. */
+static struct source_partition *first_waiting(const struct source *source)
 {
-    partition->waiting = false;
-    partition->had_turn = true;
-    source->waiting_count--;
-    source_consumer_assign_compared(partition->consumer, partition, partition->next,
-                                    partition->epoch);
+    struct source_partition *first = NULL;
+
+    for (size_t i = 0; source->waiting_count > 0 && i < source->reading_count; i++) {
+        struct source_partition *partition = source->readings[i].partition;
+
+        if (partition->waiting && (first == NULL || partition->turn < first->turn)) {
+            first = partition;
+        }
+    }
+    return first;
 }
 
-/* The one that has waited longest comes first. */
 static void assign_waiting(struct source *source)
 {
     while (source->waiting_count > 0 && count_readers(source) < room(source)) {
-        struct source_partition *first = NULL;
+        struct source_partition *partition = first_waiting(source);
 
-        for (size_t i = 0; i < source->range_count; i++) {
-            struct source_partition *partition = source->reading[i];
-
-            if (partition->waiting && (first == NULL || partition->turn < first->turn)) {
-                first = partition;
-            }
-        }
-        assert(first != NULL);
-        assign(source, first);
+        assert(partition != NULL);
+        partition->had_turn = true;
+        source->waiting_count--;
+        source_assign(partition, partition->next, partition->epoch);
     }
 }
 
-static void make_wait(struct source *source, size_t index)
+static void make_wait(struct source *source, struct source_partition *partition)
 {
-    struct source_partition *partition = source->reading[index];
-
-    source_hedge_stop(source->hedge, index);
-    source_assignment_end_probe(source, partition);
-    source_consumer_unassign(partition->consumer, partition);
+    if (partition->slow.probe != NULL) {
+        slow_forget(source, partition);
+    }
+    source_unassign(partition);
     source_partition_wait(partition, partition->next);
     partition->turn = ++source->last_turn;
     source->waiting_count++;
@@ -113,25 +109,25 @@ static void make_room(struct source *source, const struct source_partition *spar
     for (size_t i = 0; i < source->partition_count && count_readers(source) > room(source); i++) {
         struct source_partition *partition = source->partitions[i];
 
-        if (partition != spared && partition->assigned && !partition->in_batch) {
-            source_consumer_unassign(partition->consumer, partition);
+        if (partition != spared && !partition->in_batch) {
+            source_unassign(partition);
         }
     }
-    for (size_t i = 0; i < source->range_count && count_readers(source) > room(source); i++) {
-        struct source_partition *partition = source->reading[i];
+    for (size_t i = 0; i < source->reading_count && count_readers(source) > room(source); i++) {
+        const struct source_reading *reading = &source->readings[i];
 
-        if (partition != spared && partition->assigned &&
-            source_partition_done(partition, source->ranges[i].until)) {
-            source_consumer_unassign(partition->consumer, partition);
+        if (reading->partition != spared &&
+            source_partition_done(reading->partition, reading->range.until)) {
+            source_unassign(reading->partition);
         }
     }
-    for (size_t i = source->range_count; i > 0 && count_readers(source) > room(source); i--) {
-        struct source_partition *partition = source->reading[i - 1];
+    for (size_t i = source->reading_count; i > 0 && count_readers(source) > room(source); i--) {
+        struct source_partition *partition = source->readings[i - 1].partition;
 
         if (partition != spared && partition->assigned) {
             log_debug("input %s[%d] waits for its turn: there is room for %zu", partition->topic,
                       (int)partition->partition, room(source));
-            make_wait(source, i - 1);
+            make_wait(source, partition);
         }
     }
 }
@@ -140,8 +136,8 @@ void source_budget_begin(struct source *source)
 {
     source->queue_bytes_peak -= (source->queue_bytes_peak - source->queue_bytes_bound) / PEAK_DECAY;
     source->waiting_count = 0;
-    for (size_t i = 0; i < source->range_count; i++) {
-        struct source_partition *partition = source->reading[i];
+    for (size_t i = 0; i < source->reading_count; i++) {
+        struct source_partition *partition = source->readings[i].partition;
 
         partition->had_turn = partition->assigned;
         partition->turn = ++source->last_turn;
@@ -153,7 +149,7 @@ void source_budget_begin(struct source *source)
         struct source_partition *partition = source->partitions[i];
 
         if (!partition->in_batch) {
-            source_consumer_unassign(partition->consumer, partition);
+            source_unassign(partition);
         }
     }
     make_room(source, NULL);
@@ -171,19 +167,24 @@ static void lower_peak(struct source *source)
 
 bool source_budget_taken(struct source *source, struct source_partition *partition, struct err *err)
 {
+    if (partition->taken_count == 0) {
+        return true;
+    }
+    source->record_bytes +=
+        (partition->taken_bytes / (int64_t)partition->taken_count - source->record_bytes) / 4;
     source->recent_bytes += partition->taken_bytes;
     source->recent_peak =
         partition->taken_bytes > source->recent_peak ? partition->taken_bytes : source->recent_peak;
     if (partition->taken_bytes > source->queue_bytes_peak) {
         source->queue_bytes_peak = partition->taken_bytes;
         make_room(source, partition);
-        return source_assignment_apply(source, err);
+        return source_apply(source, err);
     }
     if (source->recent_bytes > PEAK_PERIOD * source->queues_bytes_max) {
         lower_peak(source);
         if (source->waiting_count > 0) {
             assign_waiting(source);
-            return source_assignment_apply(source, err);
+            return source_apply(source, err);
         }
     }
     return true;
@@ -197,35 +198,18 @@ void source_budget_done(struct source *source, struct source_partition *partitio
     } else {
         source->recent_bytes += source->queue_bytes_peak;
     }
-    source_consumer_unassign(partition->consumer, partition);
+    source_unassign(partition);
     assign_waiting(source);
 }
 
-bool source_budget_silent(struct source *source, size_t index, struct err *err)
+void source_budget_give_way(struct source *source, struct source_partition *partition, bool to_new)
 {
-    const struct source_partition *partition = source->reading[index];
+    const struct source_partition *next = first_waiting(source);
 
-    if (source->waiting_count == 0 || wait_now_ms() - partition->silent_since_ms < SILENT_MS) {
-        return true;
-    }
-    for (size_t i = 0; i < source->range_count; i++) {
-        struct source_partition *next = source->reading[i];
-
-        if (next->waiting && !next->had_turn) {
-            log_debug("input %s[%d] gets nothing and makes room", partition->topic,
-                      (int)partition->partition);
-            make_wait(source, index);
-            assign(source, next);
-            return source_assignment_apply(source, err);
-        }
-    }
-    return true;
-}
-
-void source_budget_retried(struct source *source, size_t index)
-{
-    if (source->waiting_count > 0 && source->reading[index]->assigned) {
-        make_wait(source, index);
+    if (next != NULL && partition->assigned && !(to_new && next->had_turn)) {
+        log_debug("input %s[%d] gets nothing and makes room", partition->topic,
+                  (int)partition->partition);
+        make_wait(source, partition);
         assign_waiting(source);
     }
 }

@@ -1,68 +1,82 @@
-/* One consumer, and the partitions that are read through it.
+/* Which consumer reads which partition, and from where on.
  *
  * A partition's struct stays after the partition is unassigned. If the same consumer is assigned to
  * it again, librdkafka's position is the old one for a while, and the struct knows that
  * (position_stale, source_partition.c). */
-#include "core/source_consumer.h"
+#include "core/source_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/wait.h"
 #include "kafka/client_reaper.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* ── making and ending ───────────────────────────────────────────────────────────────────────── */
+enum { POLL_EVERY_MS = 100 };
 
-bool source_consumer_new(const struct config *config, enum client_purpose purpose,
-                         uint32_t partitions, bool spare, struct source_consumer **consumer_out,
-                         struct err *err)
+/* ── consumers ───────────────────────────────────────────────────────────────────────────────── */
+
+static void set_pace(const struct source *source, const struct source_consumer *consumer)
 {
-    struct client_options options = {.purpose = purpose, .partitions = partitions, .spare = spare};
+    static const int WAIT_MS[] = {
+        [SOURCE_READING] = 10,
+        [SOURCE_BETWEEN] = 100,
+        [SOURCE_RESTING] = 900,
+        [SOURCE_CROWDED] = 100,
+    };
+    /* A reading must not be given up because a leader keeps its request. */
+    int64_t most = source->config->fetch_timeout_ms / 2;
+
+    client_fetch_wait(consumer->client,
+                      WAIT_MS[source->pace] < most ? WAIT_MS[source->pace] : (int)most);
+}
+
+void source_set_pace(struct source *source, enum source_pace pace)
+{
+    if (source->pace != pace) {
+        source->pace = pace;
+        for (size_t i = 0; i < source->consumer_count; i++) {
+            set_pace(source, source->consumers[i]);
+        }
+    }
+}
+
+bool source_consumer_add(struct source *source, bool spare, struct err *err)
+{
+    struct client_options options = {
+        .purpose = source->purpose, .partitions = source->expected_partitions, .spare = spare};
     struct source_consumer *consumer = mem_zero(sizeof(*consumer));
 
-    if (!client_new(config, &options, &consumer->client, err)) {
+    if (!client_new(source->config, &options, &consumer->client, err)) {
         free(consumer);
         return false;
     }
     rd_kafka_poll_set_consumer(consumer->client);
     consumer->to_unassign = rd_kafka_topic_partition_list_new(0);
     consumer->to_assign = rd_kafka_topic_partition_list_new(0);
-    *consumer_out = consumer;
+    source->consumers[source->consumer_count++] = consumer;
+    set_pace(source, consumer);
     return true;
 }
 
-/* Frees everything but the client, which is returned: queues and topic handles have to go before
- * it. */
-static rd_kafka_t *strip(struct source_consumer *consumer)
+void source_consumer_free(struct source_consumer *consumer, bool waits)
 {
     rd_kafka_t *client = consumer->client;
 
-    for (size_t i = 0; i < consumer->partition_count; i++) {
-        source_partition_free(consumer->partitions[i]);
-    }
     for (size_t i = 0; i < consumer->topic_count; i++) {
         rd_kafka_topic_destroy(consumer->topics[i]);
     }
     rd_kafka_topic_partition_list_destroy(consumer->to_unassign);
     rd_kafka_topic_partition_list_destroy(consumer->to_assign);
-    free(consumer->partitions);
     free(consumer->topics);
     free(consumer);
-    return client;
-}
-
-void source_consumer_free(struct source_consumer *consumer)
-{
-    if (consumer != NULL) {
-        client_free(strip(consumer), "ending a consumer");
+    if (waits) {
+        client_free(client, "ending a consumer");
+    } else {
+        client_reaper_add(client);
     }
-}
-
-void source_consumer_close(struct source_consumer *consumer)
-{
-    client_reaper_add(strip(consumer));
 }
 
 void source_consumer_expect(struct source_consumer *consumer, const char *topic)
@@ -82,58 +96,106 @@ void source_consumer_expect(struct source_consumer *consumer, const char *topic)
     }
 }
 
-/* ── its partitions ──────────────────────────────────────────────────────────────────────────── */
-
-struct source_partition *source_consumer_partition(struct source_consumer *consumer,
-                                                   const char *topic, int32_t partition, int fd)
+bool source_poll(struct source *source, struct err *err)
 {
-    struct source_partition *made;
-    size_t at;
+    int64_t now_ms = wait_now_ms();
+    rd_kafka_message_t *message;
 
-    if (source_partition_find(consumer->partitions, consumer->partition_count, topic, partition,
-                              &at)) {
-        return consumer->partitions[at];
+    if (now_ms - source->polled_ms < POLL_EVERY_MS) {
+        return true;
     }
-    made = source_partition_new(consumer->client, topic, partition, fd);
-    made->consumer = consumer;
-    consumer->partitions = mem_grow(consumer->partitions, consumer->partition_count + 1,
-                                    sizeof(consumer->partitions[0]));
-    memmove(&consumer->partitions[at + 1], &consumer->partitions[at],
-            (consumer->partition_count - at) * sizeof(consumer->partitions[0]));
-    consumer->partitions[at] = made;
-    consumer->partition_count++;
-    return made;
+    source->polled_ms = now_ms;
+    for (size_t i = 0; i < source->consumer_count; i++) {
+        while ((message = rd_kafka_consumer_poll(source->consumers[i]->client, 0)) != NULL) {
+            /* Records come in their partitions' queues: one that came here would be lost. */
+            assert(message->err != RD_KAFKA_RESP_ERR_NO_ERROR);
+            log_debug("consumer of the inputs: %s", rd_kafka_message_errstr(message));
+            rd_kafka_message_destroy(message);
+        }
+    }
+    return client_check_login(err);
 }
 
-void source_consumer_assign(struct source_consumer *consumer, struct source_partition *partition,
-                            int64_t offset, int32_t epoch)
+/* ── partitions ──────────────────────────────────────────────────────────────────────────────── */
+
+static int compare(const struct source_partition *left, const char *topic, int32_t partition)
 {
+    int by_topic = strcmp(left->topic, topic);
+
+    if (by_topic != 0) {
+        return by_topic;
+    }
+    return left->partition < partition ? -1 : left->partition > partition;
+}
+
+/* Where it is, or belongs. */
+static size_t place_of(const struct source *source, const char *topic, int32_t partition)
+{
+    size_t low = 0;
+    size_t high = source->partition_count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (compare(source->partitions[middle], topic, partition) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return high;
+}
+
+struct source_partition *source_find(const struct source *source, const char *topic,
+                                     int32_t partition)
+{
+    size_t at = place_of(source, topic, partition);
+
+    return at < source->partition_count && compare(source->partitions[at], topic, partition) == 0
+               ? source->partitions[at]
+               : NULL;
+}
+
+struct source_partition *source_partition(struct source *source, const char *topic,
+                                          int32_t partition)
+{
+    struct source_partition *found = source_find(source, topic, partition);
+
+    if (found == NULL) {
+        size_t at = place_of(source, topic, partition);
+
+        found = source_partition_new(topic, partition, source->fd);
+        source_partition_give(found, source->consumers[0]);
+        source->partitions = mem_grow(source->partitions, source->partition_count + 1,
+                                      sizeof(source->partitions[0]));
+        memmove(&source->partitions[at + 1], &source->partitions[at],
+                (source->partition_count++ - at) * sizeof(source->partitions[0]));
+        source->partitions[at] = found;
+    }
+    return found;
+}
+
+/* ── assigning ───────────────────────────────────────────────────────────────────────────────── */
+
+void source_assign(struct source_partition *partition, int64_t next, int32_t epoch)
+{
+    bool compares = next > 0 && epoch >= 0;
     rd_kafka_topic_partition_t *assignment;
 
-    source_consumer_unassign(consumer, partition);
-    assignment = rd_kafka_topic_partition_list_add(consumer->to_assign, partition->topic,
+    source_unassign(partition);
+    assignment = rd_kafka_topic_partition_list_add(partition->consumer->to_assign, partition->topic,
                                                    partition->partition);
-    assignment->offset = offset;
-    rd_kafka_topic_partition_set_leader_epoch(assignment, epoch);
-    source_partition_assigned(partition, offset);
+    assignment->offset = compares ? next - 1 : next;
+    assignment->opaque = partition;
+    source_partition_assigned(partition, next, epoch, compares);
     partition->to_apply = true;
-    consumer->assigned++;
+    partition->consumer->assigned++;
 }
 
-void source_consumer_assign_compared(struct source_consumer *consumer,
-                                     struct source_partition *partition, int64_t offset,
-                                     int32_t epoch)
+void source_unassign(struct source_partition *partition)
 {
-    if (offset == 0 || epoch < 0) {
-        source_consumer_assign(consumer, partition, offset, epoch);
-        return;
-    }
-    source_consumer_assign(consumer, partition, offset - 1, -1);
-    source_partition_overtaken(partition, offset, offset - 1, epoch);
-}
+    struct source_consumer *consumer = partition->consumer;
 
-void source_consumer_unassign(struct source_consumer *consumer, struct source_partition *partition)
-{
     if (!partition->assigned) {
         return;
     }
@@ -159,34 +221,6 @@ static bool check(rd_kafka_error_t *error, const char *doing, struct err *err)
     return false;
 }
 
-/* Lets the client compare leader epochs with the leader's log. An assignment does that only while
- * the topic's leaders aren't known yet; a seek always does. */
-static bool check_epochs(struct source_consumer *consumer, struct err *err)
-{
-    rd_kafka_topic_partition_list_t *known =
-        rd_kafka_topic_partition_list_new(consumer->to_assign->cnt);
-    bool fine = true;
-
-    for (int i = 0; i < consumer->to_assign->cnt; i++) {
-        const rd_kafka_topic_partition_t *from = &consumer->to_assign->elems[i];
-        int32_t epoch = rd_kafka_topic_partition_get_leader_epoch(from);
-
-        if (epoch >= 0) {
-            rd_kafka_topic_partition_t *to =
-                rd_kafka_topic_partition_list_add(known, from->topic, from->partition);
-
-            to->offset = from->offset;
-            rd_kafka_topic_partition_set_leader_epoch(to, epoch);
-        }
-    }
-    if (known->cnt > 0) {
-        fine = check(rd_kafka_seek_partitions(consumer->client, known, 0),
-                     "comparing leader epochs of input partitions", err);
-    }
-    rd_kafka_topic_partition_list_destroy(known);
-    return fine;
-}
-
 static void empty_list(rd_kafka_topic_partition_list_t *list)
 {
     while (list->cnt > 0) {
@@ -194,22 +228,7 @@ static void empty_list(rd_kafka_topic_partition_list_t *list)
     }
 }
 
-static void renew_queues(struct source_consumer *consumer)
-{
-    for (int i = 0; i < consumer->to_assign->cnt; i++) {
-        const rd_kafka_topic_partition_t *assignment = &consumer->to_assign->elems[i];
-        size_t at;
-        bool found = source_partition_find(consumer->partitions, consumer->partition_count,
-                                           assignment->topic, assignment->partition, &at);
-
-        assert(found);
-        (void)found;
-        source_partition_renew_queue(consumer->partitions[at]);
-        consumer->partitions[at]->to_apply = false;
-    }
-}
-
-bool source_consumer_apply(struct source_consumer *consumer, struct err *err)
+static bool apply(struct source_consumer *consumer, struct err *err)
 {
     bool fine = true;
 
@@ -218,24 +237,26 @@ bool source_consumer_apply(struct source_consumer *consumer, struct err *err)
                      "leaving input partitions", err);
     }
     if (fine && consumer->to_assign->cnt > 0) {
-        renew_queues(consumer);
+        for (int i = 0; i < consumer->to_assign->cnt; i++) {
+            struct source_partition *partition = consumer->to_assign->elems[i].opaque;
+
+            source_partition_open_queue(partition);
+            partition->to_apply = false;
+        }
         fine = check(rd_kafka_incremental_assign(consumer->client, consumer->to_assign),
-                     "entering input partitions", err) &&
-               check_epochs(consumer, err);
+                     "entering input partitions", err);
     }
     empty_list(consumer->to_unassign);
     empty_list(consumer->to_assign);
     return fine;
 }
 
-void source_consumer_poll(struct source_consumer *consumer)
+bool source_apply(struct source *source, struct err *err)
 {
-    rd_kafka_message_t *message;
-
-    while ((message = rd_kafka_consumer_poll(consumer->client, 0)) != NULL) {
-        /* Records come in their partitions' queues: one that came here would be lost. */
-        assert(message->err != RD_KAFKA_RESP_ERR_NO_ERROR);
-        log_debug("consumer of the inputs: %s", rd_kafka_message_errstr(message));
-        rd_kafka_message_destroy(message);
+    for (size_t i = 0; i < source->consumer_count; i++) {
+        if (!apply(source->consumers[i], err)) {
+            return false;
+        }
     }
+    return true;
 }

@@ -1,26 +1,17 @@
-/* What the files behind source.h share: `struct source`, and the calls between them. Each file
- * calls only those above it:
+/* What the files behind source.h share: `struct source`, its consumers, and the calls between them.
+ * Each file calls only those above it:
  *
- *     source_assignment.c   which consumer reads which partition
+ *     source_partition.c    one partition
+ *     source_consumer.c     which consumer reads which partition
  *     source_budget.c       how many partitions are read at the same time
- *     source_stall.c        what it means when nothing comes
- *     source_retry.c        a fresh consumer for readings that got nothing
  *     source.c              ranges: beginning, taking, skipping
  *
- * "To be applied" means that the caller calls source_assignment_apply afterwards. Nobody else
- * includes this. Main thread. */
+ * Besides them parts/slow/ includes this. Main thread. */
 #ifndef SOURCE_INTERNAL_H
 #define SOURCE_INTERNAL_H
 
-#include "core/source_consumer.h"
-#include "parts/slow/source_hedge.h"
-#include "core/source_types.h"
-
-enum {
-    SOURCE_CONSUMERS_MAX = 4,
-    /* With so many replaced consumers open, no further one is replaced. */
-    SOURCE_REPLACED_MAX = 8,
-};
+#include "core/source.h"
+#include "core/source_partition.h"
 
 /* How long leaders may keep a fetch request while they have no records for it. A consumer has one
  * request under way per broker: partitions that need records meanwhile wait for its answer. */
@@ -41,25 +32,23 @@ struct source {
     int fd;                       /* an eventfd that every queue wakes */
 
     /* The batch. */
-    const struct range *ranges;
-    size_t range_count;
-    int64_t longest;                   /* of the ranges, as the batch began: offsets */
-    struct source_partition **reading; /* beside `ranges`: the partition of each */
-    bool has_failed;                   /* source_take has returned an error */
+    struct source_reading *readings;
+    size_t reading_count;
+    int64_t longest; /* of the ranges, as the batch began: offsets */
+    bool has_failed; /* source_take has returned an error */
 
-    /* Who reads what: source_assignment.c. */
-    struct source_consumer *consumers[SOURCE_CONSUMERS_MAX + 1]; /* [0] gets new partitions */
-    size_t consumer_count;
-    /* By topic and partition, each once. A consumer may own another struct for the same partition,
-     * from a time when it read that; only the one here counts. */
-    struct source_partition **partitions;
+    struct source_partition **partitions; /* all that were ever read, by topic and partition */
     size_t partition_count;
-    /* They read nothing more; messages of theirs may still be on their way to the outputs. */
-    struct source_consumer *replaced[SOURCE_REPLACED_MAX + SOURCE_CONSUMERS_MAX];
-    size_t replaced_count;
-    int64_t retried_ms; /* when a fresh consumer was last made; 0 = never */
-    int64_t fold_ms;    /* so long after that one consumer reads all partitions again */
     enum source_pace pace;
+    int64_t record_bytes; /* a record's average size, of late */
+    int64_t polled_ms;    /* when the consumers' own events were last served */
+    int64_t silent_ms;    /* a reading that gave nothing for so long is slow, */
+    int64_t waited_ms;    /* … and so is one that was waited for longer in all */
+
+    /* One reads all, until parts/slow/ gives some partitions to another. */
+    struct source_consumer *consumers[SLOW_CONSUMERS_MAX + 1]; /* [0] gets new partitions */
+    size_t consumer_count;
+    struct slow_source slow;
 
     /* The memory: source_budget.c. */
     int64_t queues_bytes_max;  /* for all queues together */
@@ -69,53 +58,42 @@ struct source {
     int64_t recent_bytes;      /* … and what all have given since then */
     size_t waiting_count;      /* partitions that wait for memory */
     uint64_t last_turn;        /* the highest `turn` of a partition */
-
-    /* When nothing comes: source_stall.c. */
-    int64_t stall_ms; /* a range that gives nothing for so long is probed */
-    size_t probe_count;
-    int64_t polled_ms; /* when the consumers' own events were last served */
-
-    int64_t record_bytes;       /* a record's average size, of late */
-    struct source_hedge *hedge; /* second readers; NULL without speculation */
 };
 
-/* ── source_assignment.c ─────────────────────────────────────────────────────────────────────── */
+/* ── source_consumer.c ───────────────────────────────────────────────────────────────────────── */
 
-/* Makes the first consumer. */
-MUST_CHECK bool source_assignment_open(struct source *source, struct err *err);
-void source_assignment_close(struct source *source);
+/* Adds a consumer; doesn't wait for a broker. `spare`: as for client_new. */
+MUST_CHECK bool source_consumer_add(struct source *source, bool spare, struct err *err);
 
-/* The partition, which consumers[0] gets if nobody has it yet. */
-struct source_partition *source_assignment_partition(struct source *source, const char *topic,
-                                                     int32_t partition);
+/* Every message taken from it must be destroyed. `waits`: until it is closed, under the watchdog.
+ * Else it closes by itself (client_reaper.h), as a broker that hangs may hold it up. */
+void source_consumer_free(struct source_consumer *consumer, bool waits);
 
-/* Adds a consumer that has no partition yet. */
-void source_assignment_add(struct source *source, struct source_consumer *consumer);
+/* A topic will be read through this consumer: see source_expect. */
+void source_consumer_expect(struct source_consumer *consumer, const char *topic);
 
-/* Another consumer reads the partition on, from its next record: `partition` is replaced by a
- * struct of that consumer, in `reading` too. To be applied. */
-void source_assignment_move(struct source *source, struct source_partition *partition,
-                            struct source_consumer *to);
-void source_assignment_move_all(struct source *source, const struct source_consumer *from,
-                                struct source_consumer *to);
+/* The partition, which is made if it isn't known yet. */
+struct source_partition *source_partition(struct source *source, const char *topic,
+                                          int32_t partition);
 
-/* The consumer reads nothing more: adds it to those that were replaced. Accepts NULL. */
-void source_assignment_replace(struct source *source, struct source_consumer *consumer);
+/* The same without making it: NULL = it isn't known. */
+struct source_partition *source_find(const struct source *source, const char *topic,
+                                     int32_t partition);
 
-/* The same for every consumer without a partition. */
-MUST_CHECK bool source_assignment_replace_unused(struct source *source, struct err *err);
+/* Assigning and unassigning is only noted; source_apply does it for all consumers in one go,
+ * without waiting for a broker.
+ *
+ * A partition is read from `next` on; nothing of an earlier assignment is kept. If the leader epoch
+ * of the record before is known, that record is fetched, too, and compared. */
+void source_assign(struct source_partition *partition, int64_t next, int32_t epoch);
+void source_unassign(struct source_partition *partition); /* does nothing when it isn't assigned */
+MUST_CHECK bool source_apply(struct source *source, struct err *err);
 
-/* Between batches: gives all partitions back to one consumer, fold_ms after the last retry. */
-MUST_CHECK bool source_assignment_fold(struct source *source, struct err *err);
+void source_set_pace(struct source *source, enum source_pace pace); /* of all consumers */
 
-/* Sets the pace of all consumers. */
-void source_assignment_pace(struct source *source, enum source_pace pace);
-
-/* Does what was noted for all consumers: source_consumer_apply. */
-MUST_CHECK bool source_assignment_apply(struct source *source, struct err *err);
-
-/* Ends the partition's probe, if it has one: its answer isn't needed any more. */
-void source_assignment_end_probe(struct source *source, struct source_partition *partition);
+/* Serves the clients' own events (brokers down, a log-in refused), which become log lines, now and
+ * then. */
+MUST_CHECK bool source_poll(struct source *source, struct err *err);
 
 /* ── source_budget.c ─────────────────────────────────────────────────────────────────────────── */
 
@@ -138,18 +116,8 @@ MUST_CHECK bool source_budget_taken(struct source *source, struct source_partiti
  * a row. */
 void source_budget_done(struct source *source, struct source_partition *partition);
 
-/* reading[index] gives nothing: after a second its memory goes to one that hasn't had a turn. */
-MUST_CHECK bool source_budget_silent(struct source *source, size_t index, struct err *err);
-
-/* A fresh consumer takes reading[index] over: partitions that wait for memory come first. To be
- * applied. */
-void source_budget_retried(struct source *source, size_t index);
-
-/* ── source_stall.c ──────────────────────────────────────────────────────────────────────────── */
-
-/* Nothing came for reading[index], which isn't done. Finds out what that means, and sets `moved`,
- * `waiting` and `stalled` of *taken. */
-MUST_CHECK bool source_stall_look(struct source *source, size_t index, struct source_taken *taken,
-                                  struct err *err);
+/* The partition gives its memory to one that waits, and waits itself. `to_new`: only to one that
+ * hasn't had a turn in this batch. To be applied. */
+void source_budget_give_way(struct source *source, struct source_partition *partition, bool to_new);
 
 #endif

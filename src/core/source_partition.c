@@ -1,4 +1,4 @@
-/* One partition that a consumer reads.
+/* One partition.
  *
  *     queue ──► below `until`: handed out │ from `until` on: kept for the next batch
  *
@@ -29,40 +29,40 @@ enum { MESSAGE_COST = 400 };
 
 /* ── making and freeing ──────────────────────────────────────────────────────────────────────── */
 
-static void open_queue(struct source_partition *partition)
+static void close_queue(struct source_partition *partition)
+{
+    if (partition->queue != NULL) {
+        rd_kafka_queue_io_event_enable(partition->queue, -1, NULL, 0);
+        rd_kafka_queue_destroy(partition->queue);
+        partition->queue = NULL;
+    }
+}
+
+void source_partition_open_queue(struct source_partition *partition)
 {
     static const uint64_t ONE = 1; /* is written to the eventfd */
 
-    partition->queue =
-        rd_kafka_queue_get_partition(partition->client, partition->topic, partition->partition);
+    close_queue(partition);
+    partition->queue = rd_kafka_queue_get_partition(partition->consumer->client, partition->topic,
+                                                    partition->partition);
     rd_kafka_queue_forward(partition->queue, NULL);
     /* Before the assignment, as only a queue that was empty wakes the eventfd. */
     rd_kafka_queue_io_event_enable(partition->queue, partition->fd, &ONE, sizeof(ONE));
 }
 
-static void close_queue(struct source_partition *partition)
-{
-    rd_kafka_queue_io_event_enable(partition->queue, -1, NULL, 0);
-    rd_kafka_queue_destroy(partition->queue);
-}
-
-struct source_partition *source_partition_new(rd_kafka_t *client, const char *topic,
-                                              int32_t partition, int fd)
+struct source_partition *source_partition_new(const char *topic, int32_t partition, int fd)
 {
     struct source_partition *made = mem_zero(sizeof(*made));
 
     made->topic = mem_text(topic);
     made->partition = partition;
-    made->client = client;
     made->fd = fd;
-    source_merge_reset(&made->merge);
-    open_queue(made);
     made->self = rd_kafka_topic_partition_list_new(1);
     rd_kafka_topic_partition_list_add(made->self, topic, partition);
     return made;
 }
 
-static void drop(rd_kafka_message_t **messages, size_t count)
+void source_partition_drop(rd_kafka_message_t **messages, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         rd_kafka_message_destroy(messages[i]);
@@ -89,78 +89,47 @@ void source_partition_free(struct source_partition *partition)
     free(partition);
 }
 
-void source_partition_renew_queue(struct source_partition *partition)
+void source_partition_give(struct source_partition *partition, struct source_consumer *consumer)
 {
-    if (partition->queue_stale) {
-        close_queue(partition);
-        open_queue(partition);
-        partition->queue_stale = false;
-    }
+    assert(!partition->assigned);
+    close_queue(partition);
+    partition->consumer = consumer;
+    partition->position_stale = true; /* this client may have read it before */
 }
 
-static int compare(const struct source_partition *left, const char *topic, int32_t partition)
-{
-    int by_topic = strcmp(left->topic, topic);
-
-    if (by_topic != 0) {
-        return by_topic;
-    }
-    return left->partition < partition ? -1 : left->partition > partition;
-}
-
-bool source_partition_find(struct source_partition *const *partitions, size_t count,
-                           const char *topic, int32_t partition, size_t *at_out)
-{
-    size_t low = 0;
-    size_t high = count;
-    int order = 1;
-
-    while (low < high && order != 0) {
-        size_t middle = low + (high - low) / 2;
-
-        order = compare(partitions[middle], topic, partition);
-        if (order < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    *at_out = high;
-    return order == 0;
-}
-
-void source_partition_assigned(struct source_partition *partition, int64_t offset)
+/* It will go on at `offset`, with nothing of what was before. */
+static void begin_at(struct source_partition *partition, int64_t offset)
 {
     drop_kept(partition);
-    partition->position_stale |= partition->assigned;
-    partition->assigned = true;
     partition->event_position = -1;
     partition->next = partition->seen = offset;
-    partition->doubt = false;
-    source_merge_reset(&partition->merge);
-    partition->missing_since_ms = partition->silent_since_ms = 0;
+    partition->missing_since_ms = 0;
     partition->trouble = SOURCE_FINE;
+    partition->compares = false;
+}
+
+void source_partition_assigned(struct source_partition *partition, int64_t next, int32_t epoch,
+                               bool compares)
+{
+    assert(!partition->assigned);
+    begin_at(partition, next);
+    partition->epoch = epoch;
+    partition->compares = compares;
+    partition->assigned = true;
     partition->waiting = false;
 }
 
 void source_partition_unassigned(struct source_partition *partition)
 {
     drop_kept(partition);
-    partition->position_stale |= partition->assigned;
-    partition->queue_stale |= partition->assigned;
+    partition->position_stale = true;
     partition->assigned = false;
 }
 
-void source_partition_wait(struct source_partition *partition, int64_t offset)
+void source_partition_wait(struct source_partition *partition, int64_t next)
 {
     assert(!partition->assigned);
-    drop_kept(partition);
-    partition->event_position = -1;
-    partition->next = partition->seen = offset;
-    partition->missing_since_ms = partition->silent_since_ms = 0;
-    partition->trouble = SOURCE_FINE;
-    partition->doubt = false;
-    source_merge_reset(&partition->merge);
+    begin_at(partition, next);
     partition->waiting = true;
 }
 
@@ -169,32 +138,10 @@ bool source_partition_near_end(const struct source_partition *partition, int64_t
     int64_t low;
     int64_t high;
 
-    return rd_kafka_get_watermark_offsets(partition->client, partition->topic, partition->partition,
-                                          &low, &high) == RD_KAFKA_RESP_ERR_NO_ERROR &&
+    return rd_kafka_get_watermark_offsets(partition->consumer->client, partition->topic,
+                                          partition->partition, &low,
+                                          &high) == RD_KAFKA_RESP_ERR_NO_ERROR &&
            high >= partition->next && high - partition->next <= near;
-}
-
-void source_partition_skip(struct source_partition *partition, int64_t offset)
-{
-    assert(offset >= partition->next && offset <= partition->seen);
-    while (partition->kept_at < partition->kept_count &&
-           partition->kept[partition->kept_at]->offset < offset) {
-        rd_kafka_message_destroy(partition->kept[partition->kept_at++]);
-    }
-    partition->next = offset;
-}
-
-void source_partition_overtaken(struct source_partition *partition, int64_t next, int64_t last,
-                                int32_t epoch)
-{
-    assert(last < next && next > partition->next);
-    if (next > partition->seen) {
-        source_merge_overtaken(&partition->merge, last, epoch);
-        partition->seen = next;
-    }
-    source_partition_skip(partition, next);
-    partition->epoch = epoch;
-    partition->silent_since_ms = 0; /* nobody waits for this reader */
 }
 
 bool source_partition_done(const struct source_partition *partition, int64_t until)
@@ -253,7 +200,9 @@ static void note_trouble(struct source_partition *partition, const char *text)
 {
     const char *truncated = rd_kafka_err2str(RD_KAFKA_RESP_ERR__LOG_TRUNCATION);
 
-    partition->trouble = strstr(text, truncated) != NULL ? SOURCE_TRUNCATED : SOURCE_OUT_OF_RANGE;
+    partition->trouble = strstr(text, truncated) != NULL ? SOURCE_DIVERGED
+                         : partition->compares           ? SOURCE_UNSURE /* `next` may be there */
+                                                         : SOURCE_OUT_OF_RANGE;
     set_text(partition, mem_text(text));
 }
 
@@ -261,17 +210,16 @@ static void note_trouble(struct source_partition *partition, const char *text)
  * While another log may be read, that isn't believed. */
 static void raise_seen(struct source_partition *partition, int64_t offset)
 {
-    if (offset > partition->seen && !source_merge_is_met(&partition->merge)) {
-        partition->doubt = true;
+    if (offset > partition->seen && partition->compares) {
+        partition->trouble = SOURCE_UNSURE;
     } else if (offset > partition->seen) {
         partition->seen = offset;
     }
 }
 
-/* An event in the queue. *over_out: the messages after it must not be used. *again_out: they must
- * be fetched again, as a record couldn't be decoded and librdkafka would go on after it. */
+/* An event in the queue. With trouble the messages after it must not be used. */
 static bool take_event(struct source_partition *partition, const rd_kafka_message_t *event,
-                       bool *over_out, bool *again_out, struct err *err)
+                       struct err *err)
 {
     const char *text = rd_kafka_message_errstr(event);
     enum err_kind kind = client_errors_kind(event->err);
@@ -286,7 +234,6 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
     }
     if (event->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET) {
         note_trouble(partition, text);
-        *over_out = true;
         return true;
     }
     if (client_errors_is_missing(event->err)) {
@@ -304,34 +251,41 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
         log_debug("input %s[%" PRId32 "]: %s", partition->topic, partition->partition, text);
         return true;
     }
+    partition->trouble = SOURCE_DAMAGED;
     set_text(partition, mem_text(text));
-    *over_out = *again_out = true;
     return true;
 }
 
-/* A record can come twice: its record batch was fetched again, or another reader has handed it out
- * before. */
+enum source_log source_partition_compare(int64_t before, int32_t epoch, int64_t offset,
+                                         int32_t found)
+{
+    if (epoch < 0 || found < 0 || epoch == found) {
+        return SOURCE_LOG_SAME;
+    }
+    return offset == before ? SOURCE_LOG_OTHER : SOURCE_LOG_UNKNOWN;
+}
+
+/* A record can come twice: its record batch was fetched again, or it is the one to compare. */
 static bool is_new(struct source_partition *partition, const rd_kafka_message_t *message)
 {
-    if (source_merge_is_met(&partition->merge)) {
+    int64_t before = partition->seen - 1;
+    int32_t epoch = rd_kafka_message_leader_epoch(message);
+
+    if (!partition->compares || message->offset < before) {
         return message->offset >= partition->seen;
     }
-    switch (source_merge_judge(&partition->merge, partition->seen, message->offset,
-                               rd_kafka_message_leader_epoch(message))) {
-    case MERGE_TAKE:
-        return true;
-    case MERGE_DROP:
-        return false;
-    case MERGE_OTHER:
+    switch (source_partition_compare(before, partition->epoch, message->offset, epoch)) {
+    case SOURCE_LOG_SAME:
+        partition->compares = false;
+        return message->offset >= partition->seen;
+    case SOURCE_LOG_OTHER:
         partition->trouble = SOURCE_TRUNCATED;
-        partition->divergences = DIVERGED_SURE;
         set_text(partition, mem_print("the record at %" PRId64 " has leader epoch %" PRId32
                                       ", that read before had %" PRId32,
-                                      message->offset, rd_kafka_message_leader_epoch(message),
-                                      partition->merge.epoch));
+                                      message->offset, epoch, partition->epoch));
         return false;
-    case MERGE_DOUBT:
-        partition->doubt = true;
+    case SOURCE_LOG_UNKNOWN:
+        partition->trouble = SOURCE_UNSURE;
         return false;
     }
     return false;
@@ -341,22 +295,21 @@ static bool is_new(struct source_partition *partition, const rd_kafka_message_t 
  * kept. */
 static bool sort_out(struct source_partition *partition, int64_t until,
                      rd_kafka_message_t **messages, size_t count, size_t *below_out,
-                     bool *again_out, struct err *err)
+                     struct err *err)
 {
     size_t below = 0;
-    bool over = false;
     bool fine = true;
 
     for (size_t i = 0; i < count; i++) {
         rd_kafka_message_t *message = messages[i];
         bool event = message->err != RD_KAFKA_RESP_ERR_NO_ERROR;
+        bool usable = fine && partition->trouble == SOURCE_FINE;
 
-        if (event && !over && fine) {
+        if (event && usable) {
             note_handed_out(partition, messages, below);
-            fine = take_event(partition, message, &over, again_out, err);
+            fine = take_event(partition, message, err);
         }
-        if (event || over || !fine || partition->doubt || partition->trouble != SOURCE_FINE ||
-            !is_new(partition, message)) {
+        if (event || !usable || !is_new(partition, message)) {
             rd_kafka_message_destroy(message);
             continue;
         }
@@ -369,7 +322,7 @@ static bool sort_out(struct source_partition *partition, int64_t until,
         }
     }
     if (!fine) {
-        drop(messages, below);
+        source_partition_drop(messages, below);
         return false;
     }
     note_handed_out(partition, messages, below);
@@ -377,7 +330,7 @@ static bool sort_out(struct source_partition *partition, int64_t until,
     return true;
 }
 
-static void clear(int fd)
+static void clear_fd(int fd)
 {
     uint64_t count;
 
@@ -385,9 +338,9 @@ static void clear(int fd)
     }
 }
 
-static bool take_fetched(struct source_partition *partition, int fd, int64_t until,
+static bool take_fetched(struct source_partition *partition, int64_t until,
                          rd_kafka_message_t **messages, size_t max, size_t *below_out,
-                         bool *again_out, struct err *err)
+                         struct err *err)
 {
     ssize_t count;
     int64_t seen;
@@ -401,45 +354,41 @@ static bool take_fetched(struct source_partition *partition, int fd, int64_t unt
         seen = partition->seen;
         count = rd_kafka_consume_batch_queue(partition->queue, 0, messages, max);
         if (count == 0) {
-            clear(fd); /* then look once more: only records that come after this wake it again */
+            /* Then it looks once more: only records that come after this wake it again. */
+            clear_fd(partition->fd);
             count = rd_kafka_consume_batch_queue(partition->queue, 0, messages, max);
         }
         if (count <= 0) {
             return true;
         }
-        partition->silent_since_ms = 0;
         partition->taken_count += (size_t)count;
         for (ssize_t i = 0; i < count; i++) {
             partition->taken_bytes +=
                 MESSAGE_COST + (int64_t)(messages[i]->len + messages[i]->key_len);
         }
-        if (!sort_out(partition, until, messages, (size_t)count, below_out, again_out, err)) {
+        if (!sort_out(partition, until, messages, (size_t)count, below_out, err)) {
             return false;
         }
         /* Go on when all of them were known already: the queue may hold more, and as it wasn't
          * empty in between nothing would wake us. */
-    } while (*below_out == 0 && partition->seen == seen && !*again_out && !partition->doubt &&
-             partition->trouble == SOURCE_FINE);
+    } while (*below_out == 0 && partition->seen == seen && partition->trouble == SOURCE_FINE);
     return true;
 }
 
-bool source_partition_take(struct source_partition *partition, int fd, int64_t until,
+bool source_partition_take(struct source_partition *partition, int64_t until,
                            rd_kafka_message_t **messages, size_t max, size_t *count_out,
-                           bool *again_out, struct err *err)
+                           struct err *err)
 {
     size_t count = take_kept(partition, until, messages, max);
     size_t fetched = 0;
 
-    *again_out = false;
     partition->taken_bytes = 0;
     partition->taken_count = 0;
     if (count < max && !source_partition_done(partition, until) &&
-        partition->trouble == SOURCE_FINE && !partition->doubt && !partition->waiting) {
-        if (!take_fetched(partition, fd, until, messages + count, max - count, &fetched, again_out,
-                          err)) {
-            drop(messages, count); /* an error comes without messages */
-            return false;
-        }
+        partition->trouble == SOURCE_FINE && partition->assigned &&
+        !take_fetched(partition, until, messages + count, max - count, &fetched, err)) {
+        source_partition_drop(messages, count); /* an error comes without messages */
+        return false;
     }
     *count_out = count + fetched;
     return true;
@@ -449,12 +398,11 @@ void source_partition_follow_position(struct source_partition *partition)
 {
     int64_t position;
 
-    rd_kafka_position(partition->client, partition->self);
+    rd_kafka_position(partition->consumer->client, partition->self);
     position = partition->self->elems[0].offset;
     if (partition->position_stale) {
         partition->position_stale = position >= 0;
     } else if (position > partition->seen && position != partition->event_position) {
         raise_seen(partition, position);
-        partition->silent_since_ms = 0;
     }
 }

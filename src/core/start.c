@@ -10,23 +10,67 @@
 
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/mem.h"
+#include "config/config_table.h"
 #include "config/config_tools.h"
-#include "core/plan_limits.h"
-#include "core/ownership.h"
-#include "core/keeper_ledger.h"
-#include "core/keeper_group.h"
 #include "core/checkpoint.h"
-#include "parts/acls/acls.h"
-#include "parts/clusters/clusters.h"
-#include "parts/held/topics_stuck.h"
-#include "core/topics_inputs.h"
+#include "core/keeper.h"
+#include "core/keeper_ledger.h"
+#include "core/plan_limits.h"
+#include "core/resume.h"
+#include "core/topics.h"
 #include "core/topics_outputs.h"
-#include "core/topics_refresh.h"
-#include "core/topics_there.h"
-#include "core/topics_wait.h"
+#include "parts/clusters/clusters.h"
+#include "parts/held/held.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
+
+/* The one place that asks how the job delivers. */
+const struct keeper *start_choose_keeper(const struct job *job)
+{
+    const struct config *config = job->runtime.config;
+    enum delivery_mode delivery =
+        job->active.phase == PHASE_IDLE ? config->delivery : job->active.plan.definition.delivery;
+
+    return config->group_share                  ? &KEEPER_MEMBERS
+           : delivery == DELIVERY_TRANSACTIONAL ? &KEEPER_GROUP
+                                                : &KEEPER_LEDGER;
+}
+
+bool start_note_settings(struct job *job, bool ready, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct ledger_setting *settings = mem_array(CONFIG_ROW_COUNT + 1, sizeof(*settings));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
+        const struct config_row *row = &CONFIG_ROWS[i];
+
+        if (!ready &&
+            (strcmp(row->name, SETTING_GROUP) == 0 || strcmp(row->name, SETTING_PRODUCER) == 0)) {
+            continue; /* what is under way may belong to the last start's (O4, T8) */
+        }
+        settings[count++] = (struct ledger_setting){
+            .name = row->name, .value = config_row_shown(runtime->config, row)};
+    }
+    if (job->sql != NULL) { /* the file may have the same name and another text */
+        char hash[PROVENANCE_JOB_SIZE];
+
+        provenance_job(user_sql_source(job->sql), hash);
+        settings[count++] =
+            (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
+    }
+    ok =
+        ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);
+    for (size_t i = 0; i < count; i++) {
+        free(settings[i].value);
+    }
+    free(settings);
+    return ok;
+}
 
 /* ---- the batch in doubt ---- */
 
@@ -67,25 +111,16 @@ static bool arrange_batch(struct job *job, struct err *err)
         outputs_add(outputs, active->plan.set_aside[i].error_topic,
                     active->plan.set_aside[i].error_partition);
     }
-    if (!topics_arrange_outputs(&job->topics, &active->plan.definition, err)) {
+    if (!topics_outputs_arrange(&job->topics, &active->plan.definition, err)) {
         return false;
     }
     outputs_begin(outputs, &active->plan);
-    if (active->plan.is_staged && !stage_load_outbox(job, err)) {
+    if (active->plan.is_staged && !sql_load_outbox(job, err)) {
         return false;
     }
     delivered_init(&active->delivered, active_batch_sources(active), outputs->count);
     checkpoint_load(&active->plan, outputs, &active->delivered);
     return true;
-}
-
-/* Its rest belongs to whoever has its partitions, and the group can't say which that is. */
-static bool refuse_to_share(const struct job *job, struct err *err)
-{
-    return err_set(err, ERR_DECISION, 0,
-                   "batch %" PRId64 " was begun without group.share, and isn't settled: finish it "
-                   "first: oncesinkd --until-end --set group.share=false %s",
-                   job->active.plan.number, config_path(job->runtime.config));
 }
 
 /* ---- the start ---- */
@@ -96,14 +131,12 @@ static bool ask(struct job *job, struct err *err)
     struct topics *topics = &job->topics;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
 
-    topics_open(topics);
-    topics_ask(topics);
     if (!topics_wait(topics, err) ||
-        !topics_clusters_check_own(job->runtime.config, job->runtime.admin, &patience, err)) {
+        !clusters_check_own(job->runtime.config, job->runtime.admin, &patience, err)) {
         return false;
     }
     log_debug("start: topics are known");
-    if (!topics->shards.shared && !ownership_check(&job->recovery, err)) {
+    if (!topics->keeper->check(&job->recovery, err)) {
         return false;
     }
     log_debug("start: the mark is judged");
@@ -115,16 +148,6 @@ static bool ask(struct job *job, struct err *err)
     return true;
 }
 
-/* A staged batch is finished first: its input was read. */
-static bool judge(struct job *job, struct err *err)
-{
-    struct topics *topics = &job->topics;
-
-    return topics_make_definition(topics, err) &&
-           (job->active.plan.is_staged || topics_inputs_check_ids(topics, err)) &&
-           topics_acls_check(topics, err);
-}
-
 static bool prepare_topics(struct job *job, struct err *err)
 {
     struct topics *topics = &job->topics;
@@ -132,36 +155,26 @@ static bool prepare_topics(struct job *job, struct err *err)
     if (job->active.phase == PHASE_IN_DOUBT) {
         return topics_make_sure(topics, err) && check_batch(job, err) && arrange_batch(job, err);
     }
-    topics_warn_of_outputs(topics);
-    return topics_inputs_take_up(topics, err) && topics_inputs_learn_ids(topics, err) &&
-           topics_arrange_outputs(topics, &topics->definition, err);
+    topics_outputs_warn(topics);
+    return topics_take_up(topics, err);
 }
 
 bool start_run(struct job *job, struct err *err)
 {
-    bool in_doubt = job->active.phase == PHASE_IN_DOUBT;
-    bool transactional = in_doubt && active_batch_is_transactional(&job->active);
-
-    if (in_doubt && job->topics.shards.shared) {
-        return refuse_to_share(job, err);
-    }
-    /* The reader of the outputs connects while other things are asked. */
-    if (!topics_losses_check(&job->topics, err) || !topics_inputs_load(&job->topics, err) ||
-        (in_doubt && !transactional && !recovery_connect(&job->recovery, err)) || !ask(job, err)) {
+    job->topics.keeper = start_choose_keeper(job);
+    if (!topics_open(&job->topics, err) || !job->topics.keeper->start(&job->recovery, err) ||
+        !ask(job, err)) {
         return false;
     }
-    while (!judge(job, err) || !prepare_topics(job, err)) {
-        if (!topics_hold_stuck(&job->topics, err)) {
+    while (!topics_judge(&job->topics, err) || !prepare_topics(job, err)) {
+        if (!held_add(&job->topics, err)) {
             return false;
         }
     }
     plan_limits_warn_of_caps(&job->planner);
     /* The inputs' reader connects while the settle wait passes. */
-    return reader_open(&job->reader, err) &&
-           (!topics_is_transactional(&job->topics) ||
-            transactional_producer_ready(&job->recovery, err)) &&
-           recovery_look(&job->recovery, err) &&
-           (!in_doubt || reload_note_start(job, err)); /* now with group.id */
+    return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
+           recovery_look(&job->recovery, err);
 }
 
 /* ---- while running ---- */

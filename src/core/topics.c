@@ -1,17 +1,25 @@
-/* The job's topics and partitions. */
+/* The job's topics and partitions: what is asked of the brokers, in the order of topics.h.
+ *
+ *     topics_wait:  counted ─► all there, or made ─► done
+ *                      ▲          │ not all
+ *                      │          ├ for long enough: their inputs are held, and the others go on
+ *                      └─ 200 ms ─┴ 30 s, and the job can't do without: an error */
 #include "core/topics.h"
 
-#include "parts/create/create.h"
-#include "core/topics_definition.h"
-#include "parts/held/held.h"
-#include "core/topics_there.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
+#include "core/topics_inputs.h"
+#include "core/topics_outputs.h"
+#include "kafka/client_cluster.h"
+#include "parts/acls/acls.h"
+#include "parts/clusters/clusters.h"
+#include "parts/create/create.h"
+#include "parts/held/held.h"
+#include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,17 +29,392 @@ enum {
     COUNT_AGE_MS_MIN = 5000,
     COUNT_AGE_MS_MAX = 30000,
     COUNT_AGE_MS_EACH = 3, /* partition */
+    MISSING_PAUSE_MS = 200,
+    UNSURE_PAUSE_MS = 100,
 };
+
+/* Brokers have given the same answer for so long. */
+static int64_t topics_known_ms(const struct topic_info *info)
+{
+    return info->counted_ms - info->counted_since_ms;
+}
+
+/* ---- the start ---- */
+
+struct config_list topics_outputs_of(const struct config *config, const char *input)
+{
+    struct config_list outputs = {0};
+
+    if (!config_is_sql(config)) {
+        config_list_add(&outputs, config_topic_name(config->output_topic, input));
+    }
+    if (config->on_bad_record == ON_BAD_RECORD_SET_ASIDE) {
+        config_list_add(&outputs, config_topic_name(config->error_topic, input));
+    }
+    return outputs;
+}
+
+static void topics_list(struct topics *topics)
+{
+    const struct config *config = topics->runtime->config;
+    const struct batch *batch = &topics->active->plan;
+    const struct definition *old = &batch->definition;
+    struct topic_sides *sides = &topics->metadata;
+
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        const char *input = config->input_topics.items[i];
+        struct config_list outputs = topics_outputs_of(config, input);
+
+        topic_sides_add(sides, SIDE_INPUTS, mem_text(input));
+        for (size_t o = 0; o < outputs.count; o++) {
+            topic_sides_add(sides, SIDE_OUTPUTS, mem_text(outputs.items[o]));
+        }
+        config_list_deinit(&outputs);
+    }
+    for (size_t i = 0; i < topics->named_count; i++) {
+        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(topics->named[i]));
+    }
+    for (size_t i = 0; i < old->input_count; i++) {
+        topic_sides_add(sides, SIDE_INPUTS, mem_text(old->inputs[i].topic));
+    }
+    for (size_t i = 0; i < old->output_count; i++) {
+        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(old->outputs[i].topic));
+    }
+    for (size_t i = 0; i < batch->set_aside_count; i++) {
+        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(batch->set_aside[i].error_topic));
+    }
+    topic_sides_open(sides, topics->runtime->admin);
+    topic_sides_note_hidden(sides);
+}
+
+bool topics_open(struct topics *topics, struct err *err)
+{
+    if (!topics_outputs_check_decided(topics, err) || !topics_inputs_load(topics, err)) {
+        return false;
+    }
+    topics_list(topics);
+    topics_ask(topics);
+    return true;
+}
+
+/* No part is asked while all partitions have leaders and no input is held. */
+static bool topics_have_leaders(const struct topics *topics)
+{
+    const struct config_list *inputs = &topics->config->input_topics;
+    bool have = true;
+
+    for (size_t i = 0; have && i < inputs->count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, inputs->items[i]);
+
+        have = info == NULL || info->leaderless_since_ms == 0;
+    }
+    return have;
+}
+
+static bool topics_count(struct topics *topics, struct err *err)
+{
+    const struct config *config = topics->config;
+    struct patience patience = loop_patience(&topics->runtime->loop, -1);
+    char cluster[CLUSTER_ID_SIZE];
+
+    if ((config->input_patterns.count > 0 && !patterns_look(topics, err)) ||
+        !topic_sides_refresh(&topics->metadata, &patience, err)) {
+        return false;
+    }
+    client_cluster_ask(topics->runtime->admin[SIDE_INPUTS], cluster);
+    if ((config->two_clusters || strcmp(cluster, topics->clusters[SIDE_INPUTS]) != 0) &&
+        !clusters_check(topics, err)) {
+        return false;
+    }
+    if (topics->held_count > 0 || !topics_have_leaders(topics)) {
+        held_look(topics);
+    }
+    topics->counted_ms = clock_now_ms(&topics->runtime->clock);
+    return true;
+}
+
+/* A next plan can be made. A refused record needs its error topic: better learnt at the start than
+ * then. */
+static bool topics_suffice(const struct topics *topics, bool is_start, struct err *missing)
+{
+    struct definition definition;
+    bool ok = true;
+
+    if (!topics_definition_make(topics, &definition, missing)) {
+        return false;
+    }
+    for (size_t i = 0; ok && is_start && i < definition.input_count; i++) {
+        const char *topic = definition.inputs[i].error_topic;
+        const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
+
+        ok = definition.on_bad_record != ON_BAD_RECORD_SET_ASIDE || info == NULL ||
+             info->partitions > 0 ||
+             create_refuse(topics->config, &topics->metadata, topic, missing);
+    }
+    definition_deinit(&definition);
+    return ok;
+}
+
+/* The same, once missing outputs are made. */
+static bool topics_are_complete(struct topics *topics, bool is_start, struct err *missing)
+{
+    return topics_suffice(topics, is_start, missing) ||
+           (topics->config->create_topics && create_missing(topics, missing) &&
+            topics_suffice(topics, is_start, missing));
+}
+
+/* The topic has been missing for so long; or it is hidden, or can't be made, and waiting doesn't
+ * help. */
+static bool topics_lack_for(const struct topics *topics, const struct err *missing, int64_t for_ms)
+{
+    const struct topic_info *info =
+        topic_sides_find(&topics->metadata, SIDE_INPUTS, missing->topic);
+
+    if (info == NULL || info->partitions > 0) {
+        info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, missing->topic);
+    }
+    return missing->cause != 0 || info == NULL || topics_known_ms(info) >= for_ms;
+}
+
+bool topics_wait(struct topics *topics, struct err *err)
+{
+    struct patience patience = loop_patience(&topics->runtime->loop, -1);
+    bool is_start = topics->definition.input_count == 0;
+    bool told = false;
+
+    for (;;) {
+        struct err missing;
+        bool complete;
+
+        if (!topics_count(topics, err)) {
+            return false;
+        }
+        while (!(complete = topics_are_complete(topics, is_start, &missing)) &&
+               /* The batch under way goes on only when all its outputs are there. */
+               topics->active->phase != PHASE_BROKEN &&
+               topics_lack_for(topics, &missing, is_start ? TOPIC_MISSING_MS : TOPIC_GONE_MS) &&
+               held_add_one(topics, &missing)) {
+            loop_alive(&topics->runtime->loop);
+        }
+        if (complete) {
+            if (topics->config->create_topics) {
+                create_partitions(topics);
+            }
+            return true;
+        }
+        if (missing.kind != ERR_DECISION || missing.cause != 0) {
+            *err = missing;
+            return false;
+        }
+        if (topics_lack_for(topics, &missing, TOPIC_MISSING_MS)) {
+            topic_sides_suggest(&topics->metadata, &missing);
+            return err_set(err, ERR_DECISION, 0, "%s; then start again", missing.text);
+        }
+        if (!told) {
+            topic_sides_suggest(&topics->metadata, &missing);
+            log_warning("%s; waiting for it for %d s", missing.text, TOPIC_MISSING_MS / 1000);
+            told = true;
+        }
+        topics->searched_ms = 0; /* a pattern may find it no longer */
+        wait_tell("%s", missing.text);
+        loop_wait(&topics->runtime->loop, MISSING_PAUSE_MS);
+        if (patience.stopped(patience.arg)) {
+            return err_set(err, ERR_STOPPED, 0, "asked to stop while waiting for topics");
+        }
+    }
+}
+
+bool topics_judge(struct topics *topics, struct err *err)
+{
+    const struct active_batch *active = topics->active;
+    bool is_read = active->phase == PHASE_IN_DOUBT && active->plan.is_staged;
+
+    return topics_definition_renew(topics, err) &&
+           (is_read || topics_inputs_check_ids(topics, err)) &&
+           (topics->access_judged || acls_check(topics, err));
+}
+
+bool topics_take_up(struct topics *topics, struct err *err)
+{
+    return topics_inputs_take_up(topics, err) && topics_inputs_learn_ids(topics, err) &&
+           topics_outputs_arrange(topics, &topics->definition, err);
+}
+
+/* ---- while the job runs ---- */
+
+bool topics_are_counted(const struct topics *topics)
+{
+    int64_t most_ms = (int64_t)topics->inputs.count * COUNT_AGE_MS_EACH;
+
+    most_ms = most_ms < COUNT_AGE_MS_MIN ? COUNT_AGE_MS_MIN : most_ms;
+    most_ms = most_ms > COUNT_AGE_MS_MAX ? COUNT_AGE_MS_MAX : most_ms;
+    return topics->counted_ms > 0 &&
+           clock_now_ms(&topics->runtime->clock) - topics->counted_ms < most_ms;
+}
+
+void topics_recheck_soon(struct topics *topics)
+{
+    topics->counted_ms = 0;
+}
+
+bool topics_refresh(struct topics *topics, bool *counted_out, struct err *err)
+{
+    int64_t now_ms = clock_now_ms(&topics->runtime->clock);
+    bool suspicious = topics->counted_ms == 0; /* topics_recheck_soon was called */
+
+    if (topic_sides_step(&topics->metadata, 0) && suspicious) {
+        topics_ask(topics);
+    }
+    *counted_out = !topics_are_counted(topics) ||
+                   (topics->config->input_patterns.count > 0 && patterns_are_due(topics));
+    if (!*counted_out) {
+        return true;
+    }
+    if (!topics_wait(topics, err)) {
+        return false;
+    }
+    suspicious |= topics->asked_ms >= now_ms; /* the list is another one */
+    topic_sides_step(&topics->metadata, suspicious ? METADATA_WAIT_MS : 0);
+    return topics_judge(topics, err) && topics_take_up(topics, err);
+}
+
+void topics_ask_anew(struct topics *topics)
+{
+    topic_sides_close(&topics->metadata);
+    topics_list(topics);
+    topics_ask(topics);
+    topics->access_judged = false;
+    topics_recheck_soon(topics);
+}
+
+void topics_name_outputs(struct topics *topics, const struct config_list *names)
+{
+    topics->named =
+        mem_grow(topics->named, topics->named_count + names->count, sizeof(*topics->named));
+    for (size_t i = 0; i < names->count; i++) {
+        topics->named[topics->named_count++] = mem_text(names->items[i]);
+    }
+    topics_ask_anew(topics);
+}
+
+/* ---- what brokers have told ---- */
+
+void topics_ask(struct topics *topics)
+{
+    topics->asked_ms = clock_now_ms(&topics->runtime->clock);
+    topic_sides_ask(&topics->metadata);
+}
+
+static bool topics_is_fresh(const struct topic_info *info)
+{
+    return info->configured && wait_now_ms() - info->configured_ms < SETTINGS_AGE_MS;
+}
+
+void topics_ask_and_wait(struct topics *topics)
+{
+    topics_ask(topics);
+    topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
+}
+
+bool topics_settings_are_fresh(struct topics *topics, const struct topic_info *info)
+{
+    if (info != NULL && !topics_is_fresh(info)) {
+        topics_ask_and_wait(topics);
+    }
+    return info != NULL && topics_is_fresh(info);
+}
+
+bool topics_is_there(const struct topics *topics, const char *input)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
+
+    return info != NULL && info->partitions > 0;
+}
+
+bool topics_has_input(const struct topics *topics, const struct ledger_input *input)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+
+    return info == NULL || input->partition < info->partitions;
+}
+
+bool topics_has_output(const struct topics *topics, const struct output *output)
+{
+    const struct topic_info *info =
+        topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
+
+    return info == NULL || output->partition < info->partitions; /* NULL: an error topic */
+}
+
+/* It may be there all the same: fewer partitions have been told for a moment only. */
+static bool topics_are_unsure_of(const struct topics *topics, enum side side, const char *topic,
+                                 int32_t partitions)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, side, topic);
+
+    return info != NULL && !info->is_hidden && info->partitions < partitions &&
+           topics_known_ms(info) < TOPIC_GONE_MS;
+}
+
+/* A topic of the definition in force; NULL = none. */
+static const char *topics_find_unsure(const struct topics *topics)
+{
+    const struct definition *definition = topics_definition_in_force(topics);
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (topics_are_unsure_of(topics, SIDE_INPUTS, input->topic, input->partition + 1) &&
+            topics_reads_input(topics, definition, input)) {
+            return input->topic;
+        }
+    }
+    for (size_t i = 0; i < definition->output_count; i++) {
+        const struct definition_output *output = &definition->outputs[i];
+
+        if (topics_are_unsure_of(topics, SIDE_OUTPUTS, output->topic, output->partitions)) {
+            return output->topic;
+        }
+    }
+    for (size_t i = 0; i < topics->outputs.count; i++) { /* error topics, too */
+        const struct output *output = &topics->outputs.items[i];
+
+        if (output->reached &&
+            topics_are_unsure_of(topics, SIDE_OUTPUTS, output->topic, output->partition + 1)) {
+            return output->topic;
+        }
+    }
+    return NULL;
+}
+
+bool topics_make_sure(struct topics *topics, struct err *err)
+{
+    struct patience patience = loop_patience(&topics->runtime->loop, -1);
+    const char *topic = topics_find_unsure(topics);
+    struct wait wait;
+
+    wait_init(&wait, &patience);
+    if (topic != NULL && !topic_sides_find_hidden(&topics->metadata, &patience, err)) {
+        return false;
+    }
+    while ((topic = topics_find_unsure(topics)) != NULL) {
+        err_set(err, ERR_TEMPORARY, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART,
+                "a broker says that the topic '%s' isn't there, or has fewer partitions", topic);
+        if (!wait_pause(&wait, UNSURE_PAUSE_MS, err) ||
+            !topic_sides_refresh(&topics->metadata, &patience, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- what is read, and up to where ---- */
 
 const struct definition *topics_definition_in_force(const struct topics *topics)
 {
     return topics->active->phase == PHASE_IDLE ? &topics->definition
                                                : &topics->active->plan.definition;
-}
-
-bool topics_is_transactional(const struct topics *topics)
-{
-    return topics_definition_in_force(topics)->delivery == DELIVERY_TRANSACTIONAL;
 }
 
 bool topics_reads_input(const struct topics *topics, const struct definition *definition,
@@ -56,74 +439,6 @@ int64_t topics_next_input(const struct topics *topics, int64_t input)
     return -1;
 }
 
-bool topics_are_counted(const struct topics *topics)
-{
-    int64_t most_ms = (int64_t)topics->inputs.count * COUNT_AGE_MS_EACH;
-
-    most_ms = most_ms < COUNT_AGE_MS_MIN ? COUNT_AGE_MS_MIN : most_ms;
-    most_ms = most_ms > COUNT_AGE_MS_MAX ? COUNT_AGE_MS_MAX : most_ms;
-    return topics->counted_ms > 0 &&
-           clock_now_ms(&topics->runtime->clock) - topics->counted_ms < most_ms;
-}
-
-void topics_recheck_soon(struct topics *topics)
-{
-    topics->counted_ms = 0;
-}
-
-void topics_open(struct topics *topics)
-{
-    const struct config *config = topics->runtime->config;
-    const struct batch *batch = &topics->active->plan;
-    const struct definition *old = &batch->definition;
-    struct topic_sides *sides = &topics->metadata;
-
-    for (size_t i = 0; i < config->input_topics.count; i++) {
-        const char *input = config->input_topics.items[i];
-
-        topic_sides_add(sides, SIDE_INPUTS, mem_text(input));
-        if (!config_is_sql(config)) {
-            topic_sides_add(sides, SIDE_OUTPUTS, config_topic_name(config->output_topic, input));
-        }
-        if (config->on_bad_record == ON_BAD_RECORD_SET_ASIDE) {
-            topic_sides_add(sides, SIDE_OUTPUTS, config_topic_name(config->error_topic, input));
-        }
-    }
-    for (size_t i = 0; i < topics->named_count; i++) {
-        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(topics->named[i]));
-    }
-    for (size_t i = 0; i < old->input_count; i++) {
-        topic_sides_add(sides, SIDE_INPUTS, mem_text(old->inputs[i].topic));
-    }
-    for (size_t i = 0; i < old->output_count; i++) {
-        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(old->outputs[i].topic));
-    }
-    for (size_t i = 0; i < batch->set_aside_count; i++) {
-        topic_sides_add(sides, SIDE_OUTPUTS, mem_text(batch->set_aside[i].error_topic));
-    }
-    topic_sides_open(sides, topics->runtime->admin);
-    topic_sides_note_hidden(sides);
-}
-
-void topics_ask_anew(struct topics *topics)
-{
-    topic_sides_close(&topics->metadata);
-    topics_open(topics);
-    topics_ask(topics);
-    topics->access_judged = false;
-    topics_recheck_soon(topics);
-}
-
-void topics_name_outputs(struct topics *topics, const struct config_list *names)
-{
-    topics->named =
-        mem_grow(topics->named, topics->named_count + names->count, sizeof(*topics->named));
-    for (size_t i = 0; i < names->count; i++) {
-        topics->named[topics->named_count++] = mem_text(names->items[i]);
-    }
-    topics_ask_anew(topics);
-}
-
 int64_t topics_settled_until(const struct topics *topics, const struct ledger_input *input)
 {
     const struct active_batch *active = topics->active;
@@ -132,31 +447,6 @@ int64_t topics_settled_until(const struct topics *topics, const struct ledger_in
                         : -1;
 
     return range >= 0 ? active->plan.ranges[range].from : input->next_offset;
-}
-
-void topics_ask(struct topics *topics)
-{
-    topics->asked_ms = clock_now_ms(&topics->runtime->clock);
-    topic_sides_ask(&topics->metadata);
-}
-
-static bool is_fresh(const struct topic_info *info)
-{
-    return info->configured && wait_now_ms() - info->configured_ms < SETTINGS_AGE_MS;
-}
-
-void topics_ask_and_wait(struct topics *topics)
-{
-    topics_ask(topics);
-    topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
-}
-
-bool topics_settings_are_fresh(struct topics *topics, const struct topic_info *info)
-{
-    if (info != NULL && !is_fresh(info)) {
-        topics_ask_and_wait(topics);
-    }
-    return info != NULL && is_fresh(info);
 }
 
 void topics_settled(struct topics *topics, const struct batch *batch,
@@ -171,237 +461,9 @@ void topics_settled(struct topics *topics, const struct batch *batch,
             input->leader_epoch = inputs[range].leader_epoch;
         }
     }
-    topics_held_settled(topics, batch);
-}
-
-bool topics_draft_definition(const struct topics *topics, struct definition *definition_out,
-                             struct err *err)
-{
-    const struct ledger_inputs *known = topics->needs_all ? NULL : &topics->inputs;
-    struct config_list held = topics_held_list(topics);
-    bool ok = topics_definition_make(topics->runtime->config, &topics->metadata, topics->named,
-                                     topics->named_count, known, &held, topics->needs_all,
-                                     definition_out, err);
-
-    config_list_deinit(&held);
-    return ok;
-}
-
-void topics_warn_of_compaction(const char *output)
-{
-    log_warning(
-        "output '%s' is compacted, and has records of several input partitions: it may lose "
-        "some of a batch in doubt, and a recovery would then stop",
-        output);
-}
-
-bool topics_fills_alone(const struct topics *topics, const struct definition *definition,
-                        const char *output)
-{
-    int found = definition_find_output(definition, output);
-    const struct definition_input *only = NULL;
-    const struct topic_info *info;
-
-    for (size_t i = 0; found >= 0 && i < definition->input_count; i++) {
-        if (definition->inputs[i].output == (uint32_t)found) {
-            if (only != NULL) {
-                return false;
-            }
-            only = &definition->inputs[i];
-        }
+    if (topics->held_count > 0) {
+        held_settled(topics, batch);
     }
-    info = only == NULL ? NULL : topic_sides_find(&topics->metadata, SIDE_INPUTS, only->topic);
-    return info != NULL && info->partitions > 0 &&
-           partitioner_keeps_apart(definition->partitioner, info->partitions,
-                                   definition->outputs[found].partitions);
-}
-
-/* R8: what an output may lose while a batch is in doubt. Relayed records keep their timestamps, so
- * that an output with a shorter retention than its input may delete them minutes after they
- * came. */
-void topics_warn_of_outputs(const struct topics *topics)
-{
-    for (size_t i = 0; i < topics->definition.input_count; i++) {
-        const struct definition_input *input = &topics->definition.inputs[i];
-        const struct topic_info *from =
-            topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
-        const struct topic_info *to =
-            input->output == DEFINITION_SQL
-                ? NULL
-                : topic_sides_find(&topics->metadata, SIDE_OUTPUTS,
-                                   topics->definition.outputs[input->output].topic);
-
-        if (to == NULL || !to->configured) {
-            continue;
-        }
-        if (to->compacted && !topics_fills_alone(topics, &topics->definition, to->topic)) {
-            topics_warn_of_compaction(to->topic);
-        }
-        if (from != NULL && from->configured && to->retention_ms >= 0 &&
-            (from->retention_ms < 0 || from->retention_ms > to->retention_ms)) {
-            log_warning("output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
-                        "(%" PRId64 " ms, -1 = for ever): old records may be deleted there while "
-                        "a batch is in doubt, and a recovery would then stop",
-                        to->topic, to->retention_ms, from->topic, from->retention_ms);
-        }
-    }
-}
-
-/* A partition with nothing of ours belongs to the topic that is there now. The ledger, or the plan
- * of a batch in doubt, may still name one that was deleted since. */
-static void name_outputs(struct topics *topics, const struct definition *definition)
-{
-    for (size_t i = 0; i < topics->outputs.count; i++) {
-        struct output *output = &topics->outputs.items[i];
-        const struct topic_info *info =
-            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
-        int named = definition_find_output(definition, output->topic);
-
-        if (info != NULL && output->next <= 0) {
-            memcpy(output->topic_id, info->topic_id, TOPIC_ID_SIZE);
-        } else if (named >= 0 && output->topic_id[0] == '\0') {
-            memcpy(output->topic_id, definition->outputs[named].topic_id, TOPIC_ID_SIZE);
-        }
-    }
-}
-
-bool topics_arrange_outputs(struct topics *topics, const struct definition *definition,
-                            struct err *err)
-{
-    struct ledger_outputs rows;
-
-    outputs_arrange(&topics->outputs, definition);
-    if (!ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < rows.count; i++) {
-        int64_t place =
-            outputs_find(&topics->outputs, rows.items[i].topic, rows.items[i].partition);
-        struct output *output;
-
-        if (place < 0 || topics->outputs.items[place].stored >= 0) {
-            continue;
-        }
-        output = &topics->outputs.items[place];
-        output->stored = output->place = output->next = rows.items[i].next_offset;
-        output->refreshed_wall_ms = rows.items[i].refreshed_wall_ms;
-        memcpy(output->topic_id, rows.items[i].topic_id, TOPIC_ID_SIZE);
-    }
-    ledger_outputs_deinit(&rows);
-    name_outputs(topics, definition);
-    return true;
-}
-
-/* ---- places in the ledger ---- */
-
-bool topics_store_place(const struct topics *topics, const struct output *output, struct err *err)
-{
-    const struct topic_info *info =
-        topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
-    struct ledger_output row = {
-        .topic = output->topic,
-        .partition = output->partition,
-        .next_offset = output->place,
-        .refreshed_wall_ms = clock_wall_ms(&topics->runtime->clock),
-    };
-
-    if (info != NULL) {
-        memcpy(row.topic_id, info->topic_id, TOPIC_ID_SIZE);
-    }
-    return ledger_output_put(topics->runtime->ledger, &row, err);
-}
-
-bool topics_store_places(const struct topics *topics, struct err *err)
-{
-    bool ok = true;
-
-    for (size_t i = 0; ok && i < topics->outputs.count; i++) {
-        const struct output *output = &topics->outputs.items[i];
-
-        ok = output->place == output->stored || topics_store_place(topics, output, err);
-    }
-    return ok;
-}
-
-void topics_places_stored(struct topics *topics)
-{
-    int64_t wall_ms = clock_wall_ms(&topics->runtime->clock);
-
-    for (size_t i = 0; i < topics->outputs.count; i++) {
-        struct output *output = &topics->outputs.items[i];
-
-        if (output->place != output->stored) {
-            output->stored = output->place;
-            output->refreshed_wall_ms = wall_ms;
-        }
-    }
-}
-
-/* ---- the definition ---- */
-
-bool topics_forget_missing(struct topics *topics, const char *topic)
-{
-    struct config_list *missing = &topics->missing;
-
-    for (size_t i = 0; i < missing->count; i++) {
-        if (strcmp(missing->items[i], topic) == 0) {
-            free(missing->items[i]);
-            missing->items[i] = missing->items[--missing->count];
-            return true;
-        }
-    }
-    return false;
-}
-
-/* One of the inputs is left out from now on, or no longer. */
-static bool tell_of_missing(struct topics *topics, const struct definition *made, struct err *err)
-{
-    const struct config *config = topics->runtime->config;
-    bool ok = true;
-
-    for (size_t i = 0; ok && i < config->input_topics.count; i++) {
-        const char *topic = config->input_topics.items[i];
-        bool is_read = definition_find_input(made, topic) >= 0;
-        bool was_missing = topics_forget_missing(topics, topic);
-
-        if (!is_read) {
-            config_list_add(&topics->missing, mem_text(topic));
-        }
-        if (is_read == was_missing && topics_held_why(topics, topic) == NULL) {
-            struct err why = {.text = "isn't there: the job goes on without it"};
-
-            if (is_read) {
-                snprintf(why.text, sizeof(why.text), "is read from now on");
-            } else if (topics_is_there(topics, topic) &&
-                       !topics_create_check(config, &topics->metadata, topic, &why)) {
-                err_wrap(&why, "isn't read");
-            }
-            log_warning("input '%s' %s", topic, why.text);
-            ok = ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
-                              clock_wall_ms(&topics->runtime->clock), err, "input '%s' %s", topic,
-                              why.text);
-        }
-    }
-    return ok;
-}
-
-bool topics_make_definition(struct topics *topics, struct err *err)
-{
-    struct definition made;
-
-    if (!topics_draft_definition(topics, &made, err)) {
-        return false;
-    }
-    if (!tell_of_missing(topics, &made, err)) {
-        definition_deinit(&made);
-        return false;
-    }
-    if (topics->definition.id != 0 && definition_same(&topics->definition, &made)) {
-        made.id = topics->definition.id;
-    }
-    definition_deinit(&topics->definition);
-    topics->definition = made;
-    return true;
 }
 
 void topics_close(struct topics *topics)
@@ -413,8 +475,8 @@ void topics_close(struct topics *topics)
         free(topics->named[i]);
     }
     free(topics->named);
-    config_list_deinit(&topics->missing);
-    topics_held_close(topics);
+    config_list_deinit(&topics->left_out);
+    held_close(topics);
     ledger_inputs_deinit(&topics->inputs);
     outputs_deinit(&topics->outputs);
     shards_deinit(&topics->shards);

@@ -1,31 +1,37 @@
-/* The job's topics and partitions, as brokers and ledger know them. Main thread. */
+/* The job's topics and partitions, as brokers and ledger know them. Main thread.
+ *
+ *     the start    topics_open      lists the topics; asks for ids, settings and permissions
+ *                  topics_wait      counts partitions until all topics are there
+ *                  topics_judge     the definition of the next plan; ids and permissions
+ *                  topics_take_up   where new input partitions begin; the outputs' places
+ *     every 5 s    topics_refresh   the last three again, before a plan
+ *
+ * Some topic may not be as the job needs it. These are the words for that:
+ *
+ *     missing      brokers say that the topic isn't there, or has fewer partitions than before
+ *     hidden       brokers don't tell the job's user of it: the ACL Describe is missing
+ *     held         an input that stands still while the others go on, and is tried again
+ *                  (parts/held/held.h)
+ *     left out     the next plan does without this input: it is missing or held */
 #ifndef TOPICS_H
 #define TOPICS_H
 
+#include "core/shards.h"
 #include "kafka/broker_settings.h"
 #include "kafka/topic_sides.h"
 #include "protocol/outputs.h"
 #include "runtime/runtime.h"
-#include "core/shards.h"
 
 enum {
     METADATA_WAIT_MS = 500, /* so long topic ids and configurations are waited for */
     SETTINGS_AGE_MS = 1000, /* records are set aside by settings that are no older */
 };
 
-/* topics_held.h */
-struct held_topic {
-    char *topic; /* an input's; owned, as the next */
-    char *why;
-    int cause;        /* struct err's */
-    int64_t pause_ms; /* how long it stands still, */
-    int64_t again_ms; /* … and until when (job clock) */
-};
-
 struct topics {
     struct runtime *runtime;
-    struct config *config; /* the runtime's: topics_patterns.c puts into it what patterns find */
+    struct config *config; /* the runtime's: parts/patterns puts into it what patterns find */
     const struct active_batch *active;
+    const struct keeper *keeper;
     struct topic_sides metadata;           /* partition counts, topic ids, settings, permissions */
     char clusters[SIDES][CLUSTER_ID_SIZE]; /* where they were last; "" = not known yet */
     struct broker_settings *brokers;       /* of the inputs' cluster, which has the group */
@@ -33,9 +39,9 @@ struct topics {
     int64_t asked_ms;    /* job clock: when topic ids were last asked for */
     int64_t searched_ms; /* job clock: when patterns last looked for topics; 0 = do it now */
     bool access_judged;
-    bool needs_all;               /* --until-end: a missing input isn't left out */
-    struct definition definition; /* of the next plan; inputs that aren't there are left out */
-    struct config_list missing;   /* inputs that the log has said to be left out */
+    bool needs_all;               /* --until-end: no input is left out */
+    struct definition definition; /* of the next plan */
+    struct config_list left_out;  /* inputs, as the log has said */
     struct held_topic *held;      /* inputs that stand still, or did until now */
     size_t held_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
@@ -45,34 +51,46 @@ struct topics {
     struct shards shards;        /* which inputs this process has */
 };
 
-/* The definition of the batch under way, or else of the next one (R0). */
-const struct definition *topics_definition_in_force(const struct topics *topics);
+/* ── the order of things ─────────────────────────────────────────────────────────────────────── */
 
-/* That batch is delivered by Kafka transactions: the group's mark tells what is there. */
-bool topics_is_transactional(const struct topics *topics);
-
-/* The definition reads this input partition, and it is ours. The ledger also knows
- * partitions of topics that are no longer read, and of other processes. */
-bool topics_reads_input(const struct topics *topics, const struct definition *definition,
-                        const struct ledger_input *input);
-
-/* The next input partition that the next plan reads: an index into `inputs`; −1 = no more. `input`:
- * what the last call returned; −1 = begins with the first. */
-int64_t topics_next_input(const struct topics *topics, int64_t input);
-
-/* Makes the list of the topics to ask for: the settings' and those of the batch in doubt. */
-void topics_open(struct topics *topics);
+/* The ledger is open. ERR_DECISION: an output has lost records, and nobody has decided yet. */
+MUST_CHECK bool topics_open(struct topics *topics, struct err *err);
 void topics_close(struct topics *topics); /* accepts one that was never opened */
+
+/* At the start it waits for a topic that isn't there, TOPIC_MISSING_MS at most, and whenever
+ * outputs are made as long for each of them: ERR_DECISION. A running job waits for TOPIC_GONE_MS,
+ * and not at all for a topic that was held before.
+ * The job goes on at once without an input that it has read and that is missing, as long as another
+ * one is there. Error topics are waited for at the start only, and with on.bad.record=set-aside. */
+MUST_CHECK bool topics_wait(struct topics *topics, struct err *err);
+
+/* ERR_DECISION: an input is another topic than the one that was read, or the job's user lacks a
+ * permission. */
+MUST_CHECK bool topics_judge(struct topics *topics, struct err *err);
+
+/* Nothing is in doubt. New input partitions get their first offset, durable before anything is
+ * read; new output partitions are used from the next plan on. */
+MUST_CHECK bool topics_take_up(struct topics *topics, struct err *err);
+
+/* Nothing is in doubt. *counted_out: false when partitions were counted a moment ago
+ * (topics_are_counted), and nothing is new. */
+MUST_CHECK bool topics_refresh(struct topics *topics, bool *counted_out, struct err *err);
+
+/* Partitions were counted a moment ago: 5 s, and up to 30 s with thousands of them. */
+bool topics_are_counted(const struct topics *topics);
+
+/* Something looks as if a topic weren't what it was: the next plan counts partitions and compares
+ * topic ids first. */
+void topics_recheck_soon(struct topics *topics);
+
+/* The list of topics has changed: makes it anew, and asks about all of them. */
+void topics_ask_anew(struct topics *topics);
 
 /* Rows of a SQL pipeline name output topics that aren't known yet. topics_refresh takes them up
  * then. */
 void topics_name_outputs(struct topics *topics, const struct config_list *names);
 
-/* The list of topics has changed: makes it anew, and asks about all of them. */
-void topics_ask_anew(struct topics *topics);
-
-/* The job reads the topic no longer. True if the log has said that it is missing. */
-bool topics_forget_missing(struct topics *topics, const char *topic);
+/* ── what brokers have told ──────────────────────────────────────────────────────────────────── */
 
 /* Asks for topic ids, configurations and permissions, in the background. */
 void topics_ask(struct topics *topics);
@@ -85,32 +103,45 @@ void topics_ask_and_wait(struct topics *topics);
  * doesn't have. */
 bool topics_settings_are_fresh(struct topics *topics, const struct topic_info *info);
 
-/* Partitions were counted a moment ago: 5 s, and up to 30 s with thousands of them. */
-bool topics_are_counted(const struct topics *topics);
+/* The input topic has partitions. */
+bool topics_is_there(const struct topics *topics, const char *input);
 
-/* Something looks as if a topic weren't what it was: the next plan counts partitions and compares
- * topic ids first. */
-void topics_recheck_soon(struct topics *topics);
+/* The partition isn't missing, as far as is known. The group takes no offset for one that is. */
+bool topics_has_input(const struct topics *topics, const struct ledger_input *input);
+bool topics_has_output(const struct topics *topics, const struct output *output);
 
-/* The definition of today, of settings and topics. ERR_DECISION names a topic that isn't there.
- * topics_draft_definition only makes it; definition_deinit frees it. */
-MUST_CHECK bool topics_draft_definition(const struct topics *topics,
-                                        struct definition *definition_out, struct err *err);
-MUST_CHECK bool topics_make_definition(struct topics *topics, struct err *err);
+/* A broker that has just started may not know all topics yet. When some of the definition in force
+ * seem to be missing, this asks again until they are there, or were missing for TOPIC_GONE_MS. */
+MUST_CHECK bool topics_make_sure(struct topics *topics, struct err *err);
 
-/* The table of outputs for a definition, with what the ledger knows of each. */
-MUST_CHECK bool topics_arrange_outputs(struct topics *topics, const struct definition *definition,
-                                       struct err *err);
+/* ── the definition: today's settings, with the topics as they are (R0) ──────────────────────── */
 
-/* [txn] The ledger learns the place of one output, or of each whose place has moved (R6). All of
- * the job's records below them must be accounted for in the same transaction or before it: settled,
- * or in the progress of the batch under way. */
-MUST_CHECK bool topics_store_place(const struct topics *topics, const struct output *output,
-                                   struct err *err);
-MUST_CHECK bool topics_store_places(const struct topics *topics, struct err *err);
+/* Of the batch under way, or else of the next one. */
+const struct definition *topics_definition_in_force(const struct topics *topics);
 
-/* The transaction with all places was committed. */
-void topics_places_stored(struct topics *topics);
+/* The definition reads this input partition, and it is ours. The ledger also knows
+ * partitions of topics that are no longer read, and of other processes. */
+bool topics_reads_input(const struct topics *topics, const struct definition *definition,
+                        const struct ledger_input *input);
+
+/* The next input partition that the next plan reads: an index into `inputs`; −1 = no more. `input`:
+ * what the last call returned; −1 = begins with the first. */
+int64_t topics_next_input(const struct topics *topics, int64_t input);
+
+/* Makes one; definition_deinit frees it. Leaves out what can be done without. ERR_DECISION names
+ * the first topic that isn't there. Needs `config`, `metadata` and `named`; a job also has
+ * `inputs`, `held` and `needs_all`. */
+MUST_CHECK bool topics_definition_make(const struct topics *topics,
+                                       struct definition *definition_out, struct err *err);
+
+/* The next plan's, in `topics`. Log and ledger say which inputs are left out from now on. */
+MUST_CHECK bool topics_definition_renew(struct topics *topics, struct err *err);
+
+/* Where the input's records go: to its output, if SQL doesn't decide, and to its error topic if
+ * they are set aside there. config_list_deinit frees the names. */
+struct config_list topics_outputs_of(const struct config *config, const char *input);
+
+/* ── the ledger's offsets ────────────────────────────────────────────────────────────────────── */
 
 /* Up to where the input partition is settled. The next offset of a staged batch is further on. */
 int64_t topics_settled_until(const struct topics *topics, const struct ledger_input *input);
@@ -118,15 +149,5 @@ int64_t topics_settled_until(const struct topics *topics, const struct ledger_in
 /* The batch was settled or staged: its inputs go on where `inputs`, beside its ranges, say. */
 void topics_settled(struct topics *topics, const struct batch *batch,
                     const struct ledger_input *inputs);
-
-void topics_warn_of_compaction(const char *output);
-
-/* Each partition of the output has the records of one input partition at most. */
-bool topics_fills_alone(const struct topics *topics, const struct definition *definition,
-                        const char *output);
-
-/* Warns of outputs that may lose records of a batch in doubt (R8): compacted, or with a shorter
- * retention than their input. */
-void topics_warn_of_outputs(const struct topics *topics);
 
 #endif

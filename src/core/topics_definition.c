@@ -1,66 +1,99 @@
 /* The definition of the next plan. */
-#include "core/topics_definition.h"
+#include "core/topics.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
 #include "parts/create/create.h"
+#include "parts/held/held.h"
 
 #include <assert.h>
+#include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static int compare_inputs(const void *a, const void *b)
+static_assert(offsetof(struct definition_input, topic) == 0, "definition_compare");
+static_assert(offsetof(struct definition_output, topic) == 0, "definition_compare");
+
+/* Inputs or outputs. */
+static int definition_compare(const void *a, const void *b)
 {
-    return strcmp(((const struct definition_input *)a)->topic,
-                  ((const struct definition_input *)b)->topic);
+    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static int compare_outputs(const void *a, const void *b)
+/* Nobody has asked for a topic by name that only a pattern chooses. So it holds up no other. One
+ * that was read and is hidden now wasn't deleted: it is held, and a person is told why. */
+static bool definition_leaves_out(const struct topics *topics, const char *topic)
 {
-    return strcmp(((const struct definition_output *)a)->topic,
-                  ((const struct definition_output *)b)->topic);
-}
+    const struct config *config = topics->config;
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, topic);
+    bool was_read = ledger_inputs_count(&topics->inputs, topic) > 0;
+    bool is_named = config_inputs_names(config, topic);
+    struct err why;
 
-/* How many partitions the job has read of the topic. */
-static int32_t known_partitions(const struct ledger_inputs *known, const char *topic)
-{
-    return known == NULL ? 0 : (int32_t)ledger_inputs_count(known, topic);
-}
-
-static bool there(const struct config *config, const struct topic_sides *metadata,
-                  const struct ledger_inputs *known, const char *topic,
-                  const struct topic_info **fact_out, struct err *err)
-{
-    const struct topic_info *info = topic_sides_find(metadata, SIDE_INPUTS, topic);
-
-    if (info != NULL && info->is_hidden) {
-        return topic_metadata_refuse_hidden(topic, err);
+    if (topics->needs_all) {
+        return false;
     }
-    if (info == NULL || info->partitions <= 0) {
-        char *command =
-            config_tools_partitions(config, SIDE_INPUTS, topic, 0, known_partitions(known, topic));
+    if (topics->held_count > 0 && held_has(topics, topic)) {
+        return true;
+    }
+    if (info == NULL || info->partitions == 0) {
+        return was_read ? info == NULL || !info->is_hidden : !is_named;
+    }
+    return !is_named && !was_read && !config->create_topics &&
+           !create_check(config, &topics->metadata, topic, &why);
+}
 
-        err_set(
-            err, ERR_DECISION, 0,
+static bool definition_refuse_input(const struct topics *topics, const char *topic, struct err *err)
+{
+    char *command = config_tools_partitions(topics->config, SIDE_INPUTS, topic, 0,
+                                            (int32_t)ledger_inputs_count(&topics->inputs, topic));
+
+    err_set(err, ERR_DECISION, 0,
             "the input topic '%s' isn't there: mend the name in input.topics, or create it (%s)",
             topic, command);
-        free(command);
-        return err_about(err, topic);
+    free(command);
+    return err_about(err, topic);
+}
+
+static bool definition_add_inputs(const struct topics *topics, bool all,
+                                  struct definition *definition, struct err *err)
+{
+    const struct config *config = topics->config;
+
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        const char *topic = config->input_topics.items[i];
+        const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, topic);
+        struct definition_input *input;
+
+        if (!all && definition_leaves_out(topics, topic)) {
+            continue;
+        }
+        if (info != NULL && info->is_hidden) {
+            return topic_metadata_refuse_hidden(topic, err);
+        }
+        if (info == NULL || info->partitions == 0) {
+            return definition_refuse_input(topics, topic, err);
+        }
+        input = &definition->inputs[definition->input_count++];
+        input->topic = mem_text(topic);
+        input->error_topic = config_topic_name(config->error_topic, topic);
+        memcpy(input->topic_id, info->topic_id, TOPIC_ID_SIZE);
     }
-    *fact_out = info;
     return true;
 }
 
-static bool make_output(const struct config *config, const struct topic_sides *metadata,
-                        const char *topic, struct definition *definition, struct err *err)
+static bool definition_add_output(const struct topics *topics, const char *topic,
+                                  struct definition *definition, struct err *err)
 {
-    const struct topic_info *info = topic_sides_find(metadata, SIDE_OUTPUTS, topic);
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
     struct definition_output *output;
 
-    if (info == NULL || info->partitions <= 0) {
-        return topics_create_refuse(config, metadata, topic, err);
+    if (info == NULL || info->partitions == 0) {
+        return create_refuse(topics->config, &topics->metadata, topic, err);
     }
     output = &definition->outputs[definition->output_count++];
     output->topic = mem_text(topic);
@@ -69,13 +102,57 @@ static bool make_output(const struct config *config, const struct topic_sides *m
     return true;
 }
 
+/* So that a person can make them together, and not one a start. */
+static bool definition_tell_others(const struct topics *topics, size_t from, struct err *err)
+{
+    const char *before = "; also missing: ";
+
+    for (size_t i = from; i < topics->named_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topics->named[i]);
+        size_t used = strlen(err->text);
+        bool fits = used < sizeof(err->text) / 2;
+
+        if (info != NULL && (info->partitions > 0 || info->is_hidden)) {
+            continue;
+        }
+        snprintf(err->text + used, sizeof(err->text) - used, fits ? "%s'%s'" : "%sand others",
+                 before, topics->named[i]);
+        before = ", ";
+        if (!fits) {
+            break;
+        }
+    }
+    return false;
+}
+
+/* A relay's outputs have names like their inputs; SQL names its own. */
+static bool definition_add_outputs(const struct topics *topics, struct definition *definition,
+                                   struct err *err)
+{
+    const struct config *config = topics->config;
+    bool ok = true;
+
+    for (size_t i = 0; ok && !config_is_sql(config) && i < definition->input_count; i++) {
+        char *output = config_topic_name(config->output_topic, definition->inputs[i].topic);
+
+        ok = definition_add_output(topics, output, definition, err);
+        free(output);
+    }
+    for (size_t i = 0; ok && i < topics->named_count; i++) {
+        ok = definition_add_output(topics, topics->named[i], definition, err) ||
+             definition_tell_others(topics, i + 1, err);
+    }
+    return ok;
+}
+
 /* Sorts them, and leaves each topic once. */
-static void arrange_outputs(struct definition *definition)
+static void definition_sort_outputs(struct definition *definition)
 {
     struct definition_output *outputs = definition->outputs;
     size_t kept = 0;
 
-    qsort(outputs, definition->output_count, sizeof(*outputs), compare_outputs);
+    qsort(outputs, definition->output_count, sizeof(*outputs), definition_compare);
     for (size_t i = 0; i < definition->output_count; i++) {
         if (kept > 0 && strcmp(outputs[kept - 1].topic, outputs[i].topic) == 0) {
             free(outputs[i].topic);
@@ -86,91 +163,10 @@ static void arrange_outputs(struct definition *definition)
     definition->output_count = kept;
 }
 
-/* Nobody has asked for a topic by name that only a pattern chooses. So it holds up no other. One
- * that was read and is hidden now is no deleted one: it stands still, and a person is told why. */
-static bool is_left_out(const struct config *config, const struct topic_sides *metadata,
-                        const char *topic, const struct ledger_inputs *known,
-                        const struct config_list *held, bool needs_all)
+bool topics_definition_make(const struct topics *topics, struct definition *definition_out,
+                            struct err *err)
 {
-    const struct topic_info *info = topic_sides_find(metadata, SIDE_INPUTS, topic);
-    bool was_read = known_partitions(known, topic) > 0;
-    bool is_named = config_inputs_names(config, topic);
-    struct err why;
-
-    if (config_list_has(held, topic)) {
-        return true;
-    }
-    if (info == NULL || info->partitions <= 0) {
-        bool is_hidden = info != NULL && info->is_hidden;
-
-        return known != NULL && (was_read ? !is_hidden : !is_named);
-    }
-    return !needs_all && !is_named && !was_read && !config->create_topics &&
-           !topics_create_check(config, metadata, topic, &why);
-}
-
-static bool make_topics(const struct config *config, const struct topic_sides *metadata,
-                        const struct ledger_inputs *known, const struct config_list *held,
-                        bool needs_all, bool may_lack, struct definition *definition,
-                        struct err *err)
-{
-    bool ok = true;
-
-    /* Inputs first: a missing output's number of partitions depends on them. */
-    for (size_t i = 0; ok && i < config->input_topics.count; i++) {
-        if (may_lack &&
-            is_left_out(config, metadata, config->input_topics.items[i], known, held, needs_all)) {
-            continue;
-        }
-        struct definition_input *input = &definition->inputs[definition->input_count++];
-        const struct topic_info *info = NULL;
-
-        input->topic = mem_text(config->input_topics.items[i]);
-        input->error_topic = config_topic_name(config->error_topic, input->topic);
-        ok = there(config, metadata, known, input->topic, &info, err);
-        if (ok) {
-            assert(info != NULL);
-            memcpy(input->topic_id, info->topic_id, TOPIC_ID_SIZE);
-        }
-    }
-    for (size_t i = 0; ok && !config_is_sql(config) && i < definition->input_count; i++) {
-        char *output = config_topic_name(config->output_topic, definition->inputs[i].topic);
-
-        ok = make_output(config, metadata, output, definition, err);
-        free(output);
-    }
-    return ok;
-}
-
-/* So that a person can make them together, and not one a start. */
-static bool tell_others(const struct topic_sides *metadata, char *const *named, size_t count,
-                        struct err *err)
-{
-    const char *before = "; also missing: ";
-
-    for (size_t i = 0; i < count; i++) {
-        const struct topic_info *info = topic_sides_find(metadata, SIDE_OUTPUTS, named[i]);
-        size_t used = strlen(err->text);
-        bool fits = used < sizeof(err->text) / 2;
-
-        if (info != NULL && (info->partitions > 0 || info->is_hidden)) {
-            continue;
-        }
-        snprintf(err->text + used, sizeof(err->text) - used, fits ? "%s'%s'" : "%sand others",
-                 before, named[i]);
-        before = ", ";
-        if (!fits) {
-            break;
-        }
-    }
-    return false;
-}
-
-bool topics_definition_make(const struct config *config, const struct topic_sides *metadata,
-                            char *const *named, size_t named_count,
-                            const struct ledger_inputs *known, const struct config_list *held,
-                            bool needs_all, struct definition *definition_out, struct err *err)
-{
+    const struct config *config = topics->config;
     struct definition definition = {
         .delivery = config->delivery,
         .provenance = config->provenance,
@@ -179,26 +175,22 @@ bool topics_definition_make(const struct config *config, const struct topic_side
         .on_data_loss = config->on_data_loss,
         .on_bad_record = config->on_bad_record,
         .inputs = mem_array(config->input_topics.count, sizeof(struct definition_input)),
-        .outputs =
-            mem_array(config->input_topics.count + named_count, sizeof(struct definition_output)),
+        .outputs = mem_array(config->input_topics.count + topics->named_count,
+                             sizeof(struct definition_output)),
     };
-
-    bool ok = make_topics(config, metadata, known, held, needs_all, true, &definition, err);
+    /* Inputs first: a missing output's number of partitions depends on them. */
+    bool ok = definition_add_inputs(topics, false, &definition, err);
 
     if (ok && definition.input_count == 0) { /* none is there: which one is missing? */
-        ok = make_topics(config, metadata, known, held, needs_all, false, &definition, err);
+        ok = definition_add_inputs(topics, true, &definition, err);
     }
-
-    for (size_t i = 0; ok && i < named_count; i++) {
-        ok = make_output(config, metadata, named[i], &definition, err) ||
-             tell_others(metadata, &named[i + 1], named_count - i - 1, err);
-    }
-    if (!ok) {
+    if (!ok || !definition_add_outputs(topics, &definition, err)) {
         definition_deinit(&definition);
         return false;
     }
-    qsort(definition.inputs, definition.input_count, sizeof(*definition.inputs), compare_inputs);
-    arrange_outputs(&definition);
+    qsort(definition.inputs, definition.input_count, sizeof(*definition.inputs),
+          definition_compare);
+    definition_sort_outputs(&definition);
     for (size_t i = 0; i < definition.input_count; i++) {
         char *output = config_topic_name(config->output_topic, definition.inputs[i].topic);
 
@@ -208,5 +200,63 @@ bool topics_definition_make(const struct config *config, const struct topic_side
         free(output);
     }
     *definition_out = definition;
+    return true;
+}
+
+/* ---- the next plan's ---- */
+
+/* Says which inputs are left out from now on, or no longer. Of those that are held the log has told
+ * already. */
+static bool definition_tell_left_out(struct topics *topics, const struct definition *made,
+                                     struct err *err)
+{
+    const struct config *config = topics->config;
+    struct config_list before = topics->left_out;
+    bool ok = true;
+
+    topics->left_out = (struct config_list){0};
+    for (size_t i = 0; ok && i < config->input_topics.count; i++) {
+        const char *topic = config->input_topics.items[i];
+        bool is_read = definition_find_input(made, topic) >= 0;
+
+        if (!is_read) {
+            config_list_add(&topics->left_out, mem_text(topic));
+        }
+        if (is_read != config_list_has(&before, topic) || held_why(topics, topic) != NULL) {
+            continue;
+        }
+        struct err why = {.text = "isn't there: the job goes on without it"};
+
+        if (is_read) {
+            snprintf(why.text, sizeof(why.text), "is read from now on");
+        } else if (topics_is_there(topics, topic) &&
+                   !create_check(config, &topics->metadata, topic, &why)) {
+            err_wrap(&why, "isn't read");
+        }
+        log_warning("input '%s' %s", topic, why.text);
+        ok = ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
+                          clock_wall_ms(&topics->runtime->clock), err, "input '%s' %s", topic,
+                          why.text);
+    }
+    config_list_deinit(&before);
+    return ok;
+}
+
+bool topics_definition_renew(struct topics *topics, struct err *err)
+{
+    struct definition made;
+
+    if (!topics_definition_make(topics, &made, err)) {
+        return false;
+    }
+    if (!definition_tell_left_out(topics, &made, err)) {
+        definition_deinit(&made);
+        return false;
+    }
+    if (topics->definition.id != 0 && definition_same(&topics->definition, &made)) {
+        made.id = topics->definition.id;
+    }
+    definition_deinit(&topics->definition);
+    topics->definition = made;
     return true;
 }

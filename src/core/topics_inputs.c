@@ -25,24 +25,9 @@ enum {
 const struct ledger_input *topics_inputs_find(const struct topics *topics, const char *topic,
                                               int32_t partition)
 {
-    const struct ledger_inputs *inputs = &topics->inputs;
-    size_t from = 0;
-    size_t until = inputs->count;
+    int64_t found = ledger_inputs_find(&topics->inputs, topic, partition);
 
-    while (from < until) {
-        size_t middle = from + (until - from) / 2;
-        int order = strcmp(inputs->items[middle].topic, topic);
-
-        if (order == 0 && inputs->items[middle].partition == partition) {
-            return &inputs->items[middle];
-        }
-        if (order < 0 || (order == 0 && inputs->items[middle].partition < partition)) {
-            from = middle + 1;
-        } else {
-            until = middle;
-        }
-    }
-    return NULL;
+    return found < 0 ? NULL : &topics->inputs.items[found];
 }
 
 enum offset_kind topics_inputs_first(const struct config *config)
@@ -64,7 +49,7 @@ struct new_inputs {
     size_t count;
 };
 
-static bool put_inputs(void *arg, struct err *err)
+static bool inputs_put_new(void *arg, struct err *err)
 {
     const struct new_inputs *added = arg;
     const struct topics *topics = added->topics;
@@ -114,7 +99,8 @@ bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *in
 /* The partitions that the ledger doesn't know: those that are read from their beginning, or the
  * others. `found_late`: so are topics that only a pattern chooses. In a ledger that comes from
  * schema 3 so are those that were added by name: auto.offset.reset was for new ledgers only. */
-static struct new_inputs list_new(const struct topics *topics, bool from_beginning, bool found_late)
+static struct new_inputs inputs_list_new(const struct topics *topics, bool from_beginning,
+                                         bool found_late)
 {
     struct new_inputs added = {.topics = topics};
     bool added_late = topics->runtime->identity->from_schema_3 && topics->inputs.count > 0;
@@ -139,14 +125,14 @@ static struct new_inputs list_new(const struct topics *topics, bool from_beginni
     return added;
 }
 
-static bool take_up(struct topics *topics, struct new_inputs *added, enum offset_kind from,
-                    struct err *err)
+static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum offset_kind from,
+                         struct err *err)
 {
     struct patience patience = loop_patience(&topics->runtime->loop, -1);
 
     if (!list_offsets_get(topics->runtime->admin[SIDE_INPUTS], from, added->items, added->count,
                           &patience, err) ||
-        !runtime_transaction(topics->runtime, put_inputs, added, err)) {
+        !runtime_transaction(topics->runtime, inputs_put_new, added, err)) {
         return false;
     }
     if (failpoint("first-input-after-commit")) {
@@ -168,17 +154,18 @@ static bool take_up(struct topics *topics, struct new_inputs *added, enum offset
 
 bool topics_inputs_take_up(struct topics *topics, struct err *err)
 {
-    bool found_late;
-    bool ok = topics_patterns_have_looked(topics, &found_late, err);
+    bool found_late = topics->inputs.count > 0;
+    bool ok = found_late || topics->runtime->config->input_patterns.count == 0 ||
+              patterns_have_looked(topics, &found_late, err);
 
     for (int from_beginning = 1; ok && from_beginning >= 0; from_beginning--) {
-        struct new_inputs added = list_new(topics, from_beginning, found_late);
+        struct new_inputs added = inputs_list_new(topics, from_beginning, found_late);
 
         ok = added.count == 0 ||
-             take_up(topics, &added,
-                     from_beginning ? OFFSET_LOG_START
-                                    : topics_inputs_first(topics->runtime->config),
-                     err);
+             inputs_begin(topics, &added,
+                          from_beginning ? OFFSET_LOG_START
+                                         : topics_inputs_first(topics->runtime->config),
+                          err);
         free(added.items);
     }
     return ok;
@@ -194,11 +181,11 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
             topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
         if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0' ||
-            strcmp(info->topic_id, input->topic_id) == 0 || topics_is_held(topics, input->topic) ||
+            strcmp(info->topic_id, input->topic_id) == 0 || held_has(topics, input->topic) ||
             definition_find_input(definition, input->topic) < 0) {
             continue;
         }
-        if (!topics_clusters_check_again(topics, SIDE_INPUTS, err)) {
+        if (!clusters_check_again(topics, SIDE_INPUTS, err)) {
             return false;
         }
         err_set(err, ERR_DECISION, 0,
@@ -213,7 +200,7 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
 }
 
 /* The topic id of an input that the ledger doesn't have yet; NULL = nothing to learn. */
-static const char *id_to_learn(const struct topics *topics, const struct ledger_input *input)
+static const char *inputs_id_to_learn(const struct topics *topics, const struct ledger_input *input)
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
@@ -221,14 +208,14 @@ static const char *id_to_learn(const struct topics *topics, const struct ledger_
                                                                                    : NULL;
 }
 
-static bool put_ids(void *arg, struct err *err)
+static bool inputs_put_ids(void *arg, struct err *err)
 {
     const struct topics *topics = arg;
     bool ok = true;
 
     for (size_t i = 0; ok && i < topics->inputs.count; i++) {
         struct ledger_input input = topics->inputs.items[i];
-        const char *id = id_to_learn(topics, &input);
+        const char *id = inputs_id_to_learn(topics, &input);
 
         if (id != NULL) {
             memcpy(input.topic_id, id, TOPIC_ID_SIZE);
@@ -241,8 +228,8 @@ static bool put_ids(void *arg, struct err *err)
 bool topics_inputs_learn_ids(struct topics *topics, struct err *err)
 {
     for (size_t i = 0; i < topics->inputs.count; i++) {
-        if (id_to_learn(topics, &topics->inputs.items[i]) != NULL) {
-            return runtime_transaction(topics->runtime, put_ids, topics, err) &&
+        if (inputs_id_to_learn(topics, &topics->inputs.items[i]) != NULL) {
+            return runtime_transaction(topics->runtime, inputs_put_ids, topics, err) &&
                    topics_inputs_load(topics, err);
         }
     }

@@ -3,8 +3,8 @@
 #ifndef TOPICS_INPUTS_H
 #define TOPICS_INPUTS_H
 
-#include "kafka/list_offsets.h"
 #include "core/topics.h"
+#include "kafka/list_offsets.h"
 
 /* Reads them from the ledger. */
 MUST_CHECK bool topics_inputs_load(struct topics *topics, struct err *err);

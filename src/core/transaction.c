@@ -191,6 +191,8 @@ static rd_kafka_topic_partition_list_t *offsets_of(const struct group_offset *it
     struct mark_text own = *mark;
     char text[MARK_TEXT_SIZE];
 
+    own.delivery = DELIVERY_TRANSACTIONAL;
+
     for (size_t i = 0; i < count; i++) {
         own.records = items[i].text.records;
         mark_text_format(&own, text);

@@ -18,9 +18,9 @@
 #define TRANSACTION_H
 
 #include "base/err.h"
-#include "base/patience.h"
-#include "kafka/group_offsets.h"
+#include "base/wait.h"
 #include "core/producer.h"
+#include "kafka/group_offsets.h"
 
 struct transaction;
 

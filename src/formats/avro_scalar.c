@@ -223,7 +223,7 @@ static bool put_bytes(struct json_writer *datum, const struct avro_type *type, y
     if (text == NULL ||
         !(form == AVRO_LETTERS      ? put_letters(datum, text, yyjson_get_len(value))
           : type->kind == AVRO_UUID ? put_uuid(datum, text, yyjson_get_len(value))
-                                    : json_read_base64(datum, text, yyjson_get_len(value)))) {
+                                    : json_read_base64(datum, text, yyjson_get_len(value), true))) {
         return false;
     }
     size = datum->size - start;

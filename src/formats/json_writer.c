@@ -151,29 +151,29 @@ static int base64_value(char letter)
     return letter >= 'A' && letter <= 'Z'   ? letter - 'A'
            : letter >= 'a' && letter <= 'z' ? letter - 'a' + 26
            : letter >= '0' && letter <= '9' ? letter - '0' + 52
-           : letter == '+'                  ? 62
-           : letter == '/'                  ? 63
+           : letter == '+' || letter == '-' ? 62
+           : letter == '/' || letter == '_' ? 63
                                             : -1;
 }
 
-bool json_read_base64(struct json_writer *writer, const char *text, size_t size)
+bool json_read_base64(struct json_writer *writer, const char *text, size_t size, bool is_strict)
 {
     size_t letters = size;
     uint32_t bits = 0;
     char *to;
 
-    if (size % 4 == 0) {
-        letters -= size > 0 && text[size - 1] == '=';
-        letters -= letters < size && text[size - 2] == '=';
+    while (letters > 0 && text[letters - 1] == '=') {
+        letters--;
     }
-    if (letters % 4 == 1) {
+    if (letters % 4 == 1 ||
+        (is_strict && letters < size && (size % 4 != 0 || size - letters > 2))) {
         return false;
     }
     to = json_room(writer, letters);
     for (size_t i = 0; i < letters; i++) {
         int value = base64_value(text[i]);
 
-        if (value < 0) {
+        if (value < 0 || (is_strict && (text[i] == '-' || text[i] == '_'))) {
             return false;
         }
         bits = bits << 6 | (uint32_t)value;

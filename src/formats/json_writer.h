@@ -59,8 +59,9 @@ void json_put_float(struct json_writer *writer, float number);
 /* In quotes, with the usual letters and `=` at the end. */
 void json_put_base64(struct json_writer *writer, const void *bytes, size_t size);
 
-/* The reverse, without quotes: appends the bytes. The `=` may be missing. false: it isn't base64,
- * and the writer is as before. */
-bool json_read_base64(struct json_writer *writer, const char *text, size_t size);
+/* The reverse, without quotes: appends the bytes. The `=` may be missing. `is_strict`: not in part,
+ * and only with the alphabet that json_put_base64 has; else also with that of addresses. false: it
+ * isn't base64, and nothing is appended. */
+bool json_read_base64(struct json_writer *writer, const char *text, size_t size, bool is_strict);
 
 #endif

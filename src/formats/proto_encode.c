@@ -88,7 +88,8 @@ static bool put_bytes(struct encoder *encoder, const struct proto_field *field, 
     start = begin_sized(encoder->datum, field->number);
     if (field->type == PROTO_STRING) {
         json_put(encoder->datum, yyjson_get_str(value), yyjson_get_len(value));
-    } else if (!proto_put_decoded(encoder->datum, yyjson_get_str(value), yyjson_get_len(value))) {
+    } else if (!json_read_base64(encoder->datum, yyjson_get_str(value), yyjson_get_len(value),
+                                 false)) {
         return unfit(encoder, field, value, "a text with base64");
     }
     end_sized(encoder->datum, start);
@@ -382,7 +383,7 @@ static bool put_any(struct encoder *encoder, const struct proto_field *field, yy
     if (type == NULL) {
         value = yyjson_obj_get(value, "value");
         ok = (yyjson_is_str(value) &&
-              proto_put_decoded(datum, yyjson_get_str(value), yyjson_get_len(value))) ||
+              json_read_base64(datum, yyjson_get_str(value), yyjson_get_len(value), false)) ||
              err_set(encoder->err, ERR_CONTENT, 0,
                      "the type %s of the field '%s' isn't in the schema: only its bytes are taken, "
                      "as base64 in \"value\"",

@@ -150,29 +150,3 @@ const char *proto_scalar(const struct proto_field *field, yyjson_val *value, uin
     }
     return NULL;
 }
-
-bool proto_put_decoded(struct json_writer *datum, const char *text, size_t size)
-{
-    static const char LETTERS[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_";
-    uint32_t bits = 0;
-    unsigned count = 0;
-
-    while (size > 0 && text[size - 1] == '=') {
-        size--;
-    }
-    for (size_t i = 0; i < size; i++) {
-        const char *found = text[i] == '\0' ? NULL : strchr(LETTERS, text[i]);
-
-        if (found == NULL) {
-            return false;
-        }
-        bits = bits << 6 | (uint32_t)(found - LETTERS < 64 ? found - LETTERS : found - LETTERS - 2);
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            json_put(datum, &(char){(char)(bits >> count)}, 1);
-        }
-    }
-    return count < 6;
-}

@@ -17,8 +17,4 @@ static inline const char *proto_number_text(yyjson_val *value)
  * field wants instead. */
 const char *proto_scalar(const struct proto_field *field, yyjson_val *value, uint64_t *bits_out);
 
-/* Appends what the text is as base64, in either alphabet, with or without `=` at the end. false: it
- * is none. */
-MUST_CHECK bool proto_put_decoded(struct json_writer *datum, const char *text, size_t size);
-
 #endif

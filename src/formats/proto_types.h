@@ -8,7 +8,7 @@
 #ifndef PROTO_TYPES_H
 #define PROTO_TYPES_H
 
-#include "base/arena.h"
+#include "base/mem.h"
 #include "formats/proto.h"
 #include "formats/proto_lookup.h"
 

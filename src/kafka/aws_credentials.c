@@ -2,7 +2,7 @@
 
 #include "base/command.h"
 #include "base/mem.h"
-#include "base/shell_word.h"
+#include "base/text.h"
 #include "kafka/aws_answer.h"
 #include "kafka/aws_files.h"
 #include "kafka/aws_services.h"
@@ -99,7 +99,7 @@ static bool take_keys(const struct search *search, const char *profile,
         char *browser = aws_files_value(files, profile, BROWSERS[i]);
 
         if (browser != NULL) {
-            char *word = shell_word(profile);
+            char *word = text_shell_word(profile);
 
             command = mem_print("aws configure export-credentials --profile %s", word);
             free(word);

@@ -173,3 +173,13 @@ void client_recent_trouble(char *text, size_t size)
     snprintf(text, size, "%s", wait_now_ms() - trouble->came_ms < RECENT_MS ? trouble->text : "");
     pthread_mutex_unlock(&trouble_lock);
 }
+
+void client_cluster_ask(rd_kafka_t *client, char id_out[CLUSTER_ID_SIZE])
+{
+    char *id = rd_kafka_clusterid(client, 0);
+
+    snprintf(id_out, CLUSTER_ID_SIZE, "%s", id == NULL ? "" : id);
+    if (id != NULL) {
+        rd_kafka_mem_free(client, id);
+    }
+}

@@ -4,6 +4,7 @@
 #define CLIENT_CLUSTER_H
 
 #include "kafka/client.h"
+#include "protocol/batch.h"
 
 enum { CLIENT_CLUSTER_TEXT_SIZE = 768 };
 
@@ -27,5 +28,8 @@ void client_cluster_answered(enum side side);
 
 /* "" = there is none since a broker answered. */
 void client_cluster_last_trouble(enum side side, char *text, size_t size);
+
+/* The id of the client's cluster; "" = no broker has told it yet. Doesn't wait. */
+void client_cluster_ask(rd_kafka_t *client, char id_out[CLUSTER_ID_SIZE]);
 
 #endif

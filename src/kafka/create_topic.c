@@ -49,7 +49,7 @@ static void ask_partitions(rd_kafka_t *admin, const struct new_topic *topic,
 
 /* Too few brokers for the replication is temporary, too: one may be away. A policy for new topics
  * isn't. */
-static enum err_kind kind_of(rd_kafka_resp_err_t code)
+static enum err_kind create_error_kind(rd_kafka_resp_err_t code)
 {
     enum err_kind kind = client_errors_kind(code);
 
@@ -60,7 +60,7 @@ static enum err_kind kind_of(rd_kafka_resp_err_t code)
 }
 
 /* "the topic 'orders_out' was made, with 3 partitions, retention.ms=1000" */
-static void tell(const struct new_topic *topic, bool grows)
+static void create_tell(const struct new_topic *topic, bool grows)
 {
     char settings[256] = "";
 
@@ -91,8 +91,8 @@ static const rd_kafka_topic_result_t *result_of(rd_kafka_event_t *event)
     return count == 1 ? results[0] : NULL;
 }
 
-static bool judge(const struct new_topic *topic, bool grows, rd_kafka_event_t *event,
-                  struct err *err)
+static bool create_judge(const struct new_topic *topic, bool grows, rd_kafka_event_t *event,
+                         struct err *err)
 {
     rd_kafka_resp_err_t there =
         grows ? RD_KAFKA_RESP_ERR_INVALID_PARTITIONS : RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS;
@@ -106,15 +106,15 @@ static bool judge(const struct new_topic *topic, bool grows, rd_kafka_event_t *e
         words = rd_kafka_topic_result_error_string(result);
     }
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        tell(topic, grows);
+        create_tell(topic, grows);
     }
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == there) {
         return true;
     }
     forbidden = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
                 code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
-    return err_set(err, kind_of(code), (int)code, "the topic '%s' can't %s: %s%s", topic->name,
-                   grows ? "get more partitions" : "be made",
+    return err_set(err, create_error_kind(code), (int)code, "the topic '%s' can't %s: %s%s",
+                   topic->name, grows ? "get more partitions" : "be made",
                    words == NULL ? rd_kafka_err2str(code) : words,
                    !forbidden ? ""
                    : grows    ? "; the job's user needs the ACL Alter on it"
@@ -131,7 +131,7 @@ static bool try_once(rd_kafka_t *admin, const struct new_topic *topic, bool grow
     (grows ? ask_partitions : ask_topic)(admin, topic, queue);
     while (ok && event == NULL) {
         event = rd_kafka_queue_poll(queue, WAIT_SLICE_MS);
-        ok = event != NULL ? judge(topic, grows, event, err) : wait_check(wait, err);
+        ok = event != NULL ? create_judge(topic, grows, event, err) : wait_check(wait, err);
     }
     if (event != NULL) {
         rd_kafka_event_destroy(event);

@@ -3,7 +3,7 @@
 #define CREATE_TOPIC_H
 
 #include "base/err.h"
-#include "base/patience.h"
+#include "base/wait.h"
 
 #include <librdkafka/rdkafka.h>
 

@@ -3,7 +3,6 @@
 
 #include "base/wait.h"
 #include "kafka/client.h"
-#include "protocol/mark_text.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #define GROUP_MEMBERS_H
 
 #include "base/err.h"
-#include "base/patience.h"
+#include "base/wait.h"
 
 #include <librdkafka/rdkafka.h>
 

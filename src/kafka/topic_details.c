@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
-#include "kafka/client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,7 +63,7 @@ static void ask_configs(struct topic_metadata *metadata)
     free(resources);
 }
 
-static bool begin(struct topic_metadata *metadata, size_t questions)
+static bool details_begin(struct topic_metadata *metadata, size_t questions)
 {
     topic_metadata_forget_questions(metadata);
     if (metadata->count == 0) {
@@ -78,7 +77,7 @@ static bool begin(struct topic_metadata *metadata, size_t questions)
 
 void topic_metadata_ask(struct topic_metadata *metadata)
 {
-    if (begin(metadata, 2)) {
+    if (details_begin(metadata, 2)) {
         ask_ids(metadata);
         ask_configs(metadata);
     }
@@ -86,12 +85,12 @@ void topic_metadata_ask(struct topic_metadata *metadata)
 
 void topic_metadata_ask_ids(struct topic_metadata *metadata)
 {
-    if (begin(metadata, 1)) {
+    if (details_begin(metadata, 1)) {
         ask_ids(metadata);
     }
 }
 
-static void warn(struct topic_metadata *metadata, const char *what, const char *why)
+static void details_warn(struct topic_metadata *metadata, const char *what, const char *why)
 {
     if (!metadata->warned) {
         metadata->warned = true;
@@ -106,7 +105,7 @@ static void warn_of_topic(struct topic_metadata *metadata, const char *what,
 {
     char *its = mem_print("the %s of topic '%s'", what, info->topic);
 
-    warn(metadata, its, why);
+    details_warn(metadata, its, why);
     free(its);
 }
 
@@ -226,7 +225,7 @@ static void take_configs(struct topic_metadata *metadata,
     }
 }
 
-static void take_event(struct topic_metadata *metadata, rd_kafka_event_t *event)
+static void details_take_event(struct topic_metadata *metadata, rd_kafka_event_t *event)
 {
     const rd_kafka_DescribeTopics_result_t *ids = rd_kafka_event_DescribeTopics_result(event);
     const rd_kafka_DescribeConfigs_result_t *configs = rd_kafka_event_DescribeConfigs_result(event);
@@ -235,7 +234,7 @@ static void take_event(struct topic_metadata *metadata, rd_kafka_event_t *event)
         metadata->questions--;
     }
     if (rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        warn(metadata, "the topics' ids or settings", rd_kafka_event_error_string(event));
+        details_warn(metadata, "the topics' ids or settings", rd_kafka_event_error_string(event));
     } else if (ids != NULL) {
         take_ids(metadata, ids);
     } else if (configs != NULL) {
@@ -253,10 +252,10 @@ bool topic_metadata_step(struct topic_metadata *metadata, int timeout_ms)
             rd_kafka_queue_poll(metadata->queue, left_ms > 0 ? (int)left_ms : 0);
 
         if (event != NULL) {
-            take_event(metadata, event);
+            details_take_event(metadata, event);
             rd_kafka_event_destroy(event);
         } else if (wait_now_ms() - metadata->asked_ms >= TOPIC_ANSWER_MS) {
-            warn(metadata, "the topics' ids or settings", "no answer in time");
+            details_warn(metadata, "the topics' ids or settings", "no answer in time");
             topic_metadata_forget_questions(metadata);
         } else {
             return false;

@@ -10,7 +10,8 @@
 #include <string.h>
 
 /* Runs a statement that names a table; `format` has %w or %Q for it. */
-static bool execute(struct ledger *ledger, const char *format, const char *table, struct err *err)
+static bool table_execute(struct ledger *ledger, const char *format, const char *table,
+                          struct err *err)
 {
     char *sql = sqlite3_mprintf(format, table);
     bool ok = ledger_exec(ledger, sql, err);
@@ -20,22 +21,20 @@ static bool execute(struct ledger *ledger, const char *format, const char *table
 }
 
 /* The definition of that table, without what doesn't matter; NULL = there is no such table. */
-static bool find_definition(struct ledger *ledger, const char *table, char **definition_out,
-                            struct err *err)
+static bool table_definition(struct ledger *ledger, const char *table, char **definition_out,
+                             struct err *err)
 {
     char *type;
     char *text;
+    bool ok = user_sql_find(ledger, table, &type, &text, err);
 
     *definition_out = NULL;
-    if (!user_sql_find(ledger, table, &type, &text, err)) {
-        return false;
-    }
-    if (type != NULL && strcmp(type, "table") == 0) {
+    if (ok && type != NULL && strcmp(type, "table") == 0) {
         *definition_out = sql_normal((struct sql_piece){.at = text, .end = text + strlen(text)});
     }
     free(type);
     free(text);
-    return true;
+    return ok;
 }
 
 static bool drop_created(struct ledger *scratch, const char *text, struct err *err)
@@ -44,17 +43,16 @@ static bool drop_created(struct ledger *scratch, const char *text, struct err *e
     bool ok = true;
 
     while (ok && (statement = sql_statement(&text), statement.at < statement.end)) {
-        const char *first = statement.at;
         struct sql_create create;
         char *there = NULL;
 
-        if (!sql_is(sql_token(&first), "CREATE")) {
+        if (!sql_begins(statement, "CREATE")) {
             continue;
         }
         sql_create_read(statement, &create);
         if (sql_is(create.kind, "TABLE")) {
-            ok = find_definition(scratch, create.name, &there, err) &&
-                 (there == NULL || execute(scratch, "DROP TABLE \"%w\"", create.name, err));
+            ok = table_definition(scratch, create.name, &there, err) &&
+                 (there == NULL || table_execute(scratch, "DROP TABLE \"%w\"", create.name, err));
         }
         free(there);
         free(create.name);
@@ -65,27 +63,27 @@ static bool drop_created(struct ledger *scratch, const char *text, struct err *e
 static bool count_rows(struct ledger *ledger, const char *table, int64_t *rows_out, struct err *err)
 {
     char *sql = sqlite3_mprintf("SELECT count(*) FROM \"%w\"", table);
-    sqlite3_stmt *count = NULL;
-    bool row = false;
-    bool ok = (sqlite3_prepare_v2(ledger->db, sql, -1, &count, NULL) == SQLITE_OK ||
-               ledger_error(ledger, err, "cannot count the rows of %s", table)) &&
-              ledger_step(ledger, count, &row, err);
+    sqlite3_stmt *row = NULL;
+    bool ok = sqlite3_prepare_v2(ledger->db, sql, -1, &row, NULL) == SQLITE_OK ||
+              ledger_error(ledger, err, "cannot count the rows of %s", table);
 
-    *rows_out = row ? sqlite3_column_int64(count, 0) : 0;
-    sqlite3_finalize(count);
+    while (ledger_next(ledger, row, &ok, err)) {
+        *rows_out = sqlite3_column_int64(row, 0);
+    }
+    sqlite3_finalize(row);
     sqlite3_free(sql);
     return ok;
 }
 
 /* One that the ledger doesn't have yet isn't added. */
-static bool add(struct filled_tables *tables, struct ledger *ledger, struct ledger *scratch,
-                const char *name, struct err *err)
+static bool filled_table_add(struct filled_tables *tables, struct ledger *ledger,
+                             struct ledger *scratch, const char *name, struct err *err)
 {
     struct filled_table table = {0};
     char *there = NULL;
     char *wanted = NULL;
-    bool ok =
-        find_definition(ledger, name, &there, err) && find_definition(scratch, name, &wanted, err);
+    bool ok = table_definition(ledger, name, &there, err) &&
+              table_definition(scratch, name, &wanted, err);
 
     if (ok && there != NULL && wanted != NULL) {
         table.has_changed = strcmp(there, wanted) != 0;
@@ -108,7 +106,7 @@ bool filled_tables_find(struct ledger *ledger, struct ledger *scratch,
 
     *tables_out = (struct filled_tables){0};
     for (size_t i = 0; ok && i < sql->filled.count; i++) {
-        ok = add(tables_out, ledger, scratch, sql->filled.items[i], err);
+        ok = filled_table_add(tables_out, ledger, scratch, sql->filled.items[i], err);
     }
     user_sql_close(sql);
     return ok;
@@ -126,17 +124,17 @@ void filled_tables_deinit(struct filled_tables *tables)
 bool filled_tables_empty(struct ledger *ledger, const struct filled_tables *tables, struct err *err)
 {
     char *counters = NULL; /* of AUTOINCREMENT; SQLite drops a table's with the table */
-    bool ok = find_definition(ledger, "sqlite_sequence", &counters, err);
+    bool ok = table_definition(ledger, "sqlite_sequence", &counters, err);
 
     for (size_t i = 0; ok && i < tables->count; i++) {
         const struct filled_table *table = &tables->items[i];
 
         ok = table->has_changed
-                 ? execute(ledger, "DROP TABLE \"%w\"", table->name, err)
-                 : execute(ledger, "DELETE FROM \"%w\"", table->name, err) &&
+                 ? table_execute(ledger, "DROP TABLE \"%w\"", table->name, err)
+                 : table_execute(ledger, "DELETE FROM \"%w\"", table->name, err) &&
                        (counters == NULL ||
-                        execute(ledger, "DELETE FROM sqlite_sequence WHERE name = %Q", table->name,
-                                err));
+                        table_execute(ledger, "DELETE FROM sqlite_sequence WHERE name = %Q",
+                                      table->name, err));
     }
     free(counters);
     return ok;

@@ -6,39 +6,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* oncesink-recover forget can settle a batch without counting what it had delivered: it leaves no
- * records there, and a jump. */
-static const char BATCHES_SQL[] =
-    "SELECT batch, outputs, provenance <> 'headers' OR "
-    "(records = 0 AND EXISTS (SELECT 1 FROM oncesink_jump j WHERE j.batch = b.batch)), "
-    "CASE WHEN records = planned AND sql_ms IS NULL THEN "
-    "(SELECT sum((until_offset - from_offset) * (until_offset - from_offset - 1) / 2) "
-    "FROM oncesink_batch_range r WHERE r.batch = b.batch) ELSE -1 END "
-    "FROM oncesink_batch b JOIN oncesink_pipeline USING (pipeline) "
-    "WHERE state = 'settled' AND batch BETWEEN ? AND ? ORDER BY batch";
-
-static const char RANGE_SQL[] =
-    "SELECT batch, from_offset, until_offset FROM oncesink_batch_range "
-    "WHERE batch = ?1 AND topic = ?2 AND partition = ?3 AND from_offset <= ?4 AND until_offset > "
-    "?4";
-/* A record that was sent again names a later batch than its own. One that names an earlier batch is
- * of a batch that was deleted, and of an older topic with this name.
- * When a topic was forgotten in the middle of a batch, only a jump tells that the batch had it. */
-static const char OTHER_RANGE_SQL[] =
-    "SELECT batch, from_offset, until_offset FROM oncesink_batch_range "
-    "WHERE batch > ?5 AND batch < ?1 AND topic = ?2 AND partition = ?3 AND from_offset <= ?4 AND "
-    "until_offset > "
-    "?4 AND NOT EXISTS (SELECT 1 FROM oncesink_jump WHERE batch = ?1 AND topic = ?2 "
-    "AND partition = ?3 AND rewound = 0) ORDER BY batch LIMIT 1";
-
-static const char PARTS_SQL[] =
-    "SELECT topic, partition, from_offset, until_offset, r.records FROM oncesink_batch_range r "
-    "JOIN oncesink_batch b USING (batch) WHERE batch = ?1 AND sql_ms IS NULL UNION ALL "
-    "SELECT '', 0, 0, outputs, outputs FROM oncesink_batch WHERE batch = ?1 AND sql_ms IS NOT "
-    "NULL";
-
-static bool take_batch(struct ledger *ledger, sqlite3_stmt *row, struct audit *audit,
-                       struct err *err)
+static bool audit_take_batch(struct ledger *ledger, sqlite3_stmt *row, struct audit *audit,
+                             struct err *err)
 {
     enum { BATCH, OUTPUTS, UNTOLD, SUM };
     int64_t number = sqlite3_column_int64(row, BATCH);
@@ -57,113 +26,113 @@ static bool take_batch(struct ledger *ledger, sqlite3_stmt *row, struct audit *a
     return true;
 }
 
+/* oncesink-recover forget can settle a batch without counting what it had delivered: it leaves no
+ * records there, and a jump. */
 bool ledger_audit_load(struct ledger *ledger, int64_t from, int64_t to, struct audit *audit,
                        struct err *err)
 {
-    sqlite3_stmt *rows = ledger_prepare(ledger, STATEMENT_AUDIT_BATCHES, BATCHES_SQL, err);
-    bool row = true;
+    sqlite3_stmt *row = ledger_rows(
+        ledger, err,
+        "SELECT batch, outputs, provenance <> 'headers' OR "
+        "(records = 0 AND EXISTS (SELECT 1 FROM oncesink_jump j WHERE j.batch = b.batch)), "
+        "CASE WHEN records = planned AND sql_ms IS NULL THEN "
+        "(SELECT sum((until_offset - from_offset) * (until_offset - from_offset - 1) / 2) "
+        "FROM oncesink_batch_range r WHERE r.batch = b.batch) ELSE -1 END "
+        "FROM oncesink_batch b JOIN oncesink_pipeline USING (pipeline) "
+        "WHERE state = 'settled' AND batch BETWEEN ? AND ? ORDER BY batch",
+        from, to);
+    bool ok = true;
 
-    if (rows == NULL) {
-        return false;
+    while (ledger_next(ledger, row, &ok, err)) {
+        ok = audit_take_batch(ledger, row, audit, err);
     }
-    ledger_bind_integer(rows, 1, from);
-    ledger_bind_integer(rows, 2, to);
-    while (ledger_step(ledger, rows, &row, err)) {
-        if (!row) {
-            return true;
-        }
-        if (!take_batch(ledger, rows, audit, err)) {
-            break;
-        }
-    }
-    sqlite3_reset(rows);
-    return false;
+    return ok;
 }
 
-static bool find(struct ledger *ledger, sqlite3_stmt *find, const struct provenance *record,
-                 bool *found_out, struct audit_range *range_out, struct err *err)
+/* Leaves *range_out as it is if the statement gives none. */
+static bool take_range(struct ledger *ledger, sqlite3_stmt *row, struct audit_range *range_out,
+                       struct err *err)
 {
-    enum { NAMED = 1, TOPIC, PARTITION, OFFSET };
+    bool ok = true;
 
-    if (find == NULL) {
-        return false;
+    while (ledger_next(ledger, row, &ok, err)) {
+        *range_out = (struct audit_range){.batch = sqlite3_column_int64(row, 0),
+                                          .from = sqlite3_column_int64(row, 1),
+                                          .until = sqlite3_column_int64(row, 2)};
     }
-    ledger_bind_integer(find, NAMED, record->batch);
-    ledger_bind_text(find, TOPIC, record->topic);
-    ledger_bind_integer(find, PARTITION, record->partition);
-    ledger_bind_integer(find, OFFSET, record->offset);
-    if (!ledger_step(ledger, find, found_out, err)) {
-        return false;
-    }
-    if (*found_out) {
-        *range_out = (struct audit_range){.batch = sqlite3_column_int64(find, 0),
-                                          .from = sqlite3_column_int64(find, 1),
-                                          .until = sqlite3_column_int64(find, 2)};
-        sqlite3_reset(find);
-    }
-    return true;
+    return ok;
+}
+
+/* A record that was sent again names a later batch than its own. One that names an earlier batch is
+ * of a batch that was deleted, and of an older topic with this name.
+ * When a topic was forgotten in the middle of a batch, only a jump tells that the batch had it. */
+static bool find_other_range(struct ledger *ledger, const struct provenance *record, int64_t above,
+                             struct audit_range *range_out, struct err *err)
+{
+    return take_range(ledger,
+                      ledger_rows(ledger, err,
+                                  "SELECT batch, from_offset, until_offset FROM "
+                                  "oncesink_batch_range WHERE batch > ?5 AND batch < ?1 "
+                                  "AND topic = ?2 AND partition = ?3 AND from_offset <= ?4 "
+                                  "AND until_offset > ?4 AND NOT EXISTS "
+                                  "(SELECT 1 FROM oncesink_jump WHERE batch = ?1 AND topic = ?2 "
+                                  "AND partition = ?3 AND rewound = 0) ORDER BY batch LIMIT 1",
+                                  record->batch, record->topic, record->partition, record->offset,
+                                  above),
+                      range_out, err);
 }
 
 bool ledger_audit_range(void *arg, const struct provenance *record, int64_t above,
                         struct audit_range *range_out, struct err *err)
 {
-    enum { ABOVE = 5 };
     struct ledger *ledger = arg;
-    bool found = false;
 
-    if (!find(ledger, ledger_prepare(ledger, STATEMENT_AUDIT_RANGE, RANGE_SQL, err), record, &found,
-              range_out, err)) {
-        return false;
-    }
-    for (int64_t after = above; !found; after = 0) {
-        sqlite3_stmt *other =
-            ledger_prepare(ledger, STATEMENT_AUDIT_OTHER_RANGE, OTHER_RANGE_SQL, err);
-
-        *range_out = (struct audit_range){0};
-        if (other == NULL) {
-            return false;
-        }
-        ledger_bind_integer(other, ABOVE, after);
-        if (!find(ledger, other, record, &found, range_out, err)) {
-            return false;
-        }
-        if (after == 0) {
-            break;
-        }
-    }
-    return true;
+    *range_out = (struct audit_range){0};
+    return take_range(ledger,
+                      ledger_rows(ledger, err,
+                                  "SELECT batch, from_offset, until_offset FROM "
+                                  "oncesink_batch_range WHERE batch = ? AND topic = ? "
+                                  "AND partition = ? AND ?4 >= from_offset AND ?4 < until_offset",
+                                  record->batch, record->topic, record->partition, record->offset),
+                      range_out, err) &&
+           (range_out->batch != 0 || find_other_range(ledger, record, above, range_out, err)) &&
+           (range_out->batch != 0 || above == 0 ||
+            find_other_range(ledger, record, 0, range_out, err));
 }
 
 bool ledger_audit_parts(struct ledger *ledger, int64_t batch, struct ledger_audit_part **parts_out,
                         size_t *count_out, struct err *err)
 {
     enum { TOPIC, PARTITION, FROM, UNTIL, RECORDS };
-    sqlite3_stmt *rows = ledger_prepare(ledger, STATEMENT_AUDIT_PARTS, PARTS_SQL, err);
+    sqlite3_stmt *row =
+        ledger_rows(ledger, err,
+                    "SELECT topic, partition, from_offset, until_offset, r.records "
+                    "FROM oncesink_batch_range r JOIN oncesink_batch b USING (batch) "
+                    "WHERE batch = ?1 AND sql_ms IS NULL UNION ALL "
+                    "SELECT '', 0, 0, outputs, outputs FROM oncesink_batch "
+                    "WHERE batch = ?1 AND sql_ms IS NOT NULL",
+                    batch);
     struct ledger_audit_part *parts = NULL;
     size_t count = 0;
-    bool row = true;
+    bool ok = true;
 
-    if (rows == NULL) {
-        return false;
-    }
-    ledger_bind_integer(rows, 1, batch);
-    while (ledger_step(ledger, rows, &row, err)) {
-        if (!row) {
-            *parts_out = parts;
-            *count_out = count;
-            return true;
-        }
+    while (ledger_next(ledger, row, &ok, err)) {
         parts = mem_grow(parts, count + 1, sizeof(*parts));
         parts[count++] = (struct ledger_audit_part){
-            .topic = mem_text(ledger_text(rows, TOPIC)),
-            .partition = sqlite3_column_int(rows, PARTITION),
-            .from = sqlite3_column_int64(rows, FROM),
-            .until = sqlite3_column_int64(rows, UNTIL),
-            .records = sqlite3_column_int64(rows, RECORDS),
+            .topic = mem_text(ledger_text(row, TOPIC)),
+            .partition = sqlite3_column_int(row, PARTITION),
+            .from = sqlite3_column_int64(row, FROM),
+            .until = sqlite3_column_int64(row, UNTIL),
+            .records = sqlite3_column_int64(row, RECORDS),
         };
     }
-    for (size_t i = 0; i < count; i++) {
-        free(parts[i].topic);
+    if (ok) {
+        *parts_out = parts;
+        *count_out = count;
+        return true;
+    }
+    while (count > 0) {
+        free(parts[--count].topic);
     }
     free(parts);
     return false;

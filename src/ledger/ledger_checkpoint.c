@@ -30,8 +30,6 @@ enum {
 /* SQLite's read locks are POSIX locks on these bytes of LEDGER-shm. */
 enum { WAL_READ_LOCK_BYTE = 123, WAL_READ_LOCKS = 5 };
 
-static const char PAGE_COUNT_SQL[] = "PRAGMA page_count";
-
 static int count_pages(void *arg, sqlite3 *db, const char *name, int pages)
 {
     struct ledger *ledger = arg;
@@ -55,19 +53,16 @@ void ledger_checkpoint_install(struct ledger *ledger)
 
 bool ledger_reserve_room(struct ledger *ledger, struct err *err)
 {
-    sqlite3_stmt *count;
+    int64_t pages;
     sqlite3_int64 bytes;
-    bool row;
 
     if (ledger->read_only || ledger->real_path == NULL) {
         return true;
     }
-    count = ledger_prepare(ledger, STATEMENT_PAGE_COUNT, PAGE_COUNT_SQL, err);
-    if (count == NULL || !ledger_step(ledger, count, &row, err)) {
+    if (!ledger_ask(ledger, &pages, err, "PRAGMA page_count")) {
         return false;
     }
-    bytes = sqlite3_column_int64(count, 0) * ledger->page_size;
-    sqlite3_reset(count);
+    bytes = pages * ledger->page_size;
     if (sqlite3_file_control(ledger->db, "main", SQLITE_FCNTL_SIZE_HINT, &bytes) != SQLITE_OK) {
         return err_set(err, ERR_LEDGER_FULL, SQLITE_FULL,
                        "ledger %s: cannot grow to %" PRId64 " KiB: disk is full", ledger->path,

@@ -61,24 +61,16 @@ static const char EVENTS_SQL[] = "SELECT '# ' || text FROM oncesink_event ORDER 
 /* Runs the statements that the query gives as a text. `parameter`: the query's. */
 static bool run_made(struct ledger *ledger, const char *sql, int64_t parameter, struct err *err)
 {
-    sqlite3_stmt *statement = NULL;
-    bool row = false;
-    bool ok;
+    sqlite3_stmt *row = ledger_rows(ledger, err, sql, parameter);
+    char *made = NULL;
+    bool ok = true;
 
-    if (sqlite3_prepare_v2(ledger->db, sql, -1, &statement, NULL) != SQLITE_OK) {
-        return ledger_error(ledger, err, "cannot look through its tables");
+    while (ledger_next(ledger, row, &ok, err)) {
+        made = mem_text(ledger_text(row, 0));
     }
-    ledger_bind_integer(statement, 1, parameter);
-    ok = ledger_step(ledger, statement, &row, err);
-    if (ok) {
-        char *made = mem_text(ledger_text(statement, 0));
-
-        sqlite3_reset(statement);
-        ok = sqlite3_exec(ledger->db, made, NULL, NULL, NULL) == SQLITE_OK ||
-             ledger_error(ledger, err, "cannot copy its tables");
-        free(made);
-    }
-    sqlite3_finalize(statement);
+    ok = ok && (sqlite3_exec(ledger->db, made, NULL, NULL, NULL) == SQLITE_OK ||
+                ledger_error(ledger, err, "cannot copy its tables"));
+    free(made);
     return ok;
 }
 
@@ -105,19 +97,16 @@ static bool attach(struct ledger *ledger, struct err *err)
 
 static bool check_job(struct ledger *ledger, const char *job, struct err *err)
 {
-    sqlite3_stmt *statement = NULL;
-    bool row = false;
-    bool ok;
+    sqlite3_stmt *row = ledger_rows(ledger, err, "SELECT job FROM file.oncesink_ledger");
+    bool ok = true;
 
-    if (sqlite3_prepare_v2(ledger->db, "SELECT job FROM file.oncesink_ledger", -1, &statement,
-                           NULL) != SQLITE_OK) {
+    if (row == NULL) {
         return ledger_error(ledger, err, "isn't a ledger; look at the path (ledger.path)");
     }
-    ok = ledger_step(ledger, statement, &row, err);
-    if (ok && row && strcmp(ledger_text(statement, 0), job) != 0) {
-        ok = ledger_refuse_job(ledger, ledger_text(statement, 0), job, err);
+    while (ledger_next(ledger, row, &ok, err)) {
+        ok = strcmp(ledger_text(row, 0), job) == 0 ||
+             ledger_refuse_job(ledger, ledger_text(row, 0), job, err);
     }
-    sqlite3_finalize(statement);
     return ok;
 }
 
@@ -172,25 +161,20 @@ int64_t ledger_scratch_memory(void)
 
 /* ---- what has changed ---- */
 
-static bool print(struct ledger *ledger, const char *sql, FILE *out, struct err *err)
+static bool scratch_print(struct ledger *ledger, const char *sql, FILE *out, struct err *err)
 {
-    sqlite3_stmt *rows = NULL;
-    bool row = true;
-    bool ok;
+    sqlite3_stmt *row = ledger_rows(ledger, err, sql);
+    bool ok = true;
 
-    if (sqlite3_prepare_v2(ledger->db, sql, -1, &rows, NULL) != SQLITE_OK) {
-        return ledger_error(ledger, err, "cannot compare its tables");
+    while (ledger_next(ledger, row, &ok, err)) {
+        fprintf(out, "%s\n", ledger_text(row, 0));
     }
-    while ((ok = ledger_step(ledger, rows, &row, err)) && row) {
-        fprintf(out, "%s\n", ledger_text(rows, 0));
-    }
-    sqlite3_finalize(rows);
     return ok;
 }
 
 bool ledger_scratch_print_events(struct ledger *ledger, FILE *out, struct err *err)
 {
-    return print(ledger, EVENTS_SQL, out, err);
+    return scratch_print(ledger, EVENTS_SQL, out, err);
 }
 
 bool ledger_scratch_mark(struct ledger *ledger, struct err *err)
@@ -202,5 +186,5 @@ bool ledger_scratch_mark(struct ledger *ledger, struct err *err)
 
 bool ledger_scratch_print_rows(struct ledger *ledger, FILE *out, struct err *err)
 {
-    return run_made(ledger, NOTE_SQL, 1, err) && print(ledger, ROWS_SQL, out, err);
+    return run_made(ledger, NOTE_SQL, 1, err) && scratch_print(ledger, ROWS_SQL, out, err);
 }

@@ -1,76 +1,66 @@
-/* The settings of the last start, so that the next one can say what has changed. */
+/* What a start needs to know of the ones before it: the settings, the clusters, and what a schema
+ * registry has answered. */
 #include "ledger/ledger_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static const char FIND_SQL[] = "SELECT value FROM oncesink_setting WHERE name = ?";
-static const char PUT_SQL[] = "INSERT OR REPLACE INTO oncesink_setting (name, value) VALUES (?, ?)";
-
-/* Stores it if it is news, and adds it to `changes` if there was another value. */
-static bool note(struct ledger *ledger, const struct ledger_setting *setting, FILE *changes,
-                 struct err *err)
+/* The caller frees it; NULL = there is no row. */
+static bool take_text(struct ledger *ledger, sqlite3_stmt *row, char **text_out, struct err *err)
 {
-    enum { NAME = 1, VALUE };
-    sqlite3_stmt *find = ledger_prepare(ledger, STATEMENT_SETTING_FIND, FIND_SQL, err);
-    sqlite3_stmt *put = ledger_prepare(ledger, STATEMENT_SETTING_PUT, PUT_SQL, err);
-    bool found;
-    bool same;
+    bool ok = true;
 
-    if (find == NULL || put == NULL) {
-        return false;
+    *text_out = NULL;
+    while (ledger_next(ledger, row, &ok, err)) {
+        *text_out = mem_text(ledger_text(row, 0));
     }
-    ledger_bind_text(find, NAME, setting->name);
-    if (!ledger_step(ledger, find, &found, err)) {
-        return false;
+    if (!ok) {
+        free(*text_out);
+        *text_out = NULL;
     }
-    same = found && strcmp(ledger_text(find, 0), setting->value) == 0;
-    if (found && !same) {
-        fprintf(changes, "%s%s: %s → %s", ftell(changes) > 0 ? "; " : "", setting->name,
-                ledger_text(find, 0), setting->value);
-    }
-    sqlite3_reset(find);
-    if (same) {
-        return true;
-    }
-    ledger_bind_text(put, NAME, setting->name);
-    ledger_bind_text(put, VALUE, setting->value);
-    return ledger_run(ledger, put, err);
+    return ok;
 }
+
+/* ---- settings ---- */
 
 bool ledger_last_setting(struct ledger *ledger, const char *name, char **value_out, struct err *err)
 {
-    sqlite3_stmt *find = ledger_prepare(ledger, STATEMENT_SETTING_FIND, FIND_SQL, err);
-    bool found;
-
-    if (find == NULL) {
-        return false;
-    }
-    ledger_bind_text(find, 1, name);
-    if (!ledger_step(ledger, find, &found, err)) {
-        return false;
-    }
-    *value_out = found ? mem_text(ledger_text(find, 0)) : NULL;
-    sqlite3_reset(find);
-    return true;
+    return take_text(
+        ledger, ledger_rows(ledger, err, "SELECT value FROM oncesink_setting WHERE name = ?", name),
+        value_out, err);
 }
 
 bool ledger_setting_is_noted(struct ledger *ledger, const char *name, bool *noted_out,
                              struct err *err)
 {
-    char *value;
+    return ledger_ask_if(ledger, noted_out, err, "SELECT 1 FROM oncesink_setting WHERE name = ?",
+                         name);
+}
 
-    if (!ledger_last_setting(ledger, name, &value, err)) {
-        return false;
+/* Stores it if it is news, and adds it to `changes` if there was another value. */
+static bool note_setting(struct ledger *ledger, const struct ledger_setting *setting, FILE *changes,
+                         struct err *err)
+{
+    char *before;
+    bool ok = ledger_last_setting(ledger, setting->name, &before, err);
+
+    if (ok && (before == NULL || strcmp(before, setting->value) != 0)) {
+        if (before != NULL) {
+            fprintf(changes, "%s%s: %s → %s", ftell(changes) > 0 ? "; " : "", setting->name, before,
+                    setting->value);
+        }
+        ok = ledger_run(ledger, err,
+                        "INSERT OR REPLACE INTO oncesink_setting (name, value) VALUES (?, ?)",
+                        setting->name, setting->value);
     }
-    *noted_out = value != NULL;
-    free(value);
-    return true;
+    free(before);
+    return ok;
 }
 
 bool ledger_note_settings(struct ledger *ledger, const struct ledger_setting *settings,
@@ -86,7 +76,7 @@ bool ledger_note_settings(struct ledger *ledger, const struct ledger_setting *se
     }
     ok = ledger_begin(ledger, err);
     for (size_t i = 0; ok && i < count; i++) {
-        ok = note(ledger, &settings[i], changes, err);
+        ok = note_setting(ledger, &settings[i], changes, err);
     }
     fclose(changes);
     if (ok && size > 0) {
@@ -94,9 +84,57 @@ bool ledger_note_settings(struct ledger *ledger, const struct ledger_setting *se
         ok = ledger_event(ledger, EVENT_TOPIC, 0, wall_ms, err, "settings have changed: %s", text);
     }
     free(text);
-    if (ok) {
-        return ledger_commit(ledger, err);
-    }
+    ok = ok && ledger_commit(ledger, err);
     ledger_rollback(ledger);
-    return false;
+    return ok;
+}
+
+/* ---- clusters ---- */
+
+static const char *const SIDE_WORDS[SIDES] = {[SIDE_INPUTS] = "inputs", [SIDE_OUTPUTS] = "outputs"};
+
+bool ledger_cluster_load(struct ledger *ledger, enum side side, char id_out[CLUSTER_ID_SIZE],
+                         struct err *err)
+{
+    sqlite3_stmt *row = ledger_rows(ledger, err, "SELECT id FROM oncesink_cluster WHERE side = ?",
+                                    SIDE_WORDS[side]);
+    bool ok = true;
+
+    id_out[0] = '\0';
+    while (ledger_next(ledger, row, &ok, err)) {
+        ok = ledger_text_copy(row, 0, id_out, CLUSTER_ID_SIZE) ||
+             ledger_damaged(ledger, err, "id in oncesink_cluster");
+    }
+    return ok;
+}
+
+bool ledger_cluster_put(struct ledger *ledger, enum side side, const char *id, struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err,
+                      "INSERT OR REPLACE INTO oncesink_cluster (side, id) VALUES (?, ?)",
+                      SIDE_WORDS[side], id);
+}
+
+/* ---- a schema registry's answers ---- */
+
+bool ledger_answer_find(struct ledger *ledger, const char *registry, const char *path,
+                        char **answer_out, struct err *err)
+{
+    return take_text(ledger,
+                     ledger_rows(ledger, err,
+                                 "SELECT answer FROM oncesink_schema "
+                                 "WHERE registry = ? AND path = ?",
+                                 registry, path),
+                     answer_out, err);
+}
+
+bool ledger_answer_put(struct ledger *ledger, const char *registry, const char *path,
+                       const char *answer, int64_t wall_ms, struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err,
+                      "INSERT OR REPLACE INTO oncesink_schema (registry, path, answer, wall_ms) "
+                      "VALUES (?, ?, ?, ?)",
+                      registry, path, answer, wall_ms);
 }

@@ -9,7 +9,7 @@
  * ledger_begin_unsynced returns earlier (synchronous = NORMAL), and a thread syncs the WAL
  * (ledger_sync.c). The PRAGMA runs only when the kind of transaction changes: for a small batch it
  * took a tenth of the time that the ledger needs. So nothing may be written outside a transaction
- * while it is NORMAL (ledger_step asserts that). */
+ * while it is NORMAL (ledger_next asserts that). */
 #include "ledger/ledger_internal.h"
 
 #include "base/wait.h"
@@ -54,18 +54,13 @@ bool ledger_joins(struct ledger *ledger)
 
 bool ledger_begin(struct ledger *ledger, struct err *err)
 {
-    sqlite3_stmt *statement;
     bool joins = ledger_joins(ledger);
 
     assert(!joins);
     ledger->wait_stopped = false;
-    if (!set_synchronous(ledger, err)) {
-        return err_wrap(err, "cannot begin a transaction");
-    }
-    statement = ledger->read_only ? ledger_prepare(ledger, STATEMENT_BEGIN_READ, "BEGIN", err)
-                                  : ledger_prepare(ledger, STATEMENT_BEGIN, "BEGIN IMMEDIATE", err);
-    ledger->in_transaction = true;
-    if (statement == NULL || !ledger_run(ledger, statement, err)) {
+    ledger->in_transaction = set_synchronous(ledger, err);
+    if (!ledger->in_transaction ||
+        !ledger_run(ledger, err, ledger->read_only ? "BEGIN" : "BEGIN IMMEDIATE")) {
         ledger->in_transaction = false;
         return err_wrap(err, "cannot begin a transaction");
     }
@@ -106,12 +101,8 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
 
 bool ledger_commit(struct ledger *ledger, struct err *err)
 {
-    sqlite3_stmt *statement;
-
     assert(ledger->in_transaction && !ledger->is_left_open);
-    statement = ledger_prepare(ledger, STATEMENT_COMMIT, "COMMIT", err);
-    if (statement == NULL || !ledger_reserve_room(ledger, err) ||
-        !ledger_run(ledger, statement, err)) {
+    if (!ledger_reserve_room(ledger, err) || !ledger_run(ledger, err, "COMMIT")) {
         ledger_rollback(ledger);
         return err_wrap(err, "cannot commit");
     }
@@ -128,18 +119,17 @@ void ledger_rollback(struct ledger *ledger)
         return;
     }
     /* A statement that still has rows to give would keep the transaction open. */
-    for (size_t i = 0; i < STATEMENT_COUNT; i++) {
-        sqlite3_reset(ledger->statements[i]);
+    for (size_t i = 0; i < LEDGER_STATEMENTS_MAX; i++) {
+        sqlite3_reset(ledger->statements[i].prepared);
     }
     /* After a full disk or an I/O error SQLite may have rolled back by itself. A ROLLBACK that
      * fails also leaves nothing behind: until a commit the changes are only in the connection's
      * memory. */
     if (sqlite3_get_autocommit(ledger->db) == 0) {
         struct err ignored = {0};
-        sqlite3_stmt *statement = ledger_prepare(ledger, STATEMENT_ROLLBACK, "ROLLBACK", &ignored);
 
-        if (statement != NULL && !ledger_run(ledger, statement, &ignored)) {
-            assert(sqlite3_get_autocommit(ledger->db) != 0);
+        if (!ledger_run(ledger, &ignored, "ROLLBACK")) {
+            assert(ledger->sync_code != SQLITE_OK || sqlite3_get_autocommit(ledger->db) != 0);
         }
     }
     ledger->in_transaction = false;
@@ -152,22 +142,11 @@ void ledger_rollback(struct ledger *ledger)
 
 /* ---- a part of a transaction ---- */
 
-static bool run_savepoint(struct ledger *ledger, enum ledger_statement which, const char *sql,
-                          struct err *err)
-{
-    sqlite3_stmt *statement = ledger_prepare(ledger, which, sql, err);
-
-    return statement != NULL && ledger_run(ledger, statement, err);
-}
-
 bool ledger_savepoint(struct ledger *ledger, struct err *err)
 {
     assert(ledger->in_transaction);
-    if (ledger->has_savepoint &&
-        !run_savepoint(ledger, STATEMENT_SAVEPOINT_RELEASE, "RELEASE part", err)) {
-        return false;
-    }
-    ledger->has_savepoint = run_savepoint(ledger, STATEMENT_SAVEPOINT, "SAVEPOINT part", err);
+    ledger->has_savepoint = (!ledger->has_savepoint || ledger_run(ledger, err, "RELEASE part")) &&
+                            ledger_run(ledger, err, "SAVEPOINT part");
     return ledger->has_savepoint;
 }
 
@@ -179,5 +158,5 @@ bool ledger_undo(struct ledger *ledger, bool *lost_out, struct err *err)
         ledger_rollback(ledger);
         return ledger_begin(ledger, err) && ledger_savepoint(ledger, err);
     }
-    return run_savepoint(ledger, STATEMENT_SAVEPOINT_BACK, "ROLLBACK TO part", err);
+    return ledger_run(ledger, err, "ROLLBACK TO part");
 }

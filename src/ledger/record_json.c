@@ -60,7 +60,7 @@ void record_json_close(struct record_json *json)
 }
 
 /* The statement with its one parameter, before its first row. */
-static sqlite3_stmt *ask(struct record_json *json, unsigned which, struct bytes text)
+static sqlite3_stmt *json_ask(struct record_json *json, unsigned which, struct bytes text)
 {
     sqlite3_stmt *statement = json->statements[which];
 
@@ -102,7 +102,7 @@ static struct bytes read_text(struct record_json *json, const char *text)
         const char *zero = find_zero(at, end);
         char *piece = mem_print("\"%.*s\"", (int)(zero - at), at);
         sqlite3_stmt *row =
-            ask(json, READ_TEXT, (struct bytes){.at = piece, .size = (int64_t)strlen(piece)});
+            json_ask(json, READ_TEXT, (struct bytes){.at = piece, .size = (int64_t)strlen(piece)});
 
         free(piece);
         if (sqlite3_step(row) == SQLITE_ROW) {
@@ -121,7 +121,7 @@ static struct bytes read_text(struct record_json *json, const char *text)
 }
 
 /* `text`: JSON, or "" for NULL. */
-static struct bytes read_value(struct record_json *json, const char *text)
+static struct bytes json_value(struct record_json *json, const char *text)
 {
     if (text[0] == '\0' || strcmp(text, "null") == 0) {
         return (struct bytes){.size = -1};
@@ -165,7 +165,7 @@ static bool read_headers(struct record_json *json, const char *list, struct byte
     while (*at != ']') {
         const char *end = item_end(at + 1);
         char *item = mem_print("%.*s", (int)(end - at - 1), at + 1);
-        struct bytes text = read_value(json, item);
+        struct bytes text = json_value(json, item);
 
         free(item);
         if (is_value) {
@@ -185,7 +185,7 @@ static bool read_headers(struct record_json *json, const char *list, struct byte
                                 "take turns in `headers`");
 }
 
-static bool read_number(sqlite3_stmt *row, int column, const char *name, int64_t *number_out,
+static bool json_number(sqlite3_stmt *row, int column, const char *name, int64_t *number_out,
                         struct err *err)
 {
     int type = sqlite3_column_type(row, column);
@@ -248,15 +248,15 @@ static bool read_row(struct record_json *json, sqlite3_stmt *row, struct bytes t
     if (headers[0] != '\0' && headers[0] != '[') {
         return err_set(err, ERR_FAILED, 0, "`headers` is no list");
     }
-    line->key = read_value(json, ledger_text(row, KEY));
-    line->value = read_value(json, ledger_text(row, VALUE));
+    line->key = json_value(json, ledger_text(row, KEY));
+    line->value = json_value(json, ledger_text(row, VALUE));
     line->is_json = strchr("{[", ledger_text(row, VALUE)[0]) != NULL;
     line->unknown =
         arena_copy(&json->bytes, ledger_text(row, UNKNOWN), strlen(ledger_text(row, UNKNOWN)));
     line->is_timeless = sqlite3_column_int64(row, TIME) < 0;
-    return read_number(row, PARTITION, "partition", &line->partition, err) &&
-           read_number(row, OFFSET, "offset", &line->offset, err) &&
-           read_number(row, TIME, "ts", &line->timestamp_ms, err) &&
+    return json_number(row, PARTITION, "partition", &line->partition, err) &&
+           json_number(row, OFFSET, "offset", &line->offset, err) &&
+           json_number(row, TIME, "ts", &line->timestamp_ms, err) &&
            (headers[0] == '\0' || read_headers(json, headers, &line->headers, err));
 }
 
@@ -264,7 +264,7 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
                       struct err *err)
 {
     struct bytes text = trimmed(line);
-    sqlite3_stmt *row = ask(json, READ, text);
+    sqlite3_stmt *row = json_ask(json, READ, text);
     struct record_line record = {.headers.size = -1};
     bool ok;
 
@@ -291,7 +291,7 @@ static bool write_text(struct record_json *json, const char *before, struct byte
         fputs("null", out);
         return true;
     }
-    row = ask(json, WRITE_TEXT, text);
+    row = json_ask(json, WRITE_TEXT, text);
     if (sqlite3_step(row) != SQLITE_ROW) {
         return ledger_error(json->ledger, err, "cannot write JSON");
     }
@@ -299,12 +299,12 @@ static bool write_text(struct record_json *json, const char *before, struct byte
     return true;
 }
 
-static struct bytes text_of(const char *text)
+static struct bytes text_bytes(const char *text)
 {
     return (struct bytes){.at = text, .size = (int64_t)strlen(text)};
 }
 
-static bool is_named(struct bytes name, const char *header)
+static bool header_is(struct bytes name, const char *header)
 {
     return name.size == (int64_t)strlen(header) && memcmp(name.at, header, (size_t)name.size) == 0;
 }
@@ -321,15 +321,15 @@ static bool write_headers(struct record_json *json, const struct outbox_record *
     bool ok = true;
 
     while (ok && packed_headers_take(&rest, &name, &value)) {
-        if (!is_named(name, PROVENANCE_HEADER) &&
-            !(record->reason != NULL && rest.size == 0 && is_named(name, INPUT_HEADER))) {
+        if (!header_is(name, PROVENANCE_HEADER) &&
+            !(record->reason != NULL && rest.size == 0 && header_is(name, INPUT_HEADER))) {
             ok = write_text(json, before, name, out, err) && write_text(json, ",", value, out, err);
             before = ",";
         }
     }
     if (ok && record->reason != NULL) {
-        ok = write_text(json, before, text_of(REASON_HEADER), out, err) &&
-             write_text(json, ",", text_of(record->reason), out, err);
+        ok = write_text(json, before, text_bytes(REASON_HEADER), out, err) &&
+             write_text(json, ",", text_bytes(record->reason), out, err);
         before = ",";
     }
     if (strcmp(before, ",") == 0) {
@@ -341,7 +341,7 @@ static bool write_headers(struct record_json *json, const struct outbox_record *
 bool record_json_write(struct record_json *json, const char *topic,
                        const struct outbox_record *record, FILE *out, struct err *err)
 {
-    bool ok = write_text(json, "{\"topic\":", text_of(topic), out, err);
+    bool ok = write_text(json, "{\"topic\":", text_bytes(topic), out, err);
 
     if (record->partition != OUTBOX_BY_KEY && record->reason == NULL) {
         fprintf(out, ",\"partition\":%" PRId32, record->partition);

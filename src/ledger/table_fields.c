@@ -15,11 +15,6 @@ enum {
     SHOWN_MAX = 400,   /* bytes of names in a message */
 };
 
-/* Columns that get a field of the value. */
-static const char COLUMNS_SQL[] =
-    "SELECT name FROM pragma_table_info(?) WHERE pk = 0 AND lower(name) NOT IN ('kafka_topic', "
-    "'kafka_partition', 'kafka_offset', 'kafka_timestamp', 'kafka_key', 'kafka_value')";
-
 struct columns {
     char **names; /* of which no field was found yet */
     size_t count;
@@ -27,7 +22,7 @@ struct columns {
     bool is_spelt; /* one has a field's name, but for capitals and underscores */
 };
 
-static yyjson_doc *row_of(const struct input_record *record)
+static yyjson_doc *record_row(const struct input_record *record)
 {
     char *text = user_sql_row_text(&record->value);
     yyjson_doc *doc = text == NULL ? NULL : yyjson_read(text, strlen(text), 0);
@@ -75,7 +70,7 @@ static char *names_of(yyjson_val *row)
 
 char *user_sql_field_names(const struct input_record *record)
 {
-    yyjson_doc *doc = row_of(record);
+    yyjson_doc *doc = record_row(record);
     char *names = names_of(yyjson_doc_get_root(doc));
 
     yyjson_doc_free(doc);
@@ -84,26 +79,24 @@ char *user_sql_field_names(const struct input_record *record)
 
 /* ---- a batch ---- */
 
+/* Those that get a field of the value. */
 static bool columns_read(struct ledger *ledger, const char *table, struct columns *columns,
                          struct err *err)
 {
-    sqlite3_stmt *rows = NULL;
-    bool row = false;
-    bool ok;
+    sqlite3_stmt *row = ledger_rows(
+        ledger, err,
+        "SELECT name FROM pragma_table_info(?) WHERE pk = 0 AND lower(name) NOT IN " KAFKA_COLUMNS,
+        table);
+    bool ok = true;
 
-    if (sqlite3_prepare_v2(ledger->db, COLUMNS_SQL, -1, &rows, NULL) != SQLITE_OK) {
-        return ledger_error(ledger, err, "cannot read the schema");
-    }
-    ledger_bind_text(rows, 1, table);
-    while ((ok = ledger_step(ledger, rows, &row, err)) && row) {
-        const char *name = ledger_text(rows, 0);
+    while (ledger_next(ledger, row, &ok, err)) {
+        const char *name = ledger_text(row, 0);
 
         if (!user_sql_is_envelope_name(name, strlen(name))) {
             columns->names = mem_grow(columns->names, columns->count + 1, sizeof(*columns->names));
             columns->names[columns->count++] = mem_text(name);
         }
     }
-    sqlite3_finalize(rows);
     return ok;
 }
 
@@ -160,7 +153,7 @@ bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run, 
     *complaint_out = NULL;
     for (size_t i = from; i < until && looked < SAMPLE_MAX && columns.count > 0; i++) {
         const struct input_record *record = &run->records->items[i];
-        yyjson_doc *doc = record->place == RECORD_IN_BATCH ? row_of(record) : NULL;
+        yyjson_doc *doc = record->place == RECORD_IN_BATCH ? record_row(record) : NULL;
 
         if (yyjson_obj_size(yyjson_doc_get_root(doc)) == 0) {
             yyjson_doc_free(doc);

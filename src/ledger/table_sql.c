@@ -2,8 +2,6 @@
  * how the rows are written (user_sql_fill.c puts it together). It reads `batch_changes`. */
 #include "ledger/user_sql_internal.h"
 
-#include "base/mem.h"
-
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -31,7 +29,7 @@ static const char KEYS_SQL[] =
     "SELECT printf('SELECT \"%w\", %Q FROM \"%w\" WHERE \"%w\" >= ''{'' AND \"%w\" < ''|'' LIMIT "
     "100', name, name, ?1, name, name) FROM pragma_table_info(?1) WHERE pk = 1";
 
-static sqlite3_stmt *ask(sqlite3 *db, const char *sql, const char *table)
+static sqlite3_stmt *table_ask(sqlite3 *db, const char *sql, const char *table)
 {
     sqlite3_stmt *row = NULL;
 
@@ -46,9 +44,9 @@ static sqlite3_stmt *ask(sqlite3 *db, const char *sql, const char *table)
 }
 
 /* False: no, or there is no such table. */
-static bool tells(sqlite3 *db, const char *sql, const char *table)
+static bool table_tells(sqlite3 *db, const char *sql, const char *table)
 {
-    sqlite3_stmt *row = ask(db, sql, table);
+    sqlite3_stmt *row = table_ask(db, sql, table);
     bool yes = row != NULL && sqlite3_column_int(row, 0) != 0;
 
     sqlite3_finalize(row);
@@ -67,9 +65,9 @@ static bool has_field(const char *json, const char *name)
 /* Versions before key_field() wrote the whole key, such as {"id":1}. */
 static bool has_whole_keys(sqlite3 *db, const char *table)
 {
-    sqlite3_stmt *made = ask(db, KEYS_SQL, table);
+    sqlite3_stmt *made = table_ask(db, KEYS_SQL, table);
     sqlite3_stmt *keys =
-        made == NULL ? NULL : ask(db, (const char *)sqlite3_column_text(made, 0), table);
+        made == NULL ? NULL : table_ask(db, (const char *)sqlite3_column_text(made, 0), table);
     bool yes = false;
 
     for (bool row = keys != NULL; row && !yes; row = sqlite3_step(keys) == SQLITE_ROW) {
@@ -98,14 +96,14 @@ static bool makes_unique_index(const char *text)
 void table_facts_read(struct ledger *ledger, const char *text, sqlite3 *defined, const char *table,
                       struct table_facts *facts_out)
 {
-    bool is_there = ledger != NULL && tells(ledger->db, IS_THERE_SQL, table);
+    bool is_there = ledger != NULL && table_tells(ledger->db, IS_THERE_SQL, table);
 
     *facts_out = (struct table_facts){
-        .is_unique = makes_unique_index(text) || tells(defined, UNIQUE_SQL, table) ||
-                     (is_there && tells(ledger->db, UNIQUE_SQL, table)),
+        .is_unique = makes_unique_index(text) || table_tells(defined, UNIQUE_SQL, table) ||
+                     (is_there && table_tells(ledger->db, UNIQUE_SQL, table)),
         .has_whole_keys = is_there && has_whole_keys(ledger->db, table),
-        .has_origin = tells(defined, ORIGIN_SQL, table),
-        .has_topic = tells(defined, TOPIC_SQL, table),
+        .has_origin = table_tells(defined, ORIGIN_SQL, table),
+        .has_topic = table_tells(defined, TOPIC_SQL, table),
     };
 }
 

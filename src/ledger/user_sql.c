@@ -251,18 +251,22 @@ static bool check_kind(const struct user_sql *sql, struct sql_piece statement, s
                            (int)(first.end - first.at), first.at);
 }
 
-static bool prepare(struct user_sql *sql, struct sql_piece statement, struct err *err)
+static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, struct err *err)
 {
     struct user_statement *added;
     sqlite3_stmt *prepared = NULL;
+    int code;
 
     if (!check_kind(sql, statement, err)) {
         return false;
     }
     sql->changes_tables = false;
     sql->refusal[0] = '\0';
-    if (sqlite3_prepare_v3(sql->ledger->db, statement.at, (int)(statement.end - statement.at),
-                           SQLITE_PREPARE_PERSISTENT, &prepared, NULL) != SQLITE_OK) {
+    sql->phase = USER_SQL_RUNNING;
+    code = sqlite3_prepare_v3(sql->ledger->db, statement.at, (int)(statement.end - statement.at),
+                              SQLITE_PREPARE_PERSISTENT, &prepared, NULL);
+    sql->phase = USER_SQL_OFF;
+    if (code != SQLITE_OK) {
         return user_sql_error(sql, ERR_SETTINGS, statement, err);
     }
     if (sqlite3_stmt_readonly(prepared) != 0 && !sql->changes_tables) {
@@ -284,7 +288,7 @@ static bool prepare(struct user_sql *sql, struct sql_piece statement, struct err
 }
 
 /* [txn] In the order of the text, so that each statement sees the tables made before it. */
-static bool compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
+static bool compile_text(struct user_sql *sql, int64_t wall_ms, struct err *err)
 {
     const char *at = sql->text;
     struct sql_piece statement = sql_foreign(at);
@@ -295,16 +299,11 @@ static bool compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
                                "UTF-8");
     }
     while (statement = sql_statement(&at), statement.at < statement.end) {
-        const char *first = statement.at;
-        bool creates = sql_is(sql_token(&first), "CREATE");
-
-        sql->phase = creates ? USER_SQL_CREATING : USER_SQL_RUNNING;
-        if (!(creates ? user_sql_create(sql, statement, wall_ms, err)
-                      : prepare(sql, statement, err))) {
+        if (!(sql_begins(statement, "CREATE") ? user_sql_create(sql, statement, wall_ms, err)
+                                              : prepare_statement(sql, statement, err))) {
             return false;
         }
     }
-    sql->phase = USER_SQL_OFF;
     return true;
 }
 
@@ -341,9 +340,8 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     }
     sqlite3_set_authorizer(ledger->db, authorize, sql);
     sqlite3_progress_handler(ledger->db, LOOK_EVERY, look_at_clock, sql);
-    ok = compile(sql, wall_ms, err) && ledger_commit(ledger, err);
+    ok = compile_text(sql, wall_ms, err) && ledger_commit(ledger, err);
     if (!ok) {
-        sql->phase = USER_SQL_OFF;
         ledger_rollback(ledger);
         user_sql_close(sql);
         return false;
@@ -413,7 +411,7 @@ void user_sql_drop_asides(struct user_sql_run *run)
 }
 
 /* Before the first statement every record is in the batch, but those given up. */
-static void begin(struct user_sql *sql, struct user_sql_run *run)
+static void run_begin(struct user_sql *sql, struct user_sql_run *run)
 {
     outbox_clear(run->outbox);
     forget_asides(run);
@@ -430,8 +428,8 @@ static void begin(struct user_sql *sql, struct user_sql_run *run)
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
 }
 
-static bool fail(struct user_sql *sql, const struct user_statement *statement, int code,
-                 struct err *err)
+static bool run_fail(struct user_sql *sql, const struct user_statement *statement, int code,
+                     struct err *err)
 {
     const char *why = NULL;
 
@@ -477,7 +475,7 @@ static bool run_statement(struct user_sql *sql, const struct user_statement *sta
         code = sqlite3_step(statement->prepared);
     } while (code == SQLITE_ROW); /* of RETURNING */
     if (code != SQLITE_DONE) {
-        fail(sql, statement, code, err);
+        run_fail(sql, statement, code, err);
         sqlite3_reset(statement->prepared);
         return false;
     }
@@ -505,7 +503,7 @@ bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *er
 
     assert(sql->ledger->in_transaction && run->first <= run->limit);
     assert(run->limit <= run->records->count);
-    begin(sql, run);
+    run_begin(sql, run);
     /* A library without memory statistics (SQLITE_CONFIG_MEMSTATUS) ignores this in silence. */
     sqlite3_hard_heap_limit64(run->memory_max);
     for (size_t i = 0; ok && i < sql->count; i++) {

@@ -16,21 +16,8 @@
 #include <string.h>
 #include <yyjson.h>
 
-enum {
-    TOPIC,
-    PARTITION,
-    OFFSET,
-    TIMESTAMP,
-    KEY,
-    VALUE,
-    KAFKA_KEY,
-    KAFKA_VALUE,
-    IS_LAST,
-};
-
-static const char COLUMNS[] =
-    "CREATE TABLE batch_changes (topic TEXT, partition INTEGER, offset INTEGER, timestamp INTEGER, "
-    "key TEXT, value TEXT, kafka_key TEXT, kafka_value TEXT, is_last INTEGER)";
+/* Behind a record's topic, partition, offset and timestamp. */
+enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST };
 
 struct change {
     int64_t time_ms; /* the latest timestamp of its partition so far */
@@ -111,7 +98,7 @@ static bool is_change_record(yyjson_val *value)
 }
 
 /* The text of a value, as a column or a key has it; NULL = null. The caller frees it. */
-static char *text_of(yyjson_val *value)
+static char *field_text(yyjson_val *value)
 {
     if (value == NULL || yyjson_is_null(value)) {
         return NULL;
@@ -138,8 +125,9 @@ static void content_read(const struct bytes *bytes, struct content *content)
                     : yyjson_obj_get(inner, "after"); /* MongoDB's is a text with JSON in it */
     }
     free(content->text);
-    *content = (struct content){
-        .is_known = true, .is_whole = inner == root, .text = inner == root ? NULL : text_of(inner)};
+    *content = (struct content){.is_known = true,
+                                .is_whole = inner == root,
+                                .text = inner == root ? NULL : field_text(inner)};
     yyjson_doc_free(doc);
 }
 
@@ -244,15 +232,6 @@ static void mark_last(struct changes_cursor *cursor)
 
 /* ---- the table ---- */
 
-static int changes_connect(sqlite3 *db, void *sql, int argc, const char *const *argv,
-                           sqlite3_vtab **table_out, char **error_out)
-{
-    (void)argc;
-    (void)argv;
-    (void)error_out;
-    return user_table_connect(db, sql, COLUMNS, table_out);
-}
-
 /* The plan's number says whether `is_last` is read. */
 static int changes_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 {
@@ -317,59 +296,28 @@ static int changes_eof(sqlite3_vtab_cursor *base)
     return cursor->at >= cursor->count;
 }
 
-static void give_content(sqlite3_context *context, const struct input_record *record,
-                         const struct bytes *bytes, struct content *content)
-{
-    if (!content->is_known) {
-        content_read(bytes, content);
-    }
-    if (content->is_whole) {
-        user_table_give_text(context, record, bytes);
-    } else {
-        sqlite3_result_text(context, content->text, -1, SQLITE_TRANSIENT);
-    }
-}
-
 static int changes_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
-    const struct user_sql_run *run = cursor->sql->run;
     const struct change *change = &cursor->changes[cursor->at];
-    struct input_record *record = &run->records->items[change->record];
-    const struct range *range = &run->batch->ranges[record->range];
+    struct input_record *record = &cursor->sql->run->records->items[change->record];
+    struct content *content = column == KEY     ? &cursor->key
+                              : column == VALUE ? &cursor->value
+                                                : NULL;
 
-    cursor->sql->last = record;
-    switch (column) {
-    case TOPIC:
-        sqlite3_result_text(context, run->batch->definition.inputs[range->input].topic, -1,
-                            SQLITE_STATIC);
-        break;
-    case PARTITION:
-        sqlite3_result_int(context, range->partition);
-        break;
-    case OFFSET:
-        sqlite3_result_int64(context, record->offset);
-        break;
-    case TIMESTAMP:
-        sqlite3_result_int64(context, record->timestamp_ms);
-        break;
-    case KEY:
-        give_content(context, record, &record->key, &cursor->key);
-        break;
-    case VALUE:
-        give_content(context, record, &record->value, &cursor->value);
-        break;
-    case KAFKA_KEY:
-        user_table_give_text(context, record, &record->key);
-        break;
-    case KAFKA_VALUE:
-        user_table_give_text(context, record, &record->value);
-        break;
-    case IS_LAST:
+    if (content != NULL && !content->is_known) {
+        content_read(column == KEY ? &record->key : &record->value, content);
+    }
+    if (content != NULL && !content->is_whole) {
+        cursor->sql->last = record;
+        sqlite3_result_text(context, content->text, -1, SQLITE_TRANSIENT);
+    } else if (column == IS_LAST) {
         sqlite3_result_int(context, change->is_last);
-        break;
-    default:
-        break;
+    } else {
+        user_table_give(context, cursor->sql, record,
+                        column == KAFKA_KEY     ? BATCH_KEY
+                        : column == KAFKA_VALUE ? BATCH_VALUE
+                                                : (enum batch_column)column);
     }
     return SQLITE_OK;
 }
@@ -441,7 +389,7 @@ static void key_field_function(sqlite3_context *context, int argc, sqlite3_value
 bool user_sql_changes_add(struct user_sql *sql)
 {
     static const sqlite3_module CHANGES = {
-        .xConnect = changes_connect,
+        .xConnect = user_table_connect,
         .xBestIndex = changes_best_index,
         .xDisconnect = user_table_disconnect,
         .xOpen = changes_open,

@@ -29,8 +29,7 @@ static const char NEW_TABLE[] = " (\n    kafka_topic TEXT NOT NULL,\n"
  * the column; with the offset in its primary key each record is a row of its own. table_info leaves
  * out generated columns. */
 static const char COLUMNS_SQL[] =
-    "WITH t AS (SELECT *, CASE WHEN lower(name) IN ('kafka_topic', 'kafka_partition', "
-    "'kafka_offset', 'kafka_timestamp', 'kafka_key', 'kafka_value') THEN substr(lower(name), 7) "
+    "WITH t AS (SELECT *, CASE WHEN lower(name) IN " KAFKA_COLUMNS " THEN substr(lower(name), 7) "
     "END AS part FROM pragma_table_info(?1)) "
     "SELECT name, part, upper(type), \"notnull\", dflt_value, "
     "(SELECT strict FROM pragma_table_list(?1)), "
@@ -60,7 +59,7 @@ struct table {
 
 /* ---- names ---- */
 
-static bool is_plain(const char *name)
+static bool name_is_plain(const char *name)
 {
     size_t size = strlen(name);
 
@@ -74,7 +73,7 @@ static bool is_plain(const char *name)
 
 static char *quoted(const char *name)
 {
-    bool plain = is_plain(name) && sqlite3_keyword_check(name, (int)strlen(name)) == 0;
+    bool plain = name_is_plain(name) && sqlite3_keyword_check(name, (int)strlen(name)) == 0;
 
     return sqlite3_mprintf(plain ? "%s" : "\"%w\"", name);
 }
@@ -90,7 +89,7 @@ struct column {
     char *source;  /* what it gets of the record */
 };
 
-static bool is_integer(const struct column *column)
+static bool column_is_integer(const struct column *column)
 {
     return column->is_strict &&
            (strcmp(column->type, "INTEGER") == 0 || strcmp(column->type, "INT") == 0);
@@ -122,7 +121,7 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
     }
     column->is_field = column->part == NULL;
     column->source = !column->is_field ? sqlite3_mprintf("%s", column->part)
-                     : is_plain(column->name)
+                     : name_is_plain(column->name)
                          ? sqlite3_mprintf("%s ->> '%q'", of, column->name)
                          : sqlite3_mprintf("%s ->> %Q", of, ledger_text(row, PATH));
     column->source =
@@ -141,7 +140,7 @@ static void add_checks(sqlite3_str *checks, const struct column *column)
     if (column->is_required) {
         sqlite3_str_appendf(checks, "    WHEN %s IS NULL THEN '%q: missing'\n", source, label);
     }
-    if (is_integer(column)) {
+    if (column_is_integer(column)) {
         sqlite3_str_appendf(checks, "    WHEN CAST(%s AS INTEGER) <> %s THEN '%q: no integer'\n",
                             source, source, label);
     } else if (column->is_strict && strcmp(column->type, "REAL") == 0) {
@@ -153,9 +152,9 @@ static void add_checks(sqlite3_str *checks, const struct column *column)
 }
 
 /* Rows are found by the key, so that is converted here and not by the table. */
-static char *value_of(const struct column *column)
+static char *column_value(const struct column *column)
 {
-    if (column->in_key && is_integer(column)) {
+    if (column->in_key && column_is_integer(column)) {
         return sqlite3_mprintf("CAST(%s AS INTEGER)", column->source);
     }
     if (column->is_strict && strcmp(column->type, "BLOB") == 0) {
@@ -166,7 +165,7 @@ static char *value_of(const struct column *column)
                : sqlite3_mprintf("ifnull(%s, %s)", column->source, column->fallback);
 }
 
-static void add_item(sqlite3_str *list, const char *item)
+static void piece_add(sqlite3_str *list, const char *item)
 {
     sqlite3_str_appendf(list, "%s%s", sqlite3_str_length(list) > 0 ? ", " : "", item);
 }
@@ -179,19 +178,19 @@ static void add_column(struct table *table, sqlite3_stmt *row)
 
     read_column(table, row, &column);
     name = quoted(column.name);
-    value = value_of(&column);
-    add_item(table->pieces[NAMES], name);
-    add_item(table->pieces[VALUES], value);
+    value = column_value(&column);
+    piece_add(table->pieces[NAMES], name);
+    piece_add(table->pieces[VALUES], value);
     if (column.in_key) {
-        add_item(table->pieces[KEY_NAMES], name);
-        add_item(table->pieces[KEY_VALUES], value);
+        piece_add(table->pieces[KEY_NAMES], name);
+        piece_add(table->pieces[KEY_VALUES], value);
         add_checks(table->pieces[KEY_CHECKS], &column);
         table->has_key_fields |= column.is_field;
         table->keys++;
     } else {
         char *update = sqlite3_mprintf("%s = excluded.%s", name, name);
 
-        add_item(table->pieces[UPDATES], update);
+        piece_add(table->pieces[UPDATES], update);
         add_checks(table->pieces[VALUE_CHECKS], &column);
         table->has_value_fields |= column.is_field;
         table->needs_value |= column.is_field && column.is_required;
@@ -244,7 +243,7 @@ static void table_deinit(struct table *table)
     sqlite3_free(table->name);
 }
 
-static const char *piece(const struct table *table, enum piece piece)
+static const char *piece_text(const struct table *table, enum piece piece)
 {
     return sqlite3_str_value(table->pieces[piece]); /* NULL = empty, which is printed so */
 }
@@ -263,11 +262,11 @@ static void add_json_check(sqlite3_str *sql, const char *part)
                         part, part, part, part, part, part, part);
 }
 
-static void add_set_aside(sqlite3_str *sql, const struct table *table, const char *where)
+static void write_set_aside(sqlite3_str *sql, const struct table *table, const char *where)
 {
     bool is_keyed = table->keys > 0;
 
-    if (!is_keyed && !table->has_value_fields && piece(table, VALUE_CHECKS) == NULL) {
+    if (!is_keyed && !table->has_value_fields && piece_text(table, VALUE_CHECKS) == NULL) {
         return; /* any record fits */
     }
     sqlite3_str_appendall(sql,
@@ -279,7 +278,7 @@ static void add_set_aside(sqlite3_str *sql, const struct table *table, const cha
         sqlite3_str_appendall(sql, "    WHEN key IS NULL THEN 'key: missing'\n");
         add_json_check(sql, "key");
     }
-    sqlite3_str_appendf(sql, "%s", piece(table, KEY_CHECKS));
+    sqlite3_str_appendf(sql, "%s", piece_text(table, KEY_CHECKS));
     if (is_keyed || table->has_value_fields) {
         sqlite3_str_appendf(sql, "    WHEN value IS NULL THEN %s\n",
                             is_keyed || !table->needs_value ? "NULL" : "'value: missing'");
@@ -289,12 +288,12 @@ static void add_set_aside(sqlite3_str *sql, const struct table *table, const cha
     }
     sqlite3_str_appendf(sql,
                         "%s    END AS reason FROM batch_changes%s)\nWHERE reason IS NOT NULL;\n\n",
-                        piece(table, VALUE_CHECKS), where);
+                        piece_text(table, VALUE_CHECKS), where);
 }
 
 /* SQLite judges by the first column of a list whether it can use the index for all of them; with a
  * constant there it can. */
-static void add_delete(sqlite3_str *sql, const struct table *table, const char *where)
+static void write_delete(sqlite3_str *sql, const struct table *table, const char *where)
 {
     bool is_list = table->keys > 1;
 
@@ -302,29 +301,30 @@ static void add_delete(sqlite3_str *sql, const struct table *table, const char *
                         "-- A record without a value deletes its row.\n"
                         "DELETE FROM %s WHERE %s%s%s IN\n"
                         "    (SELECT %s%s FROM batch_changes%s %s value IS NULL);\n\n",
-                        table->name, is_list ? "(1, " : "", piece(table, KEY_NAMES),
-                        is_list ? ")" : "", is_list ? "1, " : "", piece(table, KEY_VALUES), where,
-                        where[0] == '\0' ? "WHERE" : "AND");
+                        table->name, is_list ? "(1, " : "", piece_text(table, KEY_NAMES),
+                        is_list ? ")" : "", is_list ? "1, " : "", piece_text(table, KEY_VALUES),
+                        where, where[0] == '\0' ? "WHERE" : "AND");
 }
 
 /* `where`: which records are the table's. */
-static void add_statements(sqlite3_str *sql, const struct table *table, const char *where)
+static void write_statements(sqlite3_str *sql, const struct table *table, const char *where)
 {
-    add_set_aside(sql, table, where);
+    write_set_aside(sql, table, where);
     if (table->keys == 0) {
         sqlite3_str_appendf(sql, "INSERT INTO %s (%s)\nSELECT %s FROM batch_changes%s;\n",
-                            table->name, piece(table, NAMES), piece(table, VALUES), where);
+                            table->name, piece_text(table, NAMES), piece_text(table, VALUES),
+                            where);
         return;
     }
-    add_delete(sql, table, where);
+    write_delete(sql, table, where);
     table_add_insert(sql, &table->facts,
                      &(struct table_insert){.table = table->name,
-                                            .names = piece(table, NAMES),
-                                            .values = piece(table, VALUES),
-                                            .key_names = piece(table, KEY_NAMES),
-                                            .key_values = piece(table, KEY_VALUES),
+                                            .names = piece_text(table, NAMES),
+                                            .values = piece_text(table, VALUES),
+                                            .key_names = piece_text(table, KEY_NAMES),
+                                            .key_values = piece_text(table, KEY_VALUES),
                                             .keys = table->keys,
-                                            .updates = piece(table, UPDATES),
+                                            .updates = piece_text(table, UPDATES),
                                             .where = where});
 }
 
@@ -339,10 +339,9 @@ static bool find_in_text(const struct user_sql_text *text, const char *table,
     struct sql_piece statement;
 
     while (statement = sql_statement(&at), statement.at < statement.end) {
-        const char *first = statement.at;
         struct sql_create create;
 
-        if (!sql_is(sql_token(&first), "CREATE")) {
+        if (!sql_begins(statement, "CREATE")) {
             return err_set(err, ERR_SETTINGS, 0,
                            "%s:%d: with output.table the file has CREATE statements only: leave "
                            "out output.table, or this statement",
@@ -404,7 +403,7 @@ static bool add_target(sqlite3_str *sql, struct ledger *ledger, const struct use
     }
     ok = ok && table_read(&table, ledger, text->text, target->table, definition, err);
     if (ok) {
-        add_statements(sql, &table, where);
+        write_statements(sql, &table, where);
     }
     table_deinit(&table);
     free(other);

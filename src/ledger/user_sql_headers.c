@@ -14,7 +14,7 @@
 
 /* ---- an object of JSON ---- */
 
-static void add_field(char **block, size_t *size, yyjson_val *name, yyjson_val *field)
+static void header_add_field(char **block, size_t *size, yyjson_val *name, yyjson_val *field)
 {
     struct bytes value = {.size = -1};
     char *written = NULL;
@@ -41,7 +41,7 @@ static bool pack_object(struct bytes text, char **block_out, size_t *size_out)
     bool ok = yyjson_is_obj(object);
 
     for (yyjson_val *name; ok && (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        add_field(block_out, size_out, name, yyjson_obj_iter_get_val(name));
+        header_add_field(block_out, size_out, name, yyjson_obj_iter_get_val(name));
     }
     yyjson_doc_free(doc);
     return ok;
@@ -74,29 +74,32 @@ bool user_sql_headers_read(struct bytes *headers, char **made_out)
 
 /* ---- functions ---- */
 
-static struct bytes bytes_of(sqlite3_value *value)
+struct bytes user_sql_bytes(sqlite3_value *value)
 {
-    const void *at = sqlite3_value_blob(value); /* a number becomes text */
-    int64_t size = sqlite3_value_type(value) == SQLITE_NULL ? -1 : sqlite3_value_bytes(value);
+    const void *at;
 
-    return (struct bytes){.at = at == NULL ? "" : at, .size = size};
+    if (sqlite3_value_type(value) == SQLITE_NULL) {
+        return (struct bytes){.size = -1};
+    }
+    at = sqlite3_value_blob(value); /* a number becomes text */
+    return (struct bytes){.at = at == NULL ? "" : at, .size = sqlite3_value_bytes(value)};
 }
 
-static bool is_same(struct bytes a, struct bytes b)
+static bool bytes_are_same(struct bytes a, struct bytes b)
 {
     return a.size == b.size && (a.size <= 0 || memcmp(a.at, b.at, (size_t)a.size) == 0);
 }
 
 static void header_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-    struct bytes rest = bytes_of(argv[0]);
-    struct bytes wanted = bytes_of(argv[1]);
+    struct bytes rest = user_sql_bytes(argv[0]);
+    struct bytes wanted = user_sql_bytes(argv[1]);
     struct bytes name;
     struct bytes value;
 
     (void)argc;
     while (packed_headers_take(&rest, &name, &value)) {
-        if (!is_same(name, wanted)) {
+        if (!bytes_are_same(name, wanted)) {
             continue;
         }
         if (value.size < 0) {
@@ -109,10 +112,10 @@ static void header_function(sqlite3_context *context, int argc, sqlite3_value **
 }
 
 /* Names stand at odd places among the arguments. */
-static bool is_set(int argc, sqlite3_value **argv, struct bytes name)
+static bool header_is_set(int argc, sqlite3_value **argv, struct bytes name)
 {
     for (int i = 1; i < argc; i += 2) {
-        if (is_same(name, bytes_of(argv[i]))) {
+        if (bytes_are_same(name, user_sql_bytes(argv[i]))) {
             return true;
         }
     }
@@ -121,7 +124,7 @@ static bool is_set(int argc, sqlite3_value **argv, struct bytes name)
 
 static void set_header_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-    struct bytes rest = argc > 0 ? bytes_of(argv[0]) : (struct bytes){.size = -1};
+    struct bytes rest = argc > 0 ? user_sql_bytes(argv[0]) : (struct bytes){.size = -1};
     struct bytes name;
     struct bytes value;
     char *made = NULL;
@@ -135,14 +138,14 @@ static void set_header_function(sqlite3_context *context, int argc, sqlite3_valu
         return;
     }
     while (packed_headers_take(&rest, &name, &value)) {
-        if (!is_set(argc, argv, name)) {
+        if (!header_is_set(argc, argv, name)) {
             packed_headers_add(&block, &size, name, value);
         }
     }
     for (int i = 1; i < argc; i += 2) {
-        value = bytes_of(argv[i + 1]);
+        value = user_sql_bytes(argv[i + 1]);
         if (value.size >= 0) {
-            packed_headers_add(&block, &size, bytes_of(argv[i]), value);
+            packed_headers_add(&block, &size, user_sql_bytes(argv[i]), value);
         }
     }
     free(made);

@@ -44,16 +44,27 @@ struct user_sql {
 /* Adds the tables `batch`, `output` and `set_aside`, and the functions. */
 MUST_CHECK bool user_sql_add_tables(struct user_sql *sql, struct err *err);
 
-/* What the tables of the program have in common: SQLite's callbacks for them. `columns`: a CREATE
- * TABLE statement. */
+/* What the tables of the program have in common: SQLite's callbacks for them. */
 struct user_sql *user_table_sql(sqlite3_vtab *table);
-int user_table_connect(sqlite3 *db, void *arg, const char *columns, sqlite3_vtab **table_out);
+int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
+                       sqlite3_vtab **table_out, char **error_out);
 int user_table_disconnect(sqlite3_vtab *table);
 int user_table_best_index(sqlite3_vtab *table, sqlite3_index_info *info);
 
-/* Gives `bytes` of the record, without a copy. */
-void user_table_give_text(sqlite3_context *context, const struct input_record *record,
-                          const struct bytes *bytes);
+/* The columns of `batch`. */
+enum batch_column {
+    BATCH_TOPIC,
+    BATCH_PARTITION,
+    BATCH_OFFSET,
+    BATCH_TIMESTAMP,
+    BATCH_KEY,
+    BATCH_VALUE,
+    BATCH_HEADERS,
+};
+
+/* Gives that column of the record, without a copy. */
+void user_table_give(sqlite3_context *context, struct user_sql *sql, struct input_record *record,
+                     enum batch_column column);
 
 /* ---- user_sql_changes.c ---- */
 
@@ -67,6 +78,11 @@ char *user_sql_row_text(const struct bytes *bytes);
 bool user_sql_is_envelope_name(const char *name, size_t size);
 
 /* ---- table_sql.c ---- */
+
+/* The columns of a table that get a part of the record itself. */
+#define KAFKA_COLUMNS                                                                              \
+    "('kafka_topic', 'kafka_partition', 'kafka_offset', 'kafka_timestamp', 'kafka_key', "          \
+    "'kafka_value')"
 
 /* What the SQL of output.table must know of a table besides its columns. */
 struct table_facts {
@@ -98,6 +114,9 @@ void table_add_insert(sqlite3_str *sql, const struct table_facts *facts,
                       const struct table_insert *insert);
 
 /* ---- user_sql_headers.c ---- */
+
+/* The bytes of a text or blob; a number becomes text. */
+struct bytes user_sql_bytes(sqlite3_value *value);
 
 /* Adds header() and set_header(). False: SQLite had no memory. */
 MUST_CHECK bool user_sql_headers_add(sqlite3 *db);

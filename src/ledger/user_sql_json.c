@@ -78,7 +78,7 @@ static bool is_deep(const char *text, size_t size)
     return depth > DEPTH_MAX;
 }
 
-static void parse(struct user_sql_json *json, const char *text, size_t size)
+static void json_parse(struct user_sql_json *json, const char *text, size_t size)
 {
     if (size >= json->room) {
         json->room = size + 1;
@@ -95,8 +95,7 @@ static void parse(struct user_sql_json *json, const char *text, size_t size)
     }
 }
 
-/* NULL: SQLite must read it. */
-static yyjson_val *root_of(struct user_sql_json *json, sqlite3_value *value)
+yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value)
 {
     const char *text;
     size_t size;
@@ -110,14 +109,9 @@ static yyjson_val *root_of(struct user_sql_json *json, sqlite3_value *value)
         return NULL; /* there was no memory for it */
     }
     if (json->room == 0 || size != json->size || memcmp(text, json->text, size) != 0) {
-        parse(json, text, size);
+        json_parse(json, text, size);
     }
     return yyjson_doc_get_root(json->doc);
-}
-
-yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value)
-{
-    return root_of(json, value);
 }
 
 /* ---- paths ---- */
@@ -206,8 +200,8 @@ static bool step_to_item(const char **at, yyjson_val **value)
 }
 
 /* A path begins with $. Behind an arrow it may be one name alone. */
-static bool find(const struct json_function *function, yyjson_val *root, sqlite3_value *path,
-                 yyjson_val **found_out)
+static bool json_find(const struct json_function *function, yyjson_val *root, sqlite3_value *path,
+                      yyjson_val **found_out)
 {
     const char *at;
     const char *end;
@@ -237,7 +231,7 @@ static bool find(const struct json_function *function, yyjson_val *root, sqlite3
 
 /* ---- results ---- */
 
-static bool is_integer(yyjson_val *number)
+static bool number_is_whole(yyjson_val *number)
 {
     return strpbrk(yyjson_get_raw(number), ".eE") == NULL;
 }
@@ -250,7 +244,7 @@ static const char *type_of(yyjson_val *value)
     case YYJSON_TYPE_BOOL:
         return yyjson_is_true(value) ? "true" : "false";
     case YYJSON_TYPE_RAW:
-        return is_integer(value) ? "integer" : "real";
+        return number_is_whole(value) ? "integer" : "real";
     case YYJSON_TYPE_STR:
         return "text";
     case YYJSON_TYPE_ARR:
@@ -327,7 +321,7 @@ static void give_integer(sqlite3_context *context, const char *text)
     }
 }
 
-static bool give_text(sqlite3_context *context, yyjson_val *value)
+static bool give_string(sqlite3_context *context, yyjson_val *value)
 {
     size_t size = yyjson_get_len(value);
     char *text;
@@ -352,13 +346,13 @@ static bool give_value(sqlite3_context *context, yyjson_val *value)
         sqlite3_result_int(context, yyjson_is_true(value));
         return true;
     case YYJSON_TYPE_RAW:
-        if (!is_integer(value)) {
+        if (!number_is_whole(value)) {
             return give_real(context, yyjson_get_raw(value));
         }
         give_integer(context, yyjson_get_raw(value));
         return true;
     case YYJSON_TYPE_STR:
-        return give_text(context, value);
+        return give_string(context, value);
     default:
         return give_json(context, value);
     }
@@ -383,12 +377,12 @@ static void ask_sqlite(sqlite3_context *context, int argc, sqlite3_value **argv)
     sqlite3_clear_bindings(function->own);
 }
 
-static bool answer(sqlite3_context *context, int argc, sqlite3_value **argv)
+static bool json_answer(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     const struct json_function *function = sqlite3_user_data(context);
-    yyjson_val *value = root_of(function->json, argv[0]);
+    yyjson_val *value = user_sql_json_root(function->json, argv[0]);
 
-    if (value == NULL || (argc == 2 && !find(function, value, argv[1], &value))) {
+    if (value == NULL || (argc == 2 && !json_find(function, value, argv[1], &value))) {
         return false;
     }
     if (value == NULL) {
@@ -411,9 +405,9 @@ static bool answer(sqlite3_context *context, int argc, sqlite3_value **argv)
     }
 }
 
-static void call(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void json_call(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-    if (!answer(context, argc, argv)) {
+    if (!json_answer(context, argc, argv)) {
         ask_sqlite(context, argc, argv);
     }
 }
@@ -449,7 +443,7 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
         ok =
             sqlite3_prepare_v2(json->db, FUNCTIONS[i].own, -1, &function->own, NULL) == SQLITE_OK &&
             sqlite3_create_function(db, FUNCTIONS[i].name, FUNCTIONS[i].argc,
-                                    flags | FUNCTIONS[i].flags, function, call, NULL,
+                                    flags | FUNCTIONS[i].flags, function, json_call, NULL,
                                     NULL) == SQLITE_OK;
     }
     /* SQLite makes these two tables at their first use. Then the authorizer would refuse it. */

@@ -10,7 +10,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/shell_word.h"
+#include "base/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,9 +18,6 @@
 #include <strings.h>
 
 enum { DEFINITION_SHOWN = 300 }; /* bytes of it in a message */
-
-static const char FIND_SQL[] =
-    "SELECT type, sql FROM sqlite_schema WHERE name = ? COLLATE NOCASE AND sql IS NOT NULL";
 
 /* The ledger's views for people, which give way to a table of the user's. Each exists a second time
  * as oncesink_NAME. */
@@ -43,13 +40,15 @@ static const char *settings_of(const struct user_sql *sql)
     return sql->settings == NULL ? "FILE" : sql->settings;
 }
 
-static bool execute(struct user_sql *sql, struct sql_piece statement, struct err *err)
+static bool create_execute(struct user_sql *sql, struct sql_piece statement, struct err *err)
 {
     char *text = mem_print("%.*s", (int)(statement.end - statement.at), statement.at);
     bool ok;
 
     sql->refusal[0] = '\0';
+    sql->phase = USER_SQL_CREATING;
     ok = sqlite3_exec(sql->ledger->db, text, NULL, NULL, NULL) == SQLITE_OK;
+    sql->phase = USER_SQL_OFF;
     free(text);
     if (!ok && sql->is_stopped) {
         return err_set(err, ERR_STOPPED, 0, "asked to stop while an index was made");
@@ -59,8 +58,8 @@ static bool execute(struct user_sql *sql, struct sql_piece statement, struct err
 
 /* ---- what may be made ---- */
 
-static bool check(const struct user_sql *sql, struct sql_piece statement,
-                  const struct sql_create *create, struct err *err)
+static bool create_check(const struct user_sql *sql, struct sql_piece statement,
+                         const struct sql_create *create, struct err *err)
 {
     const char *at = create->rest.at;
     bool lasting = sql_is(create->kind, "TABLE") || sql_is(create->kind, "INDEX");
@@ -149,21 +148,17 @@ static bool check_columns(const struct user_sql *sql, const struct sql_create *c
 bool user_sql_find(struct ledger *ledger, const char *name, char **type_out, char **text_out,
                    struct err *err)
 {
-    sqlite3_stmt *statement = NULL;
-    bool row = false;
-    bool ok;
+    sqlite3_stmt *row = ledger_rows(ledger, err,
+                                    "SELECT type, sql FROM sqlite_schema "
+                                    "WHERE name = ? COLLATE NOCASE AND sql IS NOT NULL",
+                                    name);
+    bool ok = true;
 
     *type_out = *text_out = NULL;
-    if (sqlite3_prepare_v2(ledger->db, FIND_SQL, -1, &statement, NULL) != SQLITE_OK) {
-        return ledger_error(ledger, err, "cannot read the schema");
+    while (ledger_next(ledger, row, &ok, err)) {
+        *type_out = mem_text(ledger_text(row, 0));
+        *text_out = mem_text(ledger_text(row, 1));
     }
-    ledger_bind_text(statement, 1, name);
-    ok = ledger_step(ledger, statement, &row, err);
-    if (ok && row) {
-        *type_out = mem_text(ledger_text(statement, 0));
-        *text_out = mem_text(ledger_text(statement, 1));
-    }
-    sqlite3_finalize(statement);
     return ok;
 }
 
@@ -172,53 +167,30 @@ static bool give_way(struct user_sql *sql, const char *name, int64_t wall_ms, st
     char *drop = mem_print("DROP VIEW \"%s\"", name);
     bool ok;
 
-    sql->phase = USER_SQL_OFF;
     ok = ledger_exec(sql->ledger, drop, err) &&
          ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err,
                       "the view %s gave way to a table of %s; it is still there as oncesink_%s",
                       name, sql->file, name);
-    sql->phase = USER_SQL_CREATING;
     free(drop);
     return ok;
 }
 
 /* ---- new tables ---- */
 
-/* Where the job has begun anew, the inputs' sums have what it read before, too, and only newer
+/* A table that was dropped is made again without a word from SQLite.
+ *
+ * Where the job has begun anew, the inputs' sums have what it read before, too, and only newer
  * batches are there. */
-static const char READ_SQL[] = "SELECT sum(records) FROM oncesink_input";
-static const char READ_ANEW_SQL[] = "SELECT sum(records) FROM oncesink_batch";
-
-static bool ask(struct ledger *ledger, const char *sql, const char *table, int64_t from,
-                sqlite3_stmt **statement_out, bool *row_out, struct err *err)
-{
-    if (sqlite3_prepare_v2(ledger->db, sql, -1, statement_out, NULL) != SQLITE_OK) {
-        return ledger_error(ledger, err, "cannot read the schema");
-    }
-    if (table != NULL) {
-        ledger_bind_text(*statement_out, 1, table);
-        ledger_bind_integer(*statement_out, 2, from);
-    }
-    return ledger_step(ledger, *statement_out, row_out, err);
-}
-
-/* A table that was dropped is made again without a word from SQLite. */
 static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall_ms,
                            struct err *err)
 {
-    sqlite3_stmt *statement = NULL;
     int64_t records = 0;
     bool anew = false;
-    bool row = false;
     bool ok;
 
-    sql->phase = USER_SQL_OFF;
     ok = ledger_has_begun_anew(sql->ledger, &anew, err) &&
-         ask(sql->ledger, anew ? READ_ANEW_SQL : READ_SQL, NULL, 0, &statement, &row, err);
-    if (ok && row) {
-        records = sqlite3_column_int64(statement, 0);
-    }
-    sqlite3_finalize(statement);
+         (anew ? ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_batch")
+               : ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_input"));
     if (ok && records > 0) {
         log_warning("%s: the table %s is new and empty; the job has already read %" PRId64
                     " records, which won't come into it. To fill it from the beginning: "
@@ -229,7 +201,6 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
                           " records that the job had read before aren't in it",
                           sql->file, table, records);
     }
-    sql->phase = USER_SQL_CREATING;
     return ok;
 }
 
@@ -274,7 +245,6 @@ static bool add_columns(struct user_sql *sql, const char *table, const struct sq
         char *text = mem_print("ALTER TABLE \"%s\" ADD COLUMN %.*s", table,
                                (int)(column.end - column.at), column.at);
 
-        sql->phase = USER_SQL_OFF;
         ok = sqlite3_exec(sql->ledger->db, text, NULL, NULL, NULL) == SQLITE_OK ||
              user_sql_refuse(sql, column.at, err, "the table %s can't get this column: %s", table,
                              sqlite3_errmsg(sql->ledger->db));
@@ -286,50 +256,50 @@ static bool add_columns(struct user_sql *sql, const char *table, const struct sq
             log_notice("%s: the table %s got the column %.*s; older rows have only its default",
                        sql->file, table, (int)(column.end - column.at), column.at);
         }
-        sql->phase = USER_SQL_CREATING;
         free(text);
     }
     return ok;
 }
 
-/* The table's first column behind those of the text that must have a value. */
-static const char NEEDED_SQL[] =
-    "SELECT name FROM pragma_table_xinfo(?) WHERE cid >= ? AND hidden = 0 AND \"notnull\" AND "
-    "dflt_value IS NULL LIMIT 1";
+/* Its first column behind those of the text that must have a value: fills `err`. */
+static bool refuse_column(struct user_sql *sql, struct sql_piece statement, const char *table,
+                          const char *column, struct err *err)
+{
+    char *file = text_shell_word(sql->ledger->path);
+    char *drop = mem_print("ALTER TABLE \"%s\" DROP COLUMN \"%s\"", table, column);
+    char *command = text_shell_word(drop);
+
+    user_sql_refuse(sql, statement.at, err,
+                    "the table %s has one more column, %s, which can't be empty: add it to the "
+                    "text, or drop it: sqlite3 %s %s",
+                    table, column, file, command);
+    free(command);
+    free(drop);
+    free(file);
+    return false;
+}
 
 /* The table has more columns than the text: a person has gone back to an older one. */
 static bool check_more_columns(struct user_sql *sql, struct sql_piece statement, const char *table,
                                const struct sql_columns *old, size_t from, struct err *err)
 {
-    sqlite3_stmt *needed = NULL;
-    bool row = false;
-    bool ok;
+    const struct sql_piece more = {.at = old->items[from].at,
+                                   .end = old->items[old->columns - 1].end};
+    sqlite3_stmt *needed;
+    bool ok = true;
 
-    sql->phase = USER_SQL_OFF;
-    ok = ask(sql->ledger, NEEDED_SQL, table, (int64_t)from, &needed, &row, err);
-    if (ok && row) {
-        char *file = shell_word(sql->ledger->path);
-        char *drop =
-            mem_print("ALTER TABLE \"%s\" DROP COLUMN \"%s\"", table, ledger_text(needed, 0));
-        char *command = shell_word(drop);
-
-        ok = user_sql_refuse(sql, statement.at, err,
-                             "the table %s has one more column, %s, which can't be empty: add it "
-                             "to the text, or drop it: sqlite3 %s %s",
-                             table, ledger_text(needed, 0), file, command);
-        free(command);
-        free(drop);
-        free(file);
-    } else if (ok) {
-        struct sql_piece more = {.at = old->items[from].at,
-                                 .end = old->items[old->columns - 1].end};
-
+    needed = ledger_rows(sql->ledger, err,
+                         "SELECT name FROM pragma_table_xinfo(?) WHERE cid >= ? AND hidden = 0 "
+                         "AND \"notnull\" AND dflt_value IS NULL LIMIT 1",
+                         table, (int64_t)from);
+    while (ledger_next(sql->ledger, needed, &ok, err)) {
+        ok = refuse_column(sql, statement, table, ledger_text(needed, 0), err);
+    }
+    if (ok) {
         log_notice("%s: the table %s has more columns than the text, and new rows have only their "
                    "default: %.*s. INSERT statements must name their columns now",
                    sql->file, table, (int)(more.end - more.at), more.at);
     }
-    sqlite3_finalize(needed);
-    sql->phase = USER_SQL_CREATING;
     return ok;
 }
 
@@ -341,8 +311,8 @@ static bool refuse_other(struct user_sql *sql, struct sql_piece statement,
     bool is_table = sql_is(create->kind, "TABLE");
     char *drop = mem_print("DROP %.*s \"%s\"", (int)(create->kind.end - create->kind.at),
                            create->kind.at, create->name);
-    char *command = shell_word(drop);
-    char *path = shell_word(sql->ledger->path);
+    char *command = text_shell_word(drop);
+    char *path = text_shell_word(sql->ledger->path);
     char *restart = is_table ? mem_print("if the SQL fills it, oncesink-recover "
                                          "restart-from-beginning %s; if you filled it, ",
                                          settings_of(sql))
@@ -366,9 +336,9 @@ static bool refuse_other(struct user_sql *sql, struct sql_piece statement,
 }
 
 /* `there`: the definition that the file has. */
-static bool compare(struct user_sql *sql, struct sql_piece statement,
-                    const struct sql_create *create, const char *there, int64_t wall_ms,
-                    struct err *err)
+static bool create_compare(struct user_sql *sql, struct sql_piece statement,
+                           const struct sql_create *create, const char *there, int64_t wall_ms,
+                           struct err *err)
 {
     struct sql_piece whole = {.at = there, .end = there + strlen(there)};
     struct sql_columns old = {0};
@@ -408,21 +378,20 @@ bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t w
     bool ok;
 
     sql_create_read(statement, &create);
-    sql->phase = USER_SQL_OFF;
-    ok = check(sql, statement, &create, err) &&
+    ok = create_check(sql, statement, &create, err) &&
          (create.temporary || user_sql_find(sql->ledger, create.name, &type, &there, err));
-    sql->phase = USER_SQL_CREATING;
     if (ok && type != NULL && strcmp(type, "view") == 0 && is_short_view(create.name)) {
         ok = give_way(sql, create.name, wall_ms, err);
         free(type);
         type = NULL;
     }
     if (ok && type != NULL) {
-        ok = compare(sql, statement, &create, there, wall_ms, err);
+        ok = create_compare(sql, statement, &create, there, wall_ms, err);
     } else if (ok) {
         bool is_table = sql_is(create.kind, "TABLE");
 
-        ok = (!is_table || check_columns(sql, &create, err)) && execute(sql, statement, err) &&
+        ok = (!is_table || check_columns(sql, &create, err)) &&
+             create_execute(sql, statement, err) &&
              (!is_table || tell_new_table(sql, create.name, wall_ms, err));
     }
     free(type);

@@ -51,24 +51,40 @@ static int refuse_value(sqlite3_vtab *table, const char *what, const char *value
     return refuse(table, "%s: '%.*s' %s", what, err_fit(value, VALUE_SHOWN), value, why);
 }
 
-/* ---- what all three have ---- */
+/* ---- what all of them have ---- */
 
-int user_table_connect(sqlite3 *db, void *arg, const char *columns, sqlite3_vtab **table_out)
+int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
+                       sqlite3_vtab **table_out, char **error_out)
 {
+    static const char *const TABLES[][2] = {
+        {"batch", "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
+                  "timestamp INTEGER, key TEXT, value TEXT, headers BLOB)"},
+        {"batch_changes", "CREATE TABLE batch_changes (topic TEXT, partition INTEGER, "
+                          "offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, "
+                          "kafka_key TEXT, kafka_value TEXT, is_last INTEGER)"},
+        {"output", "CREATE TABLE output (topic, partition, key, value, headers, timestamp)"},
+        {"set_aside", "CREATE TABLE set_aside (topic, partition, offset, reason)"},
+    };
     struct user_sql *sql = arg;
     enum user_sql_phase phase = sql->phase;
-    struct user_table *table;
+    size_t which = 0;
     int code;
 
-    sql->phase = USER_SQL_OFF; /* SQLite compiles the text below, which is ours */
-    code = sqlite3_declare_vtab(db, columns);
+    (void)argc;
+    (void)error_out;
+    while (strcmp(TABLES[which][0], argv[0]) != 0) {
+        which++;
+    }
+    sql->phase = USER_SQL_OFF; /* SQLite compiles the text, which is ours */
+    code = sqlite3_declare_vtab(db, TABLES[which][1]);
     sql->phase = phase;
     if (code == SQLITE_OK) {
         /* The user's views may read it, too. */
         code = sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS);
     }
     if (code == SQLITE_OK) {
-        table = mem_zero(sizeof(*table));
+        struct user_table *table = mem_zero(sizeof(*table));
+
         table->sql = sql;
         *table_out = &table->base;
     }
@@ -91,21 +107,57 @@ int user_table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
     return SQLITE_OK;
 }
 
-/* ---- batch ---- */
-
-enum { TOPIC, PARTITION, OFFSET, TIMESTAMP, KEY, VALUE, HEADERS };
-
-static int batch_connect(sqlite3 *db, void *sql, int argc, const char *const *argv,
-                         sqlite3_vtab **table_out, char **error_out)
+/* With size −1 SQLite knows that a zero byte follows, and needs no copy to put one there. */
+static void give_bytes(sqlite3_context *context, const struct input_record *record,
+                       const struct bytes *bytes)
 {
-    (void)argc;
-    (void)argv;
-    (void)error_out;
-    return user_table_connect(db, sql,
-                              "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
-                              "timestamp INTEGER, key TEXT, value TEXT, headers BLOB)",
-                              table_out);
+    if (bytes->size < 0) {
+        sqlite3_result_null(context);
+    } else if (record->has_zero_bytes) {
+        sqlite3_result_text64(context, bytes->at, (sqlite3_uint64)bytes->size, SQLITE_STATIC,
+                              SQLITE_UTF8);
+    } else {
+        sqlite3_result_text(context, bytes->at, -1, SQLITE_STATIC);
+    }
 }
+
+void user_table_give(sqlite3_context *context, struct user_sql *sql, struct input_record *record,
+                     enum batch_column column)
+{
+    const struct batch *batch = sql->run->batch;
+    const struct range *range = &batch->ranges[record->range];
+
+    sql->last = record;
+    switch (column) {
+    case BATCH_TOPIC:
+        sqlite3_result_text(context, batch->definition.inputs[range->input].topic, -1,
+                            SQLITE_STATIC);
+        break;
+    case BATCH_PARTITION:
+        sqlite3_result_int(context, range->partition);
+        break;
+    case BATCH_OFFSET:
+        sqlite3_result_int64(context, record->offset);
+        break;
+    case BATCH_TIMESTAMP:
+        sqlite3_result_int64(context, record->timestamp_ms);
+        break;
+    case BATCH_KEY:
+        give_bytes(context, record, &record->key);
+        break;
+    case BATCH_VALUE:
+        give_bytes(context, record, &record->value);
+        break;
+    case BATCH_HEADERS:
+        if (record->headers.size >= 0) {
+            sqlite3_result_blob64(context, record->headers.at, (sqlite3_uint64)record->headers.size,
+                                  SQLITE_STATIC);
+        }
+        break;
+    }
+}
+
+/* ---- batch ---- */
 
 static int batch_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
 {
@@ -161,57 +213,12 @@ static int batch_eof(sqlite3_vtab_cursor *base)
     return cursor->at >= cursor->sql->run->limit;
 }
 
-/* With size −1 SQLite knows that a zero byte follows, and needs no copy to put one there. */
-void user_table_give_text(sqlite3_context *context, const struct input_record *record,
-                          const struct bytes *bytes)
-{
-    if (bytes->size < 0) {
-        sqlite3_result_null(context);
-    } else if (record->has_zero_bytes) {
-        sqlite3_result_text64(context, bytes->at, (sqlite3_uint64)bytes->size, SQLITE_STATIC,
-                              SQLITE_UTF8);
-    } else {
-        sqlite3_result_text(context, bytes->at, -1, SQLITE_STATIC);
-    }
-}
-
 static int batch_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     const struct batch_cursor *cursor = (struct batch_cursor *)base;
-    const struct batch *batch = cursor->sql->run->batch;
-    struct input_record *record = &cursor->sql->run->records->items[cursor->at];
-    const struct range *range = &batch->ranges[record->range];
 
-    cursor->sql->last = record;
-    switch (column) {
-    case TOPIC:
-        sqlite3_result_text(context, batch->definition.inputs[range->input].topic, -1,
-                            SQLITE_STATIC);
-        break;
-    case PARTITION:
-        sqlite3_result_int(context, range->partition);
-        break;
-    case OFFSET:
-        sqlite3_result_int64(context, record->offset);
-        break;
-    case TIMESTAMP:
-        sqlite3_result_int64(context, record->timestamp_ms);
-        break;
-    case KEY:
-        user_table_give_text(context, record, &record->key);
-        break;
-    case VALUE:
-        user_table_give_text(context, record, &record->value);
-        break;
-    case HEADERS:
-        if (record->headers.size >= 0) {
-            sqlite3_result_blob64(context, record->headers.at, (sqlite3_uint64)record->headers.size,
-                                  SQLITE_STATIC);
-        }
-        break;
-    default:
-        break;
-    }
+    user_table_give(context, cursor->sql, &cursor->sql->run->records->items[cursor->at],
+                    (enum batch_column)column);
     return SQLITE_OK;
 }
 
@@ -226,25 +233,14 @@ static int batch_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *row_out)
 /* In a call of xUpdate the new row's columns begin here. */
 enum { ROW = 2 };
 
-static const char *text_of(sqlite3_value *value)
+static const char *value_text(sqlite3_value *value)
 {
     const unsigned char *text = sqlite3_value_text(value);
 
     return text == NULL ? "" : (const char *)text;
 }
 
-static struct bytes bytes_of(sqlite3_value *value)
-{
-    const void *at;
-
-    if (sqlite3_value_type(value) == SQLITE_NULL) {
-        return (struct bytes){.size = -1};
-    }
-    at = sqlite3_value_blob(value); /* a number becomes text */
-    return (struct bytes){.at = at == NULL ? "" : at, .size = sqlite3_value_bytes(value)};
-}
-
-static bool is_same(const struct bytes *bytes, const struct bytes *of_input)
+static bool is_unchanged(const struct bytes *bytes, const struct bytes *of_input)
 {
     return bytes->size > 0 && bytes->at == of_input->at && bytes->size == of_input->size;
 }
@@ -256,26 +252,15 @@ static void find_same(const struct user_sql *sql, struct outbox_record *record)
     if (last == NULL) {
         return;
     }
-    record->same = (is_same(&record->key, &last->key) ? OUTBOX_KEY : 0U) |
-                   (is_same(&record->value, &last->value) ? OUTBOX_VALUE : 0U) |
-                   (is_same(&record->headers, &last->headers) ? OUTBOX_HEADERS : 0U);
+    record->same = (is_unchanged(&record->key, &last->key) ? OUTBOX_KEY : 0U) |
+                   (is_unchanged(&record->value, &last->value) ? OUTBOX_VALUE : 0U) |
+                   (is_unchanged(&record->headers, &last->headers) ? OUTBOX_HEADERS : 0U);
     record->range = last->range;
     record->offset = last->offset;
 }
 
-static int output_connect(sqlite3 *db, void *sql, int argc, const char *const *argv,
-                          sqlite3_vtab **table_out, char **error_out)
-{
-    (void)argc;
-    (void)argv;
-    (void)error_out;
-    return user_table_connect(
-        db, sql, "CREATE TABLE output (topic, partition, key, value, headers, timestamp)",
-        table_out);
-}
-
 /* What the settings refuse for output.topic and error.topic. Their defaults are judged here. */
-static bool check_topic(sqlite3_vtab *table, const char *what, const char *topic)
+static bool output_check_topic(sqlite3_vtab *table, const char *what, const char *topic)
 {
     const struct user_sql_run *run = user_table_sql(table)->run;
     const char *why = NULL;
@@ -290,8 +275,8 @@ static bool check_topic(sqlite3_vtab *table, const char *what, const char *topic
     return why == NULL || refuse_value(table, what, topic, why) == SQLITE_OK;
 }
 
-static bool write_row(const struct user_sql *sql, const char *topic, struct outbox_record *record,
-                      char **made, struct err *err)
+static bool output_write_row(const struct user_sql *sql, const char *topic,
+                             struct outbox_record *record, char **made, struct err *err)
 {
     const struct user_sql_run *run = sql->run;
     struct own_bytes own = {0};
@@ -308,7 +293,7 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
     struct user_sql *sql = user_table_sql(table);
     struct user_sql_run *run = sql->run;
     const char *topic = sqlite3_value_type(argv[OUT_TOPIC]) != SQLITE_NULL
-                            ? text_of(argv[OUT_TOPIC])
+                            ? value_text(argv[OUT_TOPIC])
                             : run->default_topic;
     int64_t partition = OUTBOX_BY_KEY;
     struct outbox_record record = {.timestamp_ms = run->time_ms};
@@ -320,35 +305,36 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
         return refuse(table, "output: the job has several output topics (output.topic has "
                              "{topic}), so each row must name its topic");
     }
-    if (!outbox_topic_is_last(run->outbox, topic) && !check_topic(table, "output", topic)) {
+    if (!outbox_topic_is_last(run->outbox, topic) && !output_check_topic(table, "output", topic)) {
         return SQLITE_ERROR;
     }
     if (sqlite3_value_type(argv[OUT_PARTITION]) != SQLITE_NULL) {
         partition = sqlite3_value_int64(argv[OUT_PARTITION]);
         if (sqlite3_value_type(argv[OUT_PARTITION]) != SQLITE_INTEGER || partition < 0 ||
             partition > INT32_MAX) {
-            return refuse_value(table, "output", text_of(argv[OUT_PARTITION]), "is no partition");
+            return refuse_value(table, "output", value_text(argv[OUT_PARTITION]),
+                                "is no partition");
         }
     }
     if (sqlite3_value_type(argv[OUT_TIMESTAMP]) != SQLITE_NULL) {
         record.timestamp_ms = sqlite3_value_int64(argv[OUT_TIMESTAMP]);
         if (sqlite3_value_type(argv[OUT_TIMESTAMP]) != SQLITE_INTEGER ||
             record.timestamp_ms < NO_TIMESTAMP) {
-            return refuse_value(table, "output", text_of(argv[OUT_TIMESTAMP]),
+            return refuse_value(table, "output", value_text(argv[OUT_TIMESTAMP]),
                                 "is no timestamp (ms since 1970, or -1 for none)");
         }
     }
     record.topic = outbox_topic(run->outbox, topic);
     record.partition = (int32_t)partition;
-    record.key = bytes_of(argv[OUT_KEY]);
-    record.value = bytes_of(argv[OUT_VALUE]);
-    record.headers = bytes_of(argv[OUT_HEADERS]);
+    record.key = user_sql_bytes(argv[OUT_KEY]);
+    record.value = user_sql_bytes(argv[OUT_VALUE]);
+    record.headers = user_sql_bytes(argv[OUT_HEADERS]);
     find_same(sql, &record);
     if ((record.same & OUTBOX_HEADERS) == 0 && !user_sql_headers_read(&record.headers, &made)) {
         return refuse(table, "output: headers are those that batch has, or "
                              "set_header(headers, 'name', 'value')");
     }
-    if (run->write_row != NULL && !write_row(sql, topic, &record, &made, &err)) {
+    if (run->write_row != NULL && !output_write_row(sql, topic, &record, &made, &err)) {
         free(made);
         return refuse(table, "output: %s", err.text);
     }
@@ -361,22 +347,12 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
     return SQLITE_OK;
 }
 
-static int set_aside_connect(sqlite3 *db, void *sql, int argc, const char *const *argv,
-                             sqlite3_vtab **table_out, char **error_out)
-{
-    (void)argc;
-    (void)argv;
-    (void)error_out;
-    return user_table_connect(db, sql, "CREATE TABLE set_aside (topic, partition, offset, reason)",
-                              table_out);
-}
-
 static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
                          sqlite3_int64 *row_out)
 {
     enum { ASIDE_TOPIC = ROW, ASIDE_PARTITION, ASIDE_OFFSET, ASIDE_REASON };
     struct user_sql_run *run = user_table_sql(table)->run;
-    const char *topic = text_of(argv[ASIDE_TOPIC]);
+    const char *topic = value_text(argv[ASIDE_TOPIC]);
     int partition = sqlite3_value_int(argv[ASIDE_PARTITION]);
     int64_t offset = sqlite3_value_int64(argv[ASIDE_OFFSET]);
     int64_t range = batch_find_range(run->batch, topic, partition);
@@ -396,13 +372,14 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
         return refuse(table, "set_aside: the reason of '%s'[%d] offset %lld is NULL", topic,
                       partition, (long long)offset);
     }
-    if (!check_topic(table, "set_aside",
-                     run->batch->definition.inputs[run->batch->ranges[range].input].error_topic)) {
+    if (!output_check_topic(
+            table, "set_aside",
+            run->batch->definition.inputs[run->batch->ranges[range].input].error_topic)) {
         return SQLITE_ERROR;
     }
     if (run->records->items[found].place == RECORD_IN_BATCH) { /* the first reason counts */
         run->records->items[found].place = RECORD_LEAVING;
-        user_sql_add_aside(run, (size_t)found, text_of(argv[ASIDE_REASON]));
+        user_sql_add_aside(run, (size_t)found, value_text(argv[ASIDE_REASON]));
     }
     *row_out = (sqlite3_int64)run->aside_count;
     return SQLITE_OK;
@@ -426,7 +403,7 @@ static void batch_time_function(sqlite3_context *context, int argc, sqlite3_valu
 bool user_sql_add_tables(struct user_sql *sql, struct err *err)
 {
     static const sqlite3_module BATCH = {
-        .xConnect = batch_connect,
+        .xConnect = user_table_connect,
         .xBestIndex = user_table_best_index,
         .xDisconnect = user_table_disconnect,
         .xOpen = batch_open,
@@ -438,13 +415,13 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
         .xRowid = batch_rowid,
     };
     static const sqlite3_module OUTPUT = {
-        .xConnect = output_connect,
+        .xConnect = user_table_connect,
         .xBestIndex = user_table_best_index,
         .xDisconnect = user_table_disconnect,
         .xUpdate = output_add,
     };
     static const sqlite3_module SET_ASIDE = {
-        .xConnect = set_aside_connect,
+        .xConnect = user_table_connect,
         .xBestIndex = user_table_best_index,
         .xDisconnect = user_table_disconnect,
         .xUpdate = set_aside_add,

@@ -21,7 +21,7 @@ int sql_line_of(const char *text, const char *at)
 
 /* ---- tokens ---- */
 
-static const char *skip_blanks(const char *at)
+static const char *blanks_end(const char *at)
 {
     for (;;) {
         if (isspace((unsigned char)*at)) {
@@ -52,20 +52,20 @@ static const char *skip_quoted(const char *at)
     return at;
 }
 
-static bool is_word(char c)
+static bool is_word_byte(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || c == '$' || ((unsigned char)c & 0x80) != 0;
 }
 
 struct sql_piece sql_token(const char **at)
 {
-    struct sql_piece token = {.at = skip_blanks(*at)};
+    struct sql_piece token = {.at = blanks_end(*at)};
 
     token.end = token.at;
     if (*token.at != '\0' && strchr("'\"`[", *token.at) != NULL) {
         token.end = skip_quoted(token.at);
-    } else if (is_word(*token.at)) {
-        while (is_word(*token.end)) {
+    } else if (is_word_byte(*token.at)) {
+        while (is_word_byte(*token.end)) {
             token.end++;
         }
     } else if (*token.at != '\0') {
@@ -93,7 +93,8 @@ const char *sql_hidden(struct sql_piece piece)
     struct sql_piece token;
 
     while (name == NULL && (token = sql_token(&at), token.at < token.end && token.at < piece.end)) {
-        name = is_word(*token.at) ? text_hidden(token.at, (size_t)(token.end - token.at)) : NULL;
+        name =
+            is_word_byte(*token.at) ? text_hidden(token.at, (size_t)(token.end - token.at)) : NULL;
     }
     return name;
 }
@@ -105,13 +106,18 @@ bool sql_is(struct sql_piece token, const char *word)
     return size == strlen(word) && strncasecmp(token.at, word, size) == 0;
 }
 
+bool sql_begins(struct sql_piece statement, const char *word)
+{
+    return sql_is(sql_token(&statement.at), word);
+}
+
 struct sql_piece sql_statement(const char **at)
 {
-    struct sql_piece statement = {.at = skip_blanks(*at)};
+    struct sql_piece statement = {.at = blanks_end(*at)};
     struct sql_piece token;
 
     while (sql_is(token = sql_token(at), ";")) {
-        statement.at = skip_blanks(*at); /* an empty one */
+        statement.at = blanks_end(*at); /* an empty one */
     }
     for (; token.at < token.end; token = sql_token(at)) {
         char *text;
@@ -132,7 +138,7 @@ struct sql_piece sql_statement(const char **at)
 }
 
 /* The tokens, with one blank between all of them, or where there was any as it was written. */
-static char *join(struct sql_piece piece, bool as_written)
+static char *join_tokens(struct sql_piece piece, bool as_written)
 {
     char *text = mem_zero(2 * (size_t)(piece.end - piece.at) + 1);
     char *to = text;
@@ -156,17 +162,17 @@ static char *join(struct sql_piece piece, bool as_written)
 
 char *sql_normal(struct sql_piece piece)
 {
-    return join(piece, false);
+    return join_tokens(piece, false);
 }
 
 char *sql_line(struct sql_piece piece)
 {
-    return join(piece, true);
+    return join_tokens(piece, true);
 }
 
 /* ---- CREATE ---- */
 
-static char *unquote(struct sql_piece token)
+static char *token_name(struct sql_piece token)
 {
     bool quoted = token.at < token.end && strchr("'\"`[", *token.at) != NULL;
     size_t cut = quoted && token.end - token.at >= 2 ? 1 : 0;
@@ -203,26 +209,18 @@ void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
         token = sql_token(&behind);
         at = behind;
     }
-    create.name = unquote(token);
+    create.name = token_name(token);
     create.rest = (struct sql_piece){.at = at, .end = statement.end};
     *create_out = create;
 }
 
 static bool is_constraint(struct sql_piece item)
 {
-    static const char *const WORDS[] = {"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"};
-    const char *at = item.at;
-    struct sql_piece first = sql_token(&at);
-
-    for (size_t i = 0; i < sizeof(WORDS) / sizeof(WORDS[0]); i++) {
-        if (sql_is(first, WORDS[i])) {
-            return true;
-        }
-    }
-    return false;
+    return sql_begins(item, "CONSTRAINT") || sql_begins(item, "PRIMARY") ||
+           sql_begins(item, "UNIQUE") || sql_begins(item, "CHECK") || sql_begins(item, "FOREIGN");
 }
 
-static void add_item(struct sql_columns *columns, struct sql_piece item)
+static void columns_add(struct sql_columns *columns, struct sql_piece item)
 {
     columns->items = mem_grow(columns->items, columns->count + 1, sizeof(*columns->items));
     columns->items[columns->count++] = item;
@@ -241,15 +239,15 @@ bool sql_columns_read(struct sql_piece rest, struct sql_columns *columns_out)
     if (!sql_is(sql_token(&at), "(")) {
         return false;
     }
-    item = (struct sql_piece){.at = skip_blanks(at), .end = at};
+    item = (struct sql_piece){.at = blanks_end(at), .end = at};
     while (depth > 0 && at < rest.end) {
         struct sql_piece token = sql_token(&at);
 
         depth += sql_is(token, "(");
         depth -= sql_is(token, ")");
         if (depth == 0 || (depth == 1 && sql_is(token, ","))) {
-            add_item(&columns, item);
-            item.at = skip_blanks(at);
+            columns_add(&columns, item);
+            item.at = blanks_end(at);
         }
         item.end = token.end;
     }

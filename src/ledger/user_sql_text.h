@@ -26,6 +26,9 @@ const char *sql_hidden(struct sql_piece piece);
 /* Is the token this word? Upper and lower case are the same. */
 bool sql_is(struct sql_piece token, const char *word);
 
+/* Is that the statement's first word? */
+bool sql_begins(struct sql_piece statement, const char *word);
+
 /* The next statement, without blanks and comments before it, and without its semicolon. A trigger's
  * body belongs to it. */
 struct sql_piece sql_statement(const char **at);

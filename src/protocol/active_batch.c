@@ -4,7 +4,7 @@
  *      IDLE ───────────► PLANNED   ─────────────────────────────► IN_DOUBT ◄──────────┐
  *       ▲                   │ deliver                                │ read back      │ destroy
  *       │                   ▼             fail                       ▼                │
- *       │               DELIVERING ─────────────────────► BROKEN     READ             │
+ *       │               DELIVERING ─────────────────────► BROKEN   READ_BACK          │
  *       │                   │    ▲                          └────────│────────────────┘
  *       │                   │    └──────────── deliver ──────────────┘
  *       │  settle, drop     ▼ acknowledge
@@ -48,8 +48,8 @@ static const struct {
     {PHASE_DELIVERING, MOVE_FAIL, PHASE_BROKEN},
     {PHASE_DELIVERING, MOVE_ACKNOWLEDGE, PHASE_DELIVERED},
     {PHASE_BROKEN, MOVE_DESTROY, PHASE_IN_DOUBT},
-    {PHASE_IN_DOUBT, MOVE_READ_BACK, PHASE_READ},
-    {PHASE_READ, MOVE_DELIVER, PHASE_DELIVERING},
+    {PHASE_IN_DOUBT, MOVE_READ_BACK, PHASE_READ_BACK},
+    {PHASE_READ_BACK, MOVE_DELIVER, PHASE_DELIVERING},
     {PHASE_DELIVERED, MOVE_SETTLE, PHASE_IDLE},
     {PHASE_DELIVERED, MOVE_DROP, PHASE_IDLE},
 };
@@ -82,10 +82,10 @@ enum batch_phase active_batch_next(enum batch_phase phase, enum batch_move move)
 const char *active_batch_phase_name(enum batch_phase phase)
 {
     static const char *const NAMES[PHASE_COUNT] = {
-        [PHASE_IDLE] = "idle",      [PHASE_PLANNED] = "planned",
-        [PHASE_STAGED] = "staged",  [PHASE_DELIVERING] = "delivering",
-        [PHASE_BROKEN] = "broken",  [PHASE_IN_DOUBT] = "in doubt",
-        [PHASE_READ] = "read back", [PHASE_DELIVERED] = "delivered",
+        [PHASE_IDLE] = "idle",           [PHASE_PLANNED] = "planned",
+        [PHASE_STAGED] = "staged",       [PHASE_DELIVERING] = "delivering",
+        [PHASE_BROKEN] = "broken",       [PHASE_IN_DOUBT] = "in doubt",
+        [PHASE_READ_BACK] = "read back", [PHASE_DELIVERED] = "delivered",
     };
 
     return NAMES[phase];

@@ -4,15 +4,16 @@
  *     phase       set by                      what holds then
  *     IDLE        the settlement              everything planned is settled
  *     PLANNED     active_batch_plan           plan, definition and places are in the ledger;
- *                                             nothing was sent. A SQL pipeline's plan is only here
+ *                                             nothing was sent. A SQL pipeline's or a shared job's
+ *                                             plan is only here
  *     STAGED      active_batch_stage          the ledger has plan, places, outbox, the user's
  *                                             tables and the inputs' next offsets
  *     DELIVERING  the delivery's begin        `delivered` grows with each acknowledgement
  *     BROKEN      a producer that failed      the outcome of some records is unknown, and the old
  *                                             producer may still live
- *     IN_DOUBT    its end, or the start       no producer of ours lives; `delivered` is what the
- *                                             last checkpoint says
- *     READ        recovery                    `delivered` is complete: the rest must be sent
+ *     IN_DOUBT    its end, or the start       no producer of ours lives; `delivered` is what is
+ *                                             known so far: the last checkpoint, or answers
+ *     READ_BACK   recovery                    `delivered` is complete: the rest must be sent
  *     DELIVERED   the last acknowledgement    every record is acknowledged or committed
  *
  * active_batch.c draws the moves. Plain data, no I/O; main thread. */
@@ -30,7 +31,7 @@ enum batch_phase {
     PHASE_DELIVERING,
     PHASE_BROKEN,
     PHASE_IN_DOUBT,
-    PHASE_READ,
+    PHASE_READ_BACK,
     PHASE_DELIVERED,
     PHASE_COUNT,
 };
@@ -47,7 +48,7 @@ enum batch_move {
     MOVE_READ_BACK,
     MOVE_ACKNOWLEDGE, /* the last acknowledgement came */
     MOVE_SETTLE,      /* the settlement was committed */
-    MOVE_DROP,        /* other processes have its partitions, and it has delivered nothing */
+    MOVE_DROP,        /* it has no ranges left, and has delivered nothing of them */
     MOVE_COUNT,
 };
 

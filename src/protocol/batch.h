@@ -12,7 +12,8 @@
 
 enum {
     TOPIC_NAME_MAX = 249,
-    TOPIC_ID_SIZE = 40,   /* a topic id as text, zero byte included; "" = unknown */
+    TOPIC_ID_SIZE = 40, /* a topic id as text, zero byte included; "" = unknown */
+    CLUSTER_ID_SIZE = 128,
     UUID_SIZE = 33,       /* the ledger's id: 32 hex digits and a zero byte */
     INCARNATION_SIZE = 9, /* names a start, or a new producer: 8 hex digits and a zero byte */
     TOPICS_MAX = 10000,   /* of a job, inputs and outputs together; error topics come on top */

@@ -2,7 +2,7 @@
 #ifndef RECORDS_H
 #define RECORDS_H
 
-#include "base/arena.h"
+#include "base/mem.h"
 #include "protocol/batch.h"
 
 /* A zero byte stands behind the bytes, and isn't counted. */

@@ -1,7 +1,63 @@
-/* Taking a partition over. */
+/* Taking the inputs over. */
 #include "protocol/takeover.h"
 
 #include <string.h>
+
+/* The ledger knows of the mark's batch; or it has lost its newest ones. */
+static bool is_batch_known(const struct verdict_self *self, bool may_be_behind,
+                           const struct takeover_place *place)
+{
+    int64_t last = self->in_doubt > 0 ? self->in_doubt : self->settled;
+
+    return place->text.batch <= last || (may_be_behind && place->incarnation_known &&
+                                         place->text.delivery == DELIVERY_TRANSACTIONAL);
+}
+
+/* The offset is one that the mark's batch can have committed. */
+static bool is_where_it_was(const struct verdict_self *self, const struct takeover_place *place)
+{
+    int64_t batch = place->text.batch;
+
+    if (batch > self->settled && batch != self->in_doubt) {
+        return true; /* the ledger can't say */
+    }
+    return place->offset >= place->from &&
+           place->offset <= (batch == self->in_doubt ? place->until : place->from);
+}
+
+enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
+                                    bool may_be_behind, const struct takeover_place *place)
+{
+    const struct mark_text *text = &place->text;
+    bool is_other = place->ours && strcmp(text->uuid, self->uuid) != 0;
+
+    if (place->offset < 0 || (is_other && verdict_mark_says_nothing(text))) {
+        return TAKEOVER_UNTOLD;
+    }
+    if (is_other) {
+        return TAKEOVER_OTHER_LEDGER;
+    }
+    if (place->ours && !is_batch_known(self, may_be_behind, place)) {
+        return TAKEOVER_AHEAD;
+    }
+    if (place->ours && !place->incarnation_known) {
+        return TAKEOVER_COPY;
+    }
+    if (!by_transaction) {
+        return TAKEOVER_LEDGER;
+    }
+    if (!place->ours) {
+        /* A consumer was in the job's group. It commits what it has read, however long ago: where
+         * the job can be, the offset says as little as none (O4). */
+        return place->offset >= place->from && place->offset <= place->until ? TAKEOVER_UNTOLD
+                                                                             : TAKEOVER_MOVED;
+    }
+    /* Before its first transactional batch a job writes marks in a transaction (T7). So an
+     * idempotent mark can only be one that arrived late: it says nothing. */
+    return text->delivery == DELIVERY_IDEMPOTENT ? TAKEOVER_UNTOLD
+           : is_where_it_was(self, place)        ? TAKEOVER_KNOWN
+                                                 : TAKEOVER_MOVED;
+}
 
 enum takeover takeover_next(const char *uuid, const struct takeover_found *found)
 {
@@ -9,7 +65,7 @@ enum takeover takeover_next(const char *uuid, const struct takeover_found *found
         return TAKEOVER_CLAIM;
     }
     if (!found->ours) {
-        return TAKEOVER_MOVED;
+        return TAKEOVER_MOVED_ONE;
     }
     if (found->text.delivery != DELIVERY_TRANSACTIONAL) {
         return TAKEOVER_IDEMPOTENT;
@@ -22,7 +78,7 @@ enum takeover takeover_next(const char *uuid, const struct takeover_found *found
     case MARK_FREE:
         return TAKEOVER_CLAIM;
     }
-    return TAKEOVER_MOVED;
+    return TAKEOVER_MOVED_ONE;
 }
 
 bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out)

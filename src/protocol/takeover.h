@@ -1,15 +1,43 @@
-/* What must be done before a partition may be read that the job's group has just given to this
- * process (G2). Pure; any thread. */
+/* Where a transactional job goes on, by its group's offsets. Pure; any thread. */
 #ifndef TAKEOVER_H
 #define TAKEOVER_H
 
-#include "protocol/mark_text.h"
+#include "protocol/verdicts.h"
+
+/* ── a job that runs alone ───────────────────────────────────────────────────────────────────── */
+
+enum takeover_answer {
+    TAKEOVER_KNOWN,        /* on from the group's offset */
+    TAKEOVER_LEDGER,       /* no batch of the ledger was a transaction: the ledger decides */
+    TAKEOVER_UNTOLD,       /* no mark, or somebody has written over it: the outputs may tell */
+    TAKEOVER_MOVED,        /* stop: it isn't an offset that the job has committed */
+    TAKEOVER_COPY,         /* stop: as MARK_COPY */
+    TAKEOVER_AHEAD,        /* stop: as MARK_AHEAD */
+    TAKEOVER_OTHER_LEDGER, /* stop: as MARK_OTHER_LEDGER */
+};
+
+/* What the group has for one input partition. */
+struct takeover_place {
+    int64_t offset; /* −1 = none */
+    bool ours;      /* it has a mark, of any ledger */
+    struct mark_text text;
+    bool incarnation_known; /* of text */
+    /* The range that the batch under way has of it, or twice the ledger's next offset. */
+    int64_t from, until;
+};
+
+/* `by_transaction`: the last batch of the ledger was one. `may_be_behind`: a power failure can have
+ * cost the ledger its newest batches, and the job goes on without them. */
+enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
+                                    bool may_be_behind, const struct takeover_place *place);
+
+/* ── a partition that the group has just given to this process (G2) ──────────────────────────── */
 
 enum takeover {
     TAKEOVER_CLAIM,      /* nobody can have a transaction open there */
     TAKEOVER_END_MEMBER, /* end the transaction of the mark's ledger first */
     TAKEOVER_END_ALONE,  /* the same, of a process that doesn't share: its id has no uuid */
-    TAKEOVER_MOVED,      /* stop: somebody has moved the offset */
+    TAKEOVER_MOVED_ONE,  /* stop: somebody has moved the offset */
     TAKEOVER_IDEMPOTENT, /* stop: the job ran with delivery.mode=idempotent, so a ledger decides */
 };
 

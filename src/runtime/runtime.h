@@ -22,11 +22,11 @@ struct runtime {
     char job_hash[PROVENANCE_JOB_SIZE];
     char incarnation[INCARNATION_SIZE]; /* names this start, then each new producer, in marks and
                                            headers */
-    char *transactional_id; /* of our producer, when several processes share the job; else NULL */
-    int64_t idle_since_wall_ms; /* producers since then have delivered nothing */
-    bool ledger_is_full;        /* a ledger transaction has tried again in vain */
-    int64_t clock_began_ms;     /* job clock: this process began */
-    int64_t began_ms;           /* CLOCK_MONOTONIC: this process began (R3) */
+    char *transactional_id;             /* of our producer; NULL = that of the settings */
+    int64_t idle_since_wall_ms;         /* producers since then have delivered nothing */
+    bool ledger_is_full;                /* a ledger transaction has tried again in vain */
+    int64_t clock_began_ms;             /* job clock: this process began */
+    int64_t began_ms;                   /* CLOCK_MONOTONIC: this process began (R3) */
 };
 
 /* Runs `steps` in a ledger transaction. While the disk is full it waits, tries again, and says so

@@ -11,9 +11,9 @@
  * Each step has its time by the clock and on the processor, in µs per input record, as the median
  * of the batches. The clock's has the disk in it, and whatever else runs on the machine. */
 #include "base/mem.h"
+#include "kafka/route.h"
 #include "ledger/ledger_internal.h"
 #include "ledger/user_sql.h"
-#include "kafka/route.h"
 
 #include <getopt.h>
 #include <inttypes.h>

@@ -1,45 +1,51 @@
-/* Prints a partition's log end at its leader and its high watermark, as the product asks for them:
+/* Prints a partition's high watermark, and whether its leader has records behind that ("hidden"),
+ * as the product asks for them:
  *
  *     log_ends BOOTSTRAP TOPIC PARTITION
  *
  * For test_log_ends.py. */
-#include "kafka/list_offsets.h"
+#include "kafka/client.h"
+#include "kafka/leader_ends.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PATIENCE_MS = 30000 };
+enum { PATIENCE_MS = 30000, LOOK_MS = 2000 };
 
 int main(int argc, char **argv)
 {
     struct patience patience = {.timeout_ms = PATIENCE_MS};
-    rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    struct listed_offset leader_end;
-    struct listed_offset watermark;
+    struct config_kafka bootstrap = {.name = "bootstrap.servers"};
+    struct config config = {.kafka = &bootstrap,
+                            .kafka_count = 1,
+                            .job_name = "log-ends",
+                            .group_id = "log-ends",
+                            .memory_max_bytes = 1 << 24,
+                            .request_timeout_ms = PATIENCE_MS};
+    const struct client_options options = {.purpose = CLIENT_OUTPUT_END};
+    struct listed_offset end;
     struct err err = {.kind = ERR_NONE};
-    char text[256];
-    rd_kafka_t *client;
+    rd_kafka_t *admins[SIDES] = {NULL};
+    rd_kafka_t *consumer = NULL;
     bool fine;
 
-    if (argc != 4 || rd_kafka_conf_set(conf, "bootstrap.servers", argv[1], text, sizeof(text)) !=
-                         RD_KAFKA_CONF_OK) {
+    if (argc != 4) {
         return 2;
     }
-    client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, text, sizeof(text));
-    if (client == NULL) {
-        return 2;
-    }
-    leader_end =
-        (struct listed_offset){.topic = argv[2], .partition = (int32_t)strtol(argv[3], NULL, 10)};
-    watermark = leader_end;
-    fine = list_offsets_get(client, OFFSET_LEADER_END, &leader_end, 1, &patience, &err) &&
-           list_offsets_get(client, OFFSET_LOG_END, &watermark, 1, &patience, &err);
+    bootstrap.value = argv[1];
+    end = (struct listed_offset){.topic = argv[2], .partition = (int32_t)strtol(argv[3], NULL, 10)};
+    fine = client_new_admins(&config, admins, &err) &&
+           client_new(&config, &options, &consumer, &err) &&
+           list_offsets_get(admins[SIDE_OUTPUTS], OFFSET_LOG_END, &end, 1, &patience, &err);
     if (fine) {
-        printf("%" PRId64 " %" PRId64 "\n", leader_end.offset, watermark.offset);
+        patience.timeout_ms = LOOK_MS;
+        printf("%" PRId64 " %s\n", end.offset,
+               leader_ends_await(consumer, &end, 1, &patience) < 0 ? "all" : "hidden");
     } else {
         fprintf(stderr, "%s\n", err.text);
     }
-    rd_kafka_destroy(client);
+    client_free(consumer, "the consumer");
+    client_free_admins(admins);
     return fine ? 0 : 1;
 }

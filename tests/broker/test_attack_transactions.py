@@ -682,12 +682,12 @@ def test_a_process_that_stood_still_longer_than_its_transaction_lasts(new_job):
     ends_well(job, 6000)
 
 
-@in_full_size
-def test_other_ids_with_a_transaction_open_wait_for_its_end(new_job):
-    """Nothing fences the dead producer then, and no group says what it has committed."""
-    job = new_job(inputs={"in": 1}, outputs={"out": 1}, settings=SLICED)
+def test_other_ids_with_a_transaction_open_end_it(new_job):
+    """The dead producer's would be open for ten minutes, and today's group doesn't say what it has committed."""
+    job = new_job(inputs={"in": 1}, outputs={"out": 1},
+                  settings={**MODE, "producer.transaction.timeout.ms": 600_000})
     job.feed(6000)
-    job.service.start(delay_us=500, failpoint="transaction-before-commit:kill@3", ready=False)
+    job.service.start(delay_us=500, failpoint="transaction-before-commit:kill@2", ready=False)
     assert job.service.wait(120) == -9, job.service.log_tail()
     job.service.settings.update({"transactional.id": f"{job.name}-other", "group.id": f"{job.name}-other"})
     assert job.service.run("--until-end") == 0, job.service.log_tail()

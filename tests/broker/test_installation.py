@@ -210,7 +210,7 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
-    _, stop, _ = blocks(recover, "WHEN A JOB HAS STOPPED WITH 77")
+    mend, _, stop, _ = blocks(recover, "WHEN A JOB HAS STOPPED WITH 77")
     with_backup, without = blocks(recover, "A lost or damaged ledger")
 
     def shell(*lines):
@@ -231,3 +231,4 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     shell("systemctl start oncesinkd@orders\n")
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)
     await_copied(machine, at, 3 * COUNT)
+    assert "nothing has to be decided" in machine.run(mend, timeout_s=120 * SLOWNESS).stdout

@@ -194,13 +194,15 @@ def test_group_offsets_that_someone_moved_stop_a_transactional_job(new_job, topi
     assert topics("group_offsets", group=job.name)[topic]["1"]["offset"] == to, "it was overwritten"
 
 
-def test_a_copy_beside_the_owner_fences_or_is_refused_but_never_both_deliver(new_job):
+@pytest.mark.parametrize("own_id", [False, True])
+def test_a_copy_beside_the_owner_fences_or_is_refused_but_never_both_deliver(new_job, own_id):
     """Transactional: the copy knows the owner's start, so it may fence it; whoever commits first
-    is the owner, and the other one stops by the mark."""
+    is the owner, and the other one stops by the mark. Also with a transactional.id of its own."""
     job = relayed(lambda: new_job(settings={"delivery.mode": "transactional"}))
     job.service.start()
     copy = Service(job.service.folder / "copy", {
-        **job.service.settings, "ledger.path": str(job.service.folder / "copy" / "ledger.db")})
+        **job.service.settings, "ledger.path": str(job.service.folder / "copy" / "ledger.db"),
+        **({"transactional.id": f"{job.name}-copy"} if own_id else {})})
     for path in ledger_files(job.service):
         shutil.copy2(path, copy.folder)
     try:

@@ -2,15 +2,18 @@
 made for real, then mended, then the job runs to its end and every record is there once."""
 
 import base64
+import contextlib
 import itertools
+import re
+import shlex
 import shutil
+import sqlite3
 import subprocess
 import time
 
 import pytest
-
 from full import FULL
-from recover import do, recover, refused
+from recover import content, do, recover, refused
 
 KEY = {"partitioner": "key", "inputs": {"in": 3}, "outputs": {"out": 3}}
 
@@ -224,6 +227,48 @@ def test_the_mark_of_another_ledger_is_no_evidence(new_job):
     put_away(other.service)
     run_to_end(other)
     other.assert_exactly_once(10)
+
+
+def test_mend_finds_out_which_command_is_meant(new_job, topics):
+    """An output that was created again, an old copy, a lost ledger, a refused record: one after the other."""
+    job = begin(new_job)
+    output, = job.outputs
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: {"partitions": 3}})
+    left = recover("mend", job.service.file, "--yes")
+    assert left.code == 77 and left.text.count("was created again") == 3, left
+    printed = re.search("send again.*: oncesink-recover (.*)", left.text)[1]
+    assert recover(*shlex.split(printed), "--yes").code == 0
+    assert recover("mend", job.service.file).code == 0
+    finish(job, 300)
+
+    job.service.start()
+    assert str(job.service.pid) in refused("mend", job.service.file, code=75)
+    job.service.stop()
+    kept = copy_of(job.service)
+    job.feed(300, first=300)
+    run_to_end(job)
+    put_away(job.service)
+    put_back(job.service, kept)
+    before = content(job.service.ledger)
+    shown = recover("mend", job.service.file)
+    assert shown.code == 77 and "would do: the ledger is stale" in shown.text, shown
+    assert content(job.service.ledger) == before
+    done = recover("mend", job.service.file, "--yes", "--json")
+    assert done.code == 0 and done.json()["findings"][0]["state"] == "done", done
+
+    put_away(job.service)
+    assert "There is no ledger" in recover("mend", job.service.file).text
+    done = recover("mend", job.service.file, "--yes")
+    assert done.code == 0 and "done: a lost ledger is made anew" in done.text, done
+    finish(job, 600)
+    job.service.close_ledger()
+    nothing = recover("mend", job.service.file)
+    assert nothing.code == 0 and "nothing has to be decided" in nothing.text, nothing
+
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        ledger.execute("INSERT INTO oncesink_event (wall_ms, kind, text) VALUES (1, 'refusal', 'a record is too large')")
+    assert "to decide: a record is too large" in recover("mend", job.service.file).text
 
 
 def test_a_backup_of_a_running_ledger_is_whole_and_a_way_back(new_job):

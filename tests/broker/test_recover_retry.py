@@ -42,7 +42,7 @@ def assert_retried(job, topics):
 
 @pytest.mark.parametrize("mode,moment", [
     ("idempotent", "stage-before-commit"), ("idempotent", "deliver-first"),
-    ("transactional", "stage-after-commit"), ("transactional", "deliver-sent")])
+    ("transactional", "stage-after-commit"), ("transactional", "transaction-before-commit")])
 def test_each_record_goes_through_the_mended_sql_once(new_orders, topics, mode, moment):
     job = begin(new_orders, mode)
     done = do("retry", job.service.ledger, job.service.file)

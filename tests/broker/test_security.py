@@ -277,6 +277,20 @@ def test_a_transactional_id_that_may_not_be_used_ends_the_start(at, new_job):
     job.assert_exactly_once(COUNT)
 
 
+def test_a_last_transactional_id_that_may_not_be_used_any_more_is_done_without(at, new_job):
+    job = new_job(settings=TRANSACTIONAL)
+    at("acls", user=job.name, acls=rights(job))
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    at("acls", user=job.name, acls=[["transactional_id", job.name, "write"]], remove=True)
+    at("acls", user=job.name, acls=[["transactional_id", f"{job.name}-2", "write"]])
+    job.service.settings["transactional.id"] = f"{job.name}-2"
+    job.feed(COUNT, first=COUNT)
+    for is_told in (True, False):
+        assert job.service.run("--until-end") == 0, job.service.log_tail()
+        assert (f"the last start had transactional.id '{job.name}'" in job.service.log()) == is_told
+    job.assert_exactly_once(2 * COUNT)
+
+
 def test_the_check_finds_that_a_shared_job_may_not_use_all_its_ids(at, new_job):
     job = new_job(settings=SHARED)
     at("acls", user=job.name, acls=rights(job))

@@ -1,5 +1,5 @@
-"""Speculation: a range whose leader is slow is read by a second consumer too, and of each record the first
-copy is taken, once.
+"""Speculation: a partition that is slower than the others goes on with a second consumer, and each record is
+taken once.
 
 Three brokers, each the leader of one input partition, behind a proxy that delays one of them.
 """
@@ -18,8 +18,8 @@ from slow import slow_at_times, slow_broker, slow_connection
 SLOW_S = 2
 RATE = 3000
 COUNT = 6_000
-ENDED = re.compile(r"was slow: waited (\d+) ms; from offset \d+ on a second consumer brought (\d+) records"
-                   r" and the first (\d+) \(([^)]*)\)")
+ENDED = re.compile(r"was slow: waited (\d+) ms; from offset \d+ on a second consumer brought the rest, "
+                   r"after (\d+) ms")
 
 
 class Slowed:
@@ -63,15 +63,9 @@ def make(slowed, new_job):
     slowed.proxy.clear()
 
 
-def hedges(job):
-    """What the log says of second consumers: (waited ms, brought, by the first, how it ended)."""
-    return [(int(found[1]), int(found[2]), int(found[3]), found[4])
-            for found in ENDED.finditer(job.service.log())]
-
-
-def won(job):
-    """The second consumers that were faster."""
-    return [each for each in hedges(job) if each[1] > 0 and each[3] == "it was faster"]
+def seconds(job):
+    """What the log says of second consumers: how many ms the first and the second were waited for."""
+    return [(int(found[1]), int(found[2])) for found in ENDED.finditer(job.service.log())]
 
 
 @pytest.mark.parametrize("mode", MODES)
@@ -82,13 +76,13 @@ def test_a_second_consumer_overtakes_a_slow_connection(slowed, make, mode):
     job.feed(COUNT, rate=RATE)
     job.await_relayed(COUNT)
     job.service.stop()
-    assert won(job), job.service.log_tail()
+    assert any(second < first for first, second in seconds(job)), job.service.log_tail()
     job.assert_exactly_once(COUNT)
 
 
 @pytest.mark.parametrize("mode", MODES)
 def test_kill_with_a_second_consumer_at_work(slowed, make, mode):
-    """Every connection to that leader is slow, so the two readers are at it for long."""
+    """Every connection to that leader is slow, so the second reader is at it for long."""
     job = make(MODES[mode])
     rule = slow_broker(slowed.proxy, slowed.leader(job), SLOW_S, client=job.name)
     job.feed(COUNT)
@@ -117,8 +111,8 @@ def test_time_outs_and_second_consumers_together(slowed, make):
 
 
 @pytest.mark.parametrize("isolation", ["read_committed", "read_uncommitted"])
-def test_aborted_records_and_markers_come_by_two_readers(slowed, make, isolation):
-    """Answers are slow at times, on either connection: now one reader is ahead, now the other."""
+def test_aborted_records_and_markers_come_by_two_consumers(slowed, make, isolation):
+    """Answers are slow at times, on either connection: the partition goes from one to the other, and back."""
     job = make({"isolation.level": isolation, "consumer.fetch.message.max.bytes": 10_000})
     slow_at_times(slowed.proxy, slowed.leader(job), 1.2, 0.3, client=job.name)
     fed = job.feed(3000, transaction=60, abort_every=2)
@@ -126,11 +120,11 @@ def test_aborted_records_and_markers_come_by_two_readers(slowed, make, isolation
     job.service.start()
     job.await_relayed(wanted)
     job.service.stop()
-    assert hedges(job), job.service.log_tail()
+    assert seconds(job), job.service.log_tail()
     job.assert_exactly_once(wanted, isolation_in=isolation)
 
 
-def test_a_compacted_input_comes_by_two_readers(slowed, make):
+def test_a_compacted_input_comes_by_two_consumers(slowed, make):
     job = make({"consumer.fetch.message.max.bytes": 10_000},
                configs={"in": {"cleanup.policy": "compact", "segment.ms": 200,
                                "min.cleanable.dirty.ratio": 0.01}})
@@ -150,4 +144,4 @@ def test_a_compacted_input_comes_by_two_readers(slowed, make):
     job.service.start()
     job.await_relayed(slowed.topics("check", routes=job.routes, until=ends)["in"])
     job.service.stop()
-    assert hedges(job), job.service.log_tail()
+    assert seconds(job), job.service.log_tail()

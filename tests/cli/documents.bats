@@ -68,8 +68,9 @@ cases() { sed -n 's/ *# long$//; s/^\(holds\|fails\) \([a-z]*\)\.pml/\1 \2/p' te
     while IFS= read -r case; do
         cases | sed 's/^[a-z]* //' | grep -qxF -- "$case" || { echo "no case '$case'"; return 1; }
         names=$((names + 1))
-    done < <(grep -oE '`(idempotent|merge|transactional|staged) -D[^`]*`' src/protocol/README.md | tr -d '`')
-    [ "$names" -ge 30 ]
+    done < <(grep -oE "\`($(basename -s .pml tests/model/*.pml | paste -sd '|')) -D[^\`]*\`" src/protocol/README.md |
+        tr -d '`')
+    [ "$names" -ge 50 ]
 }
 
 @test "the models' table has all cases, with their results" {

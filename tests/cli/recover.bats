@@ -109,7 +109,7 @@ run_it() {
 
 @test "bad usage exits with 64, help and version with 0" {
     for line in "" "nothing" "verify" "verify a b" "audit" "audit a b" "audit --yes a" "audit --from-batch 0 a" "status --nothing a" "verify --yes a" "backup a" "backup a b c" \
-        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "translate a" "translate --group x" "translate --group= a"; do
+        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "translate a" "translate --group x" "translate --group= a" "mend" "mend a b" "mend --assume missing a"; do
         run_it $line
         [ "$status" -eq 64 ]
         [ -n "$complaints" ]
@@ -121,7 +121,7 @@ run_it() {
     run_it verify --help
     [ "$status" -eq 0 ]
     [[ $output == *--json* ]]
-    for command in accept-loss replay skip retry rewind restart-from-beginning forget resolve reconcile rebuild translate; do
+    for command in mend accept-loss replay skip retry rewind restart-from-beginning forget resolve reconcile rebuild translate; do
         run_it $command --help
         [ "$status" -eq 0 ]
         [[ $output == *"$command"*" FILE"*"--yes"*"Exit: "* ]]
@@ -290,6 +290,25 @@ sys.stdin.read()"; }
     [ "$status" -eq 77 ]
     [[ $complaints == *"backup"*"oncesink-recover reconcile"*"begin anew"*"restart-from-beginning "*orders.conf ]]
     [ ! -e orders.db ]
+}
+
+@test "mend tells what is wrong with the ledger's file, and leaves to a person what it can't make anew" {
+    printf '%s\n' "job.name = orders" "bootstrap.servers = 127.0.0.1:1" "input.topics = a" "ledger.path = job.db" "output.table = t" >job.conf
+    run_it mend --yes job.conf
+    [ "$status" -eq 77 ]
+    [[ ${lines[0]} == "to decide: There is no ledger $PWD/job.db" ]]
+    [[ ${lines[1]} == "to decide: "*"oncesink-recover reconcile $PWD/job.conf. "*"restart-from-beginning $PWD/job.conf" ]]
+    make_ledger job.db
+    sqlite3 job.db "UPDATE oncesink_ledger SET total_planned = 2"
+    run_it mend --yes --json job.conf
+    [ "$status" -eq 77 ]
+    says() { sqlite3 :memory: "SELECT json_extract('${output//\'/\'\'}', '\$.$1')"; }
+    [ "$(says done)" = 0 ] && [ "$(says left)" = 1 ] && [ "$(says 'findings[0].state')" = "to decide" ]
+    [[ $(says 'findings[0].text') == "The ledger is damaged. To move it away: mv $PWD/job.db* "* ]]
+    [ -e job.db ]
+    sed -i s/orders/others/ job.conf
+    run_it mend job.conf
+    [ "$status" -eq 78 ]
 }
 
 @test "records that the SQL set aside can go through it again, each once" {

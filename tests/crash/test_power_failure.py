@@ -1,8 +1,11 @@
-"""The power fails while a batch is handed over whose plan isn't on the disk yet (ledger_begin_unsynced).
+"""The power fails while the disk hasn't got the ledger's newest entries yet (ledger_begin_unsynced).
 
-The process stands there for a while and dies, and the disk has lost what was committed last: the settlement of
-the batch before, with the plan. Nothing of the batch may have been sent, and the next start, which knows nothing
-of it, goes on as from a batch whose settlement was never begun.
+In idempotent mode a batch is handed over, and its plan isn't on the disk. The process stands there for a while and
+dies, and the disk has lost what was committed last: the settlement of the batch before, with the plan. Nothing of
+the batch may have been sent, and the next start, which knows nothing of it, goes on as from a batch whose
+settlement was never begun.
+
+A transactional copy doesn't wait for the disk: its group knows what is committed.
 """
 
 import struct
@@ -19,8 +22,8 @@ STANDS_S = 1
 WAL_HEADER, FRAME_HEADER = 32, 24
 
 
-def lose_last_commit(ledger):
-    """The ledger's files as if the last transaction had never come to the disk."""
+def lose_last_commits(ledger, count=1):
+    """The ledger's files as if the last transactions had never come to the disk."""
     wal = ledger.with_name(ledger.name + "-wal")
     content = wal.read_bytes()
     page_size, = struct.unpack_from(">I", content, 8)
@@ -32,8 +35,8 @@ def lose_last_commit(ledger):
         at += FRAME_HEADER + page_size
         if pages_then > 0:
             commits.append(at)
-    assert len(commits) >= 2
-    wal.write_bytes(content[:commits[-2]])
+    assert len(commits) > count
+    wal.write_bytes(content[:commits[-1 - count]])
     ledger.with_name(ledger.name + "-shm").unlink()
 
 
@@ -49,9 +52,8 @@ def await_standstill(service):
 
 
 @pytest.mark.parametrize("nth", [1, 4])
-@pytest.mark.parametrize("mode", MODES)
-def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, mode, nth):
-    job = new_job(settings={**MODES[mode], "batch.interval.ms": 0, "batch.max.records": BATCH})
+def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, nth):
+    job = new_job(settings={"batch.interval.ms": 0, "batch.max.records": BATCH})
     service = job.service
     job.feed(COUNT)
     service.start(failpoint=f"settle-before-sync:hang@{nth}")
@@ -59,10 +61,9 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, mode, nth):
     service.kill()
     planned = service.in_doubt()["batch"]
     settled = service.one("SELECT sum(records) AS records FROM batches WHERE batch < ?", planned)["records"]
-    there = (job.tally_raw() if mode == "transactional" else job.tally())["records"]
-    assert there == settled > 0, f"batch {planned} was sent before its plan was on the disk"
+    assert job.tally()["records"] == settled > 0, f"batch {planned} was sent before its plan was on the disk"
     service.close_ledger()
-    lose_last_commit(service.ledger)
+    lose_last_commits(service.ledger)
     assert service.in_doubt()["batch"] == planned - 1
     service.close_ledger()
     service.start()
@@ -70,3 +71,21 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, mode, nth):
     service.stop()
     job.assert_exactly_once(COUNT)
     assert_counts_agree(job)
+
+
+@pytest.mark.parametrize("lost", [1, 3])
+def test_a_transactional_copy_goes_on_where_its_group_is(new_job, lost):
+    job = new_job(settings={**MODES["transactional"], "batch.interval.ms": 0, "batch.max.records": BATCH})
+    service = job.service
+    job.feed(COUNT)
+    assert service.run(failpoint="transaction-after-commit:kill@7") == -9, service.log_tail()
+    known = service.in_doubt()["batch"]
+    service.close_ledger()
+    lose_last_commits(service.ledger, lost)
+    assert service.in_doubt()["batch"] == known - lost
+    service.close_ledger()
+    service.start()
+    job.await_relayed(COUNT)
+    service.stop()
+    assert "the ledger lacks the last batches" in service.log()
+    job.assert_exactly_once(COUNT)

@@ -1,8 +1,8 @@
 /* The group's offsets and marks on the mock cluster: written, read, and overwritten by whom. */
 #include "support_mock.h"
 
-#include "kafka/group_offsets.h"
 #include "base/wait.h"
+#include "kafka/group_offsets.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -21,6 +21,7 @@ struct stuck {
     struct active_batch active;
     struct topics topics;
     struct planner planner;
+    struct input_lag lag;
 };
 
 static struct stuck *new_job(void)
@@ -57,7 +58,7 @@ static struct stuck *new_job(void)
 
 static void free_job(struct stuck *job)
 {
-    input_lag_forget(&job->planner);
+    input_lag_deinit(&job->lag);
     ledger_inputs_deinit(&job->topics.inputs);
     client_free(job->runtime.admin[SIDE_INPUTS], "end");
     config_list_deinit(&job->mock->config.input_topics);
@@ -77,7 +78,7 @@ static void turn_until_known(struct stuck *job)
 
     while (end_of(job, "orders") != RECORDS) {
         assert_true(wait_now_ms() < until_ms);
-        input_lag_turn(&job->planner);
+        input_lag_turn(&job->lag, &job->planner);
     }
 }
 
@@ -116,7 +117,7 @@ static void a_busy_ledger_gets_it_later(void **state)
     turn_until_known(job);
     assert_true(ledger_commit(job->ledger.ledger, &err));
     assert_false(ledger_tells(job, "\"lag\":240"));
-    input_lag_turn(&job->planner);
+    input_lag_turn(&job->lag, &job->planner);
     assert_true(ledger_tells(job, "\"lag\":240"));
     free_job(job);
 }
@@ -126,13 +127,13 @@ static void brokers_are_asked_only_if_no_plan_does(void **state)
     struct stuck *job = new_job();
 
     (void)state;
-    job->planner.ends_ms = job->planner.log_ends_ms = clock_now_ms(&job->runtime.clock);
-    input_lag_turn(&job->planner);
-    assert_null(job->planner.lag.question);
-    config_list_add(&job->topics.missing, mem_text("orders")); /* plans leave it out */
-    input_lag_turn(&job->planner);
-    assert_non_null(job->planner.lag.question);
-    config_list_deinit(&job->topics.missing);
+    job->planner.ends.asked_ms = job->planner.log_ends_ms = clock_now_ms(&job->runtime.clock);
+    input_lag_turn(&job->lag, &job->planner);
+    assert_null(job->lag.question);
+    config_list_add(&job->topics.left_out, mem_text("orders")); /* plans leave it out */
+    input_lag_turn(&job->lag, &job->planner);
+    assert_non_null(job->lag.question);
+    config_list_deinit(&job->topics.left_out);
     free_job(job);
 }
 

@@ -1,8 +1,8 @@
 /* Outputs read back on the mock cluster. */
 #include "support_mock.h"
 
-#include "core/output_reader.h"
 #include "base/wait.h"
+#include "core/output_reader.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* Patterns in input.topics, against the topics of a mock cluster. */
 #include "support_mock.h"
 
+#include "base/mem.h"
 #include "config/config_inputs.h"
 #include "config/config_list.h"
 #include "parts/patterns/patterns.h"
-#include "base/mem.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static void assert_inputs(struct mock *mock, rd_kafka_t *admin, const char *want
     char names[256] = "";
     struct err err;
 
-    assert_true(topics_patterns_find(config, admin, NULL, &patience, &err));
+    assert_true(patterns_find(config, admin, NULL, &patience, &err));
     for (size_t i = 0; i < config->input_topics.count; i++) {
         size_t used = strlen(names);
 
@@ -81,9 +81,9 @@ static void more_topics_than_a_job_may_have_are_refused(void **state)
     while (config->input_named < TOPICS_MAX / 2) {
         config_list_add(&config->input_topics, mem_print("named-%zu", config->input_named++));
     }
-    assert_true(topics_patterns_find(config, admin, NULL, &patience, &err));
+    assert_true(patterns_find(config, admin, NULL, &patience, &err));
     mock_topic(mock, "t", 1);
-    assert_false(topics_patterns_find(config, admin, NULL, &patience, &err));
+    assert_false(patterns_find(config, admin, NULL, &patience, &err));
     assert_int_equal(err.kind, ERR_DECISION);
     assert_non_null(strstr(err.text, "finds 5001 topics"));
     assert_int_equal(config->input_topics.count, TOPICS_MAX / 2);

@@ -2,9 +2,9 @@
 #include "support_mock.h"
 
 #include "base/wait.h"
-#include "parts/sql/read_ahead.h"
 #include "core/source_internal.h"
 #include "parts/slow/slow_probe.h"
+#include "parts/sql/read_ahead.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -44,7 +44,7 @@ static void begin(struct mock *mock, struct reading *reading, int64_t until, siz
             .partition = i, .from = i == 0 ? 100 : 300, .until = until, .leader_epoch = -1};
     }
     *reading = (struct reading){0};
-    assert_true(source_new(&mock->config, PARTITIONS, &reading->source, &err));
+    assert_true(source_new(&mock->config, CLIENT_INPUT, PARTITIONS, &reading->source, &err));
     read_ahead_begin(&reading->ahead, reading->source, NULL, &BATCH, bytes_max);
     assert_false(read_ahead_is_enough(&reading->ahead));
 }
@@ -122,9 +122,9 @@ static void an_empty_rest_is_left_to_the_batchs_turn(void **state)
     while (reading.ahead.records.count < 2 * RECORDS - 400) {
         step(&reading, end_ms);
     }
-    reading.source->reading[0]->probe =
-        source_probe_new(&mock->config, CLIENT_INPUT, topic, 0, 0, 0);
-    reading.source->probe_count++;
+    reading.source->readings[0].partition->slow.probe =
+        slow_probe_new(&mock->config, CLIENT_INPUT, topic, 0, 0, 0);
+    reading.source->slow.probe_count++;
     while (reading.ahead.source != NULL) {
         step(&reading, end_ms);
     }

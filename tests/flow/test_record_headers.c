@@ -1,9 +1,9 @@
 /* What records of an error topic say of their input record, as librdkafka reads them back. */
 #include "support_mock.h"
 
+#include "core/output_reader.h"
 #include "kafka/record_headers.h"
 #include "protocol/packed_headers.h"
-#include "core/output_reader.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,8 +2,8 @@
  * offsets, and brokers answer that the consumer group doesn't exist. */
 #include "support_mock.h"
 
-#include "kafka/group_offsets.h"
 #include "core/transaction.h"
+#include "kafka/group_offsets.h"
 
 #include <poll.h>
 #include <string.h>

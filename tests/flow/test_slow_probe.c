@@ -2,35 +2,37 @@
  * is away. */
 #include "support_mock.h"
 
-#include "parts/slow/slow_probe.h"
-#include "core/source.h"
 #include "base/wait.h"
+#include "core/source.h"
+#include "parts/slow/slow_probe.h"
+#include "parts/slow/slow_second.h"
 
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    AWAY_MS = SOURCE_STALL_MS + 4000,
+    STALL_MS = 5000, /* as in slow_look.c */
+    AWAY_MS = STALL_MS + 4000,
     AGAIN_MS = 3000, /* before the broker is back: a probe is under way then */
     SLOW_MS = 50,
     WAIT_MS_MAX = 120000,
 };
 
-static enum source_probe_answer answer_of(struct mock *mock, int64_t from, int64_t until)
+static enum slow_probe_answer answer_of(struct mock *mock, int64_t from, int64_t until)
 {
-    struct source_probe *probe =
-        source_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, from, until);
-    enum source_probe_answer answer = PROBE_UNKNOWN;
+    struct slow_probe *probe =
+        slow_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, from, until);
+    enum slow_probe_answer answer = PROBE_UNKNOWN;
     int64_t begun_ms = wait_now_ms();
 
     assert_non_null(probe);
     while (answer == PROBE_UNKNOWN) {
-        answer = source_probe_step(probe);
+        answer = slow_probe_step(probe);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
-    source_probe_free(probe);
+    slow_probe_free(probe);
     return answer;
 }
 
@@ -49,24 +51,24 @@ static void records_are_found_and_an_end_is_believed(void **state)
 static void while_the_broker_is_away_it_doesnt_know(void **state)
 {
     struct mock *mock = *state;
-    struct source_probe *probe;
+    struct slow_probe *probe;
     int64_t begun_ms;
 
     mock_away(mock, 1);
-    probe = source_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, 0, 50);
+    probe = slow_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, 0, 50);
     for (begun_ms = wait_now_ms(); wait_now_ms() - begun_ms < 4000; poll(NULL, 0, 50)) {
-        assert_int_equal(source_probe_step(probe), PROBE_UNKNOWN);
+        assert_int_equal(slow_probe_step(probe), PROBE_UNKNOWN);
     }
     mock_back(mock, 1);
-    while (source_probe_step(probe) == PROBE_UNKNOWN) {
+    while (slow_probe_step(probe) == PROBE_UNKNOWN) {
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
-    source_probe_free(probe);
-    source_probe_free(NULL);
+    slow_probe_free(probe);
+    slow_probe_free(NULL);
 }
 
-/* The client knows that the log goes on, and nothing comes for longer than SOURCE_STALL_MS, as the
+/* The client knows that the log goes on, and nothing comes for longer than STALL_MS, as the
  * broker is away: the range must not count as stalled. Meanwhile a fresh consumer takes the
  * partition over, and the reader that the probe was begun for is freed. */
 static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
@@ -74,9 +76,10 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
     struct mock *mock = *state;
     struct definition_input input = {.topic = "away"};
     struct definition definition = {.inputs = &input, .input_count = 1};
-    struct range range = {.partition = 0, .from = 0, .until = 400, .leader_epoch = -1};
+    struct source_reading reading = {
+        .range = {.partition = 0, .from = 0, .until = 400, .leader_epoch = -1}};
     rd_kafka_message_t *messages[10];
-    struct source_taken taken = {.done = false};
+    struct source_taken taken;
     struct source *source = NULL;
     struct err err = {.kind = ERR_NONE};
     int64_t begun_ms = wait_now_ms();
@@ -89,10 +92,10 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
         mock_feed(mock, "away", 0, i * 10, 10); /* the mock answers a fetch with one of these */
     }
     rd_kafka_mock_broker_set_rtt(mock->cluster, 1, SLOW_MS); /* so that it goes away in mid-range */
-    assert_true(source_new(&mock->config, 1, &source, &err));
-    assert_true(source_begin(source, &definition, &range, 1, &err));
-    while (!taken.done) {
-        assert_true(source_take(source, 0, messages, 10, &taken, &err));
+    assert_true(source_new(&mock->config, CLIENT_INPUT, 1, &source, &err));
+    assert_true(source_begin(source, &definition, &reading, 1, &err));
+    while (!reading.done) {
+        assert_true(source_take(source, &reading, messages, 10, &taken, &err));
         for (size_t i = 0; i < taken.count; i++) {
             assert_int_equal(messages[i]->offset, next++);
             rd_kafka_message_destroy(messages[i]);
@@ -102,8 +105,8 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
             back_ms = wait_now_ms() + AWAY_MS;
         }
         if (!again && back_ms > 0 && wait_now_ms() >= back_ms - AGAIN_MS) {
-            assert_true(source_retry(source, &(size_t){0}, 1, &err));
-            source_close_replaced(source);
+            assert_true(slow_second_begin(source, &(size_t){0}, 1, true, &err));
+            slow_second_close(source);
             again = true;
         }
         if (back_ms > 0 && wait_now_ms() >= back_ms) {
@@ -111,7 +114,7 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
             rd_kafka_mock_broker_set_rtt(mock->cluster, 1, 0);
             back_ms = INT64_MAX;
         }
-        assert_false(taken.stalled);
+        assert_int_equal(taken.empty_from, -1);
         assert_int_equal(taken.trouble, SOURCE_FINE);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         if (taken.count == 0) {

@@ -1,10 +1,11 @@
 /* Readings that begin again with a fresh consumer, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "kafka/client_reaper.h"
+#include "base/wait.h"
 #include "core/source.h"
 #include "core/source_internal.h"
-#include "base/wait.h"
+#include "kafka/client_reaper.h"
+#include "parts/slow/slow_second.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -19,9 +20,8 @@ static const struct definition DEFINITION = {.inputs = &input, .input_count = 1}
 
 static struct reading {
     struct source *source;
-    struct range ranges[PARTITIONS];
+    struct source_reading readings[PARTITIONS];
     int64_t next[PARTITIONS];
-    bool done[PARTITIONS];
     size_t left;
 } reading;
 
@@ -42,13 +42,13 @@ static void begin(int64_t from, int64_t until)
     struct err err = {.kind = ERR_NONE};
 
     for (int32_t i = 0; i < PARTITIONS; i++) {
-        reading.ranges[i] = (struct range){
-            .partition = i, .from = from, .until = until, .leader_epoch = -1, .end_epoch = -1};
+        reading.readings[i] = (struct source_reading){
+            .range = {
+                .partition = i, .from = from, .until = until, .leader_epoch = -1, .end_epoch = -1}};
         reading.next[i] = from;
-        reading.done[i] = false;
     }
-    reading.left = PARTITIONS;
-    assert_true(source_begin(reading.source, &DEFINITION, reading.ranges, PARTITIONS, &err));
+    reading.left = from < until ? PARTITIONS : 0;
+    assert_true(source_begin(reading.source, &DEFINITION, reading.readings, PARTITIONS, &err));
 }
 
 /* Takes what is there for one range; each record must be the next one. */
@@ -58,10 +58,10 @@ static void take_some(size_t index)
     struct source_taken taken;
     struct err err = {.kind = ERR_NONE};
 
-    if (reading.done[index]) {
+    if (reading.readings[index].done) {
         return;
     }
-    if (!source_take(reading.source, index, messages, TAKE_MAX, &taken, &err)) {
+    if (!source_take(reading.source, &reading.readings[index], messages, TAKE_MAX, &taken, &err)) {
         fail_msg("%s", err.text);
     }
     assert_int_equal(taken.trouble, SOURCE_FINE);
@@ -70,10 +70,9 @@ static void take_some(size_t index)
         assert_int_equal(messages[i]->offset, reading.next[index]++);
         rd_kafka_message_destroy(messages[i]);
     }
-    if (taken.done) {
-        reading.done[index] = true;
+    if (reading.readings[index].done) {
         reading.left--;
-        assert_int_equal(reading.next[index], reading.ranges[index].until);
+        assert_int_equal(reading.next[index], reading.readings[index].range.until);
     }
 }
 
@@ -101,7 +100,7 @@ static void retry(const size_t *indexes, size_t count)
 {
     struct err err = {.kind = ERR_NONE};
 
-    if (!source_retry(reading.source, indexes, count, &err)) {
+    if (!slow_second_begin(reading.source, indexes, count, true, &err)) {
         fail_msg("%s", err.text);
     }
 }
@@ -110,7 +109,7 @@ static void open_source(struct mock *mock)
 {
     struct err err;
 
-    assert_true(source_new(&mock->config, PARTITIONS, &reading.source, &err));
+    assert_true(source_new(&mock->config, CLIENT_INPUT, PARTITIONS, &reading.source, &err));
 }
 
 static void readings_that_begin_again_go_on_with_the_next_record(void **state)
@@ -126,15 +125,15 @@ static void readings_that_begin_again_go_on_with_the_next_record(void **state)
 
             take_all_round();
             for (size_t i = 0; i < PARTITIONS; i++) {
-                if (!reading.done[i] && (i + round) % 3 != 0) {
+                if (!reading.readings[i].done && (i + round) % 3 != 0) {
                     some[count++] = i;
                 }
             }
             if (count > 0) {
                 retry(some, count);
             }
-            while (!source_can_retry(reading.source)) {
-                source_close_replaced(reading.source); /* every message is destroyed */
+            while (!slow_second_can_begin(reading.source)) {
+                slow_second_close(reading.source); /* every message is destroyed */
                 poll(NULL, 0, 10);
             }
         }
@@ -156,17 +155,17 @@ static void consumers_stay_few_however_often_a_reading_begins_again(void **state
         size_t index = turn % PARTITIONS;
 
         take_some((index + 1) % PARTITIONS);
-        if (reading.done[index]) {
+        if (reading.readings[index].done) {
             continue;
         }
-        while (!source_can_retry(reading.source)) {
-            source_close_replaced(reading.source);
+        while (!slow_second_can_begin(reading.source)) {
+            slow_second_close(reading.source);
             poll(NULL, 0, 10);
         }
         retry(&index, 1);
     }
     assert_true(source_has_replaced(reading.source));
-    source_close_replaced(reading.source);
+    slow_second_close(reading.source);
     assert_false(source_has_replaced(reading.source));
     read_to_the_end();
     source_free(reading.source);
@@ -187,11 +186,11 @@ static void after_a_quiet_time_one_consumer_reads_all(void **state)
     begin(100, 200); /* too early */
     read_to_the_end();
     assert_int_equal(reading.source->consumer_count, 3);
-    reading.source->fold_ms = 0;
+    reading.source->slow.moved_ms = 1; /* long ago */
     begin(200, 300);
     assert_int_equal(reading.source->consumer_count, 1);
     read_to_the_end();
-    source_close_replaced(reading.source);
+    slow_second_close(reading.source);
     begin(300, RECORDS);
     read_to_the_end();
     source_free(reading.source);

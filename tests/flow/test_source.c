@@ -1,8 +1,8 @@
 /* Ranges read exactly, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "core/source.h"
 #include "base/wait.h"
+#include "core/source.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -14,6 +14,7 @@ enum { WAIT_MS_MAX = 120000, FETCHED_MS = 1000, PARTITIONS = 3, TAKE_MAX = 100 }
 static char topic[16]; /* each test has one of its own */
 static struct definition_input input = {.topic = topic};
 static const struct definition DEFINITION = {.inputs = &input, .input_count = 1};
+static struct source_reading readings[PARTITIONS]; /* of the batch that was begun last */
 
 static void new_topic(struct mock *mock, int partitions)
 {
@@ -28,7 +29,7 @@ static struct source *new_source(struct mock *mock)
     struct source *source = NULL;
     struct err err;
 
-    assert_true(source_new(&mock->config, PARTITIONS, &source, &err));
+    assert_true(source_new(&mock->config, CLIENT_INPUT, PARTITIONS, &source, &err));
     return source;
 }
 
@@ -41,7 +42,10 @@ static void begin(struct source *source, const struct range *ranges, size_t coun
 {
     struct err err = {.kind = ERR_NONE};
 
-    if (!source_begin(source, &DEFINITION, ranges, count, &err)) {
+    for (size_t i = 0; i < count; i++) {
+        readings[i] = (struct source_reading){.range = ranges[i]};
+    }
+    if (!source_begin(source, &DEFINITION, readings, count, &err)) {
         fail_msg("%s", err.text);
     }
 }
@@ -52,7 +56,7 @@ static struct source_taken take(struct source *source, size_t index, rd_kafka_me
     struct source_taken taken;
     struct err err = {.kind = ERR_NONE};
 
-    if (!source_take(source, index, messages, max, &taken, &err)) {
+    if (!source_take(source, &readings[index], messages, max, &taken, &err)) {
         fail_msg("%s", err.text);
     }
     return taken;
@@ -89,7 +93,7 @@ static void read_on(struct source *source, const struct range *whole, int64_t ne
 {
     int64_t begun_ms = wait_now_ms();
 
-    while (!take_checked(source, 0, &next).done) {
+    while (take_checked(source, 0, &next), !readings[0].done) {
         rest(source);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
     }
@@ -101,7 +105,6 @@ static void read_all(struct source *source, const struct range *ranges, size_t c
 {
     int64_t begun_ms = wait_now_ms();
     int64_t next[PARTITIONS];
-    bool done[PARTITIONS] = {false};
     size_t left = count;
 
     for (size_t i = 0; i < count; i++) {
@@ -111,12 +114,9 @@ static void read_all(struct source *source, const struct range *ranges, size_t c
         size_t left_before = left;
 
         for (size_t i = 0; i < count; i++) {
-            if (!done[i]) {
-                struct source_taken taken = take_checked(source, i, &next[i]);
-
-                assert_int_equal(taken.trouble, SOURCE_FINE);
-                done[i] = taken.done;
-                left -= taken.done ? 1 : 0;
+            if (!readings[i].done) {
+                assert_int_equal(take_checked(source, i, &next[i]).trouble, SOURCE_FINE);
+                left -= readings[i].done ? 1 : 0;
             }
         }
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
@@ -186,7 +186,7 @@ static void a_batch_begun_again_is_read_from_its_start(void **state)
         }
         /* Its records have been taken up to the middle, or all of them; once more from the first
          * on. */
-        whole.leader_epoch = source_leader_epoch(source, 0);
+        whole.leader_epoch = readings[0].epoch;
         begin(source, &whole, 1);
         read_all(source, &whole, 1);
     }
@@ -230,8 +230,8 @@ static void a_partition_left_for_one_with_a_backlog_comes_back_whole(void **stat
     begin(source, first, 2);
     read_all(source, first, 2);
     mock_feed(mock, topic, 0, 40, 20);
-    second[0].leader_epoch = source_leader_epoch(source, 0);
-    second[1].leader_epoch = source_leader_epoch(source, 1);
+    second[0].leader_epoch = readings[0].epoch;
+    second[1].leader_epoch = readings[1].epoch;
     begin(source, second, 2);
     read_all(source, second, 2);
     mock_feed(mock, topic, 1, 2 * FAR, FAR + 10);
@@ -259,7 +259,8 @@ static void an_end_met_before_a_record_was_written_hides_nothing(void **state)
     read_all(source, &first, 1);
     begin(source, &second, 1);
     for (until_ms = wait_now_ms() + 500; wait_now_ms() < until_ms; rest(source)) {
-        assert_false(take_checked(source, 0, &next).done);
+        take_checked(source, 0, &next);
+        assert_false(readings[0].done);
     }
     assert_int_equal(next, 5);
     mock_feed(mock, topic, 0, 5, 1);
@@ -294,7 +295,6 @@ static void skipping_goes_on_behind_what_is_lost(void **state)
     struct err err = {.kind = ERR_NONE};
     int64_t next = 0;
     int64_t begun_ms = wait_now_ms();
-    bool done = false;
 
     new_topic(mock, 1);
     mock_feed(mock, topic, 0, 0, 300);
@@ -305,8 +305,8 @@ static void skipping_goes_on_behind_what_is_lost(void **state)
     for (int64_t step = 1; next + step < 300;
          step *= 3) { /* near: among the kept; far: fetched anew */
         next += step;
-        assert_true(source_skip(source, 0, next, &err));
-        while (!done && take_checked(source, 0, &next).count == 0) {
+        assert_true(source_skip(source, &readings[0], next, &err));
+        while (take_checked(source, 0, &next).count == 0) {
             rest(source);
             assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         }
@@ -323,7 +323,7 @@ static struct source_taken take_until_trouble(struct source *source)
     while (true) {
         struct source_taken taken = take_checked(source, 0, &next);
 
-        assert_false(taken.done);
+        assert_false(readings[0].done);
         if (taken.trouble != SOURCE_FINE) {
             return taken;
         }
@@ -345,10 +345,10 @@ static void a_position_beyond_the_log_is_told_and_can_be_tried_again(void **stat
     begin(source, &beyond, 1);
     taken = take_until_trouble(source);
     assert_int_equal(taken.trouble, SOURCE_OUT_OF_RANGE);
-    assert_int_equal(taken.position, 20);
+    assert_int_equal(readings[0].next, 20);
     assert_true(strlen(taken.text) > 0);
     mock_feed(mock, topic, 0, 10, 25);
-    assert_true(source_skip(source, 0, 20, &err));
+    assert_true(source_skip(source, &readings[0], 20, &err));
     read_all(source, &beyond, 1);
     source_free(source);
 }
@@ -415,7 +415,8 @@ static void a_broker_that_is_away_for_a_while_costs_nothing_but_time(void **stat
     for (int64_t until_ms = wait_now_ms() + 300; wait_now_ms() < until_ms; rest(source)) {
         int64_t next = 0;
 
-        assert_false(take_checked(source, 0, &next).done);
+        take_checked(source, 0, &next);
+        assert_false(readings[0].done);
     }
     mock_back(mock, 2);
     read_all(source, &first, 1);
@@ -434,10 +435,9 @@ static void outputs_are_read_by_the_same_means(void **state)
 
     new_topic(mock, 1);
     mock_feed(mock, topic, 0, 0, 100);
-    assert_true(source_new_back(&mock->config, CLIENT_OUTPUT, 0, &source, &err));
+    assert_true(source_new(&mock->config, CLIENT_OUTPUT, 0, &source, &err));
     begin(source, &all, 1);
     read_all(source, &all, 1);
-    assert_int_equal(source_log_start(source, 0), 0);
     source_free(source);
 }
 
@@ -480,7 +480,7 @@ static void what_was_forbidden_can_be_read_again_at_once(void **state)
     begin(source, ranges, PARTITIONS);
     poll(NULL, 0, FETCHED_MS);
     for (int64_t begun_ms = wait_now_ms();
-         source_take(source, 0, messages, TAKE_MAX, &taken, &err);) {
+         source_take(source, &readings[0], messages, TAKE_MAX, &taken, &err);) {
         assert_int_equal(taken.count, 0);
         rest(source);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);

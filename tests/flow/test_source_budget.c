@@ -1,10 +1,11 @@
 /* More partitions than there is memory for at the same time, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "kafka/client_reaper.h"
+#include "base/wait.h"
 #include "core/source.h"
 #include "core/source_internal.h"
-#include "base/wait.h"
+#include "kafka/client_reaper.h"
+#include "parts/slow/slow_second.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -19,9 +20,8 @@ static const struct definition DEFINITION = {.inputs = &input, .input_count = 1}
 
 static struct reading {
     struct source *source;
-    struct range ranges[PARTITIONS];
+    struct source_reading readings[PARTITIONS];
     int64_t next[PARTITIONS];
-    bool done[PARTITIONS];
     size_t left;
     size_t most; /* read at the same time */
 } reading;
@@ -47,7 +47,7 @@ static void open_source(struct mock *mock, const char *name, int64_t memory)
     }
     mock->config.memory_max_bytes = memory;
     reading = (struct reading){.source = NULL};
-    assert_true(source_new(&mock->config, PARTITIONS, &reading.source, &err));
+    assert_true(source_new(&mock->config, CLIENT_INPUT, PARTITIONS, &reading.source, &err));
 }
 
 static void begin(int64_t from, int64_t until)
@@ -55,13 +55,13 @@ static void begin(int64_t from, int64_t until)
     struct err err = {.kind = ERR_NONE};
 
     for (int32_t i = 0; i < PARTITIONS; i++) {
-        reading.ranges[i] = (struct range){
-            .partition = i, .from = from, .until = until, .leader_epoch = -1, .end_epoch = -1};
+        reading.readings[i] = (struct source_reading){
+            .range = {
+                .partition = i, .from = from, .until = until, .leader_epoch = -1, .end_epoch = -1}};
         reading.next[i] = from;
-        reading.done[i] = false;
     }
-    reading.left = PARTITIONS;
-    assert_true(source_begin(reading.source, &DEFINITION, reading.ranges, PARTITIONS, &err));
+    reading.left = from < until ? PARTITIONS : 0;
+    assert_true(source_begin(reading.source, &DEFINITION, reading.readings, PARTITIONS, &err));
 }
 
 /* Takes what is there for one range; each record must be the next one. */
@@ -71,10 +71,10 @@ static void take_some(size_t index)
     struct source_taken taken;
     struct err err = {.kind = ERR_NONE};
 
-    if (reading.done[index]) {
+    if (reading.readings[index].done) {
         return;
     }
-    if (!source_take(reading.source, index, messages, TAKE_MAX, &taken, &err)) {
+    if (!source_take(reading.source, &reading.readings[index], messages, TAKE_MAX, &taken, &err)) {
         fail_msg("%s", err.text);
     }
     for (size_t i = 0; i < taken.count; i++) {
@@ -82,10 +82,9 @@ static void take_some(size_t index)
         assert_int_equal(messages[i]->offset, reading.next[index]++);
         rd_kafka_message_destroy(messages[i]);
     }
-    if (taken.done) {
-        reading.done[index] = true;
+    if (reading.readings[index].done) {
         reading.left--;
-        assert_int_equal(reading.next[index], reading.ranges[index].until);
+        assert_int_equal(reading.next[index], reading.readings[index].range.until);
     }
 }
 
@@ -136,8 +135,9 @@ static void when_records_are_large_fewer_are_read_at_the_same_time(void **state)
 
     open_source(*state, "large", 32 << 20);
     begin(0, RECORDS / 2);
-    partition = reading.source->reading[3];
+    partition = reading.readings[3].partition;
     partition->taken_bytes = reading.source->queues_bytes_max / 2;
+    partition->taken_count = 1;
     assert_true(source_budget_taken(reading.source, partition, &err));
     assert_int_equal(assigned(), 2);
     assert_true(partition->assigned);
@@ -178,7 +178,7 @@ static void one_that_gives_nothing_makes_room_for_the_others(void **state)
     rd_kafka_mock_broker_set_down(mock->cluster, 2);
     begin(0, RECORDS);
     read_until_left(2);
-    assert_false(reading.done[0] || reading.done[1]);
+    assert_false(reading.readings[0].done || reading.readings[1].done);
     rd_kafka_mock_broker_set_up(mock->cluster, 2);
     read_until_left(0);
     assert_int_equal(reading.most, 1);
@@ -194,10 +194,10 @@ static void one_whose_reading_begins_again_lets_the_others_go_first(void **state
     for (size_t i = 0; i < 2 * PARTITIONS; i++) {
         size_t index = i % PARTITIONS;
 
-        assert_true(reading.source->reading[index]->assigned);
+        assert_true(reading.readings[index].partition->assigned);
         assert_int_equal(assigned(), 1);
-        assert_true(source_retry(reading.source, &index, 1, &err));
-        source_close_replaced(reading.source); /* no message was taken */
+        assert_true(slow_second_begin(reading.source, &index, 1, true, &err));
+        slow_second_close(reading.source); /* no message was taken */
     }
     read_until_left(0);
     source_free(reading.source);

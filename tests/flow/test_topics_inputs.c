@@ -52,7 +52,7 @@ static struct starting *new_job(void)
     clock_init(&job->runtime.clock, &CLOCK_SYSTEM, 0);
     job->topics =
         (struct topics){.runtime = &job->runtime, .config = config, .active = &job->active};
-    topics_open(&job->topics);
+    assert_true(topics_open(&job->topics, &err));
     assert_true(topic_sides_refresh(&job->topics.metadata, &patience, &err));
     job->topics.definition.inputs = job->inputs;
     return job;

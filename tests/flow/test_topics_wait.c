@@ -5,12 +5,13 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "config/config_names.h"
+#include "core/keeper.h"
+#include "core/topics.h"
+#include "core/topics_outputs.h"
+#include "kafka/client_cluster.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
 #include "parts/held/held.h"
-#include "core/topics_leaders.h"
-#include "core/topics_outputs.h"
-#include "core/topics_wait.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -53,12 +54,15 @@ static struct side_by_side *new_job(void)
     job->runtime.admin[SIDE_INPUTS] = mock_client(job->mock, CLIENT_ADMIN);
     job->runtime.admin[SIDE_OUTPUTS] = job->runtime.admin[SIDE_INPUTS];
     clock_init(&job->runtime.clock, &CLOCK_SYSTEM, 0);
-    *topics = (struct topics){.runtime = &job->runtime, .config = config, .active = &job->active};
+    *topics = (struct topics){.runtime = &job->runtime,
+                              .config = config,
+                              .active = &job->active,
+                              .keeper = &KEEPER_LEDGER};
     topics->definition.input_count = 1; /* the start is over */
-    topics_open(topics);
+    assert_true(topics_open(topics, &err));
     assert_true(topic_sides_refresh(&topics->metadata, &patience, &err));
     for (enum side side = 0; side < SIDES; side++) {
-        topics_clusters_ask(job->runtime.admin[side], topics->clusters[side]);
+        client_cluster_ask(job->runtime.admin[side], topics->clusters[side]);
     }
     return job;
 }
@@ -82,9 +86,9 @@ static void a_missing_topic_is_called_by_its_purpose(void **state)
     struct err err;
 
     (void)state;
-    topics_create_refuse(job->runtime.config, &job->topics.metadata, "gone_error", &err);
+    create_refuse(job->runtime.config, &job->topics.metadata, "gone_error", &err);
     assert_non_null(strstr(err.text, "the error topic 'gone_error' isn't there"));
-    topics_create_refuse(job->runtime.config, &job->topics.metadata, "gone_out", &err);
+    create_refuse(job->runtime.config, &job->topics.metadata, "gone_out", &err);
     assert_non_null(strstr(err.text, "the output topic 'gone_out' isn't there"));
     free_job(job);
 }
@@ -95,7 +99,7 @@ static bool hold(struct side_by_side *job, enum err_kind kind, const char *topic
 
     err_set(&why, kind, 0, "a test");
     err_about(&why, topic);
-    return topics_hold(&job->topics, &why);
+    return held_add_one(&job->topics, &why);
 }
 
 static void the_missing_outputs_of_a_sql_pipeline_are_told_together(void **state)
@@ -111,7 +115,7 @@ static void the_missing_outputs_of_a_sql_pipeline_are_told_together(void **state
     topics_name_outputs(&job->topics, &named);
     assert_true(topic_sides_refresh(&job->topics.metadata, &patience, &err));
     assert_true(hold(job, ERR_DECISION, "gone"));
-    assert_false(topics_draft_definition(&job->topics, &definition, &err));
+    assert_false(topics_definition_make(&job->topics, &definition, &err));
     assert_non_null(strstr(err.text, "the output topic 'orders' isn't there"));
     assert_non_null(strstr(err.text, "; also missing: 'refunds', 'others'"));
     free_job(job);
@@ -124,9 +128,9 @@ static void an_output_without_its_records_was_emptied_or_cut(void **state)
     struct err err;
 
     (void)state;
-    assert_false(topics_losses_stop(&job->topics, &output, 0, &err));
+    assert_false(topics_outputs_refuse_loss(&job->topics, &output, 0, &err));
     assert_non_null(strstr(err.text, "it had them up to offset 4, and was emptied (cut by"));
-    assert_false(topics_losses_stop(&job->topics, &output, 3, &err));
+    assert_false(topics_outputs_refuse_loss(&job->topics, &output, 3, &err));
     assert_non_null(strstr(err.text, "it had them up to offset 4, and now goes on at 3 (cut by"));
     free_job(job);
 }
@@ -148,10 +152,10 @@ static void a_topic_that_is_tried_again_holds_up_no_other(void **state)
 
     (void)state;
     assert_true(hold(job, ERR_DECISION, "gone"));
-    topics_held_try_all(&job->topics);
-    assert_false(topics_is_held(&job->topics, "gone"));
+    held_try_all(&job->topics);
+    assert_false(held_has(&job->topics, "gone"));
     assert_waits_shortly(job);
-    assert_true(topics_is_held(&job->topics, "gone"));
+    assert_true(held_has(&job->topics, "gone"));
     free_job(job);
 }
 
@@ -165,7 +169,7 @@ static void a_batch_does_not_wait_for_a_topic_that_was_deleted(void **state)
     job->topics.inputs = (struct ledger_inputs){.items = job->known, .count = 1};
     job->active.phase = PHASE_PLANNED;
     assert_waits_shortly(job);
-    assert_false(topics_is_held(&job->topics, "gone")); /* it is left out */
+    assert_false(held_has(&job->topics, "gone")); /* it is left out */
     free_job(job);
 }
 
@@ -180,7 +184,7 @@ static void any_trouble_that_would_stop_the_job_stops_its_topic_only(void **stat
 
         assert_false(hold(job, STOP[i], "")); /* it is about all */
         assert_true(hold(job, STOP[i], "gone_out"));
-        assert_true(topics_is_held(&job->topics, "gone"));
+        assert_true(held_has(&job->topics, "gone"));
         assert_false(hold(job, STOP[i], "there")); /* no other one is left */
         free_job(job);
     }
@@ -216,19 +220,19 @@ static void a_partition_without_a_leader_stops_its_topic_until_it_has_one(void *
     rd_kafka_mock_partition_set_leader(job->mock->cluster, "gone", 1, -1);
     await_leaders(job, false);
     assert_waits_shortly(job);
-    assert_false(topics_is_held(&job->topics, "gone")); /* an election may be under way */
+    assert_false(held_has(&job->topics, "gone")); /* an election may be under way */
 
     info = (struct topic_info *)topic_sides_find(&job->topics.metadata, SIDE_INPUTS, "gone");
     assert_int_equal(info->leaderless, 1);
     info->leaderless_since_ms -= 30000;
-    assert_false(topics_leaders_check(&job->topics, "gone", &err));
+    assert_false(held_check_leader(&job->topics, "gone", &err));
     assert_waits_shortly(job);
-    assert_true(topics_is_held(&job->topics, "gone"));
+    assert_true(held_has(&job->topics, "gone"));
 
     rd_kafka_mock_partition_set_leader(job->mock->cluster, "gone", 1, 1);
     await_leaders(job, true);
     assert_waits_shortly(job);
-    assert_false(topics_is_held(&job->topics, "gone"));
+    assert_false(held_has(&job->topics, "gone"));
     free_job(job);
 }
 

@@ -3,6 +3,7 @@
 
 #include "config/config_list.h"
 #include "config/config_names.h"
+#include "kafka/client_cluster.h"
 #include "kafka/topic_sides.h"
 #include "parts/clusters/clusters.h"
 
@@ -77,18 +78,18 @@ static void what_another_cluster_acknowledges_is_not_believed(void **state)
 
     (void)state;
     ask(&topics.metadata, pair.admins);
-    assert_true(topics_clusters_check_producer(&topics, pair.admins[SIDE_OUTPUTS], &err));
-    topics_clusters_ask(pair.admins[SIDE_OUTPUTS], topics.clusters[SIDE_OUTPUTS]);
+    assert_true(clusters_check_producer(&topics, pair.admins[SIDE_OUTPUTS], &err));
+    client_cluster_ask(pair.admins[SIDE_OUTPUTS], topics.clusters[SIDE_OUTPUTS]);
     assert_true(topics.clusters[SIDE_OUTPUTS][0] != '\0');
-    assert_true(topics_clusters_check_producer(&topics, pair.admins[SIDE_OUTPUTS], &err));
-    assert_true(topics_clusters_check_again(&topics, SIDE_OUTPUTS, &err));
+    assert_true(clusters_check_producer(&topics, pair.admins[SIDE_OUTPUTS], &err));
+    assert_true(clusters_check_again(&topics, SIDE_OUTPUTS, &err));
 
     /* As if the outputs' address led to the inputs' cluster now */
-    assert_false(topics_clusters_check_producer(&topics, pair.admins[SIDE_INPUTS], &err));
+    assert_false(clusters_check_producer(&topics, pair.admins[SIDE_INPUTS], &err));
     assert_int_equal(err.kind, ERR_DECISION);
     assert_non_null(strstr(err.text, "another cluster than before"));
     runtime.admin[SIDE_OUTPUTS] = pair.admins[SIDE_INPUTS];
-    assert_false(topics_clusters_check_again(&topics, SIDE_OUTPUTS, &err));
+    assert_false(clusters_check_again(&topics, SIDE_OUTPUTS, &err));
     topic_sides_close(&topics.metadata);
     free_pair(&pair);
 }
@@ -109,8 +110,8 @@ static void one_id_at_both_addresses_may_be_that_of_two_clusters(void **state)
     config.error_topic = "{topic}_error";
     config_list_add(&config.input_topics, strdup("orders"));
     ask(&topics.metadata, runtime.admin);
-    topics_clusters_ask(runtime.admin[SIDE_INPUTS], id);
-    assert_false(topics_clusters_check(&topics, &err));
+    client_cluster_ask(runtime.admin[SIDE_INPUTS], id);
+    assert_false(clusters_check(&topics, &err));
     assert_non_null(strstr(err.text, id));
     assert_non_null(strstr(err.text, "set CLUSTER_ID"));
     config_list_deinit(&config.input_topics);
@@ -134,9 +135,9 @@ static void a_client_s_own_address_leads_to_the_same_cluster(void **state)
     for (enum config_client client = CONFIG_CONSUMER; client <= CONFIG_PRODUCER; client++) {
         *own = config->kafka[0];
         own->client = client;
-        assert_true(topics_clusters_check_own(config, admins, &patience, &err));
+        assert_true(clusters_check_own(config, admins, &patience, &err));
         own->value = pair.mocks[SIDE_OUTPUTS]->kafka[0].value;
-        assert_false(topics_clusters_check_own(config, admins, &patience, &err));
+        assert_false(clusters_check_own(config, admins, &patience, &err));
         assert_int_equal(err.kind, ERR_SETTINGS);
         assert_non_null(strstr(err.text, client == CONFIG_CONSUMER ? "consumer.bootstrap.servers"
                                                                    : "producer.bootstrap.servers"));

@@ -1,5 +1,5 @@
-#include "support_user_sql.h"
 #include "support_ledger.h"
+#include "support_user_sql.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -66,6 +66,7 @@ static void say(char *answer, const char *format, ...)
 
 static const char *shown(const struct bytes *bytes)
 {
+    assert_true(bytes->size >= 0 || bytes->at == NULL); /* whoever sends it looks at that */
     return bytes->size < 0 ? "NULL" : bytes->at;
 }
 

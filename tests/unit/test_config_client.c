@@ -1,7 +1,7 @@
 /* Settings that go to librdkafka: names, clients, what the protocol fixes, secrets. */
 #include "config_case.h"
 
-#include "base/shell_word.h"
+#include "base/text.h"
 #include "config/config_client.h"
 #include "config/config_tools.h"
 
@@ -224,9 +224,9 @@ static void names_in_commands_are_quoted_where_a_shell_needs_it(void **state)
          "'User:$ConnectionString' --operation Write --transactional-id 'Bob'\\''s jobs' "
          "--resource-pattern-type prefixed");
     config_free(config);
-    same(shell_word("/srv/Aufträge/a_b-1.db"), "/srv/Aufträge/a_b-1.db");
-    same(shell_word("[::1]:9092"), "'[::1]:9092'");
-    same(shell_word(""), "''");
+    same(text_shell_word("/srv/Aufträge/a_b-1.db"), "/srv/Aufträge/a_b-1.db");
+    same(text_shell_word("[::1]:9092"), "'[::1]:9092'");
+    same(text_shell_word(""), "''");
 }
 
 #define OTHER_CLUSTER "output.bootstrap.servers = berlin:9092\n"

@@ -159,11 +159,11 @@ static void bytes_become_base64(void **state)
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         json_put_base64(&writer, CASES[i][0], strlen(CASES[i][0]));
         assert_text(&writer, CASES[i][1]);
-        assert_true(json_read_base64(&writer, CASES[i][1] + 1, strlen(CASES[i][1]) - 2));
+        assert_true(json_read_base64(&writer, CASES[i][1] + 1, strlen(CASES[i][1]) - 2, true));
         assert_text(&writer, CASES[i][0]);
     }
     for (size_t i = 0; i < sizeof(WRONG) / sizeof(WRONG[0]); i++) {
-        assert_false(json_read_base64(&writer, WRONG[i], strlen(WRONG[i])));
+        assert_false(json_read_base64(&writer, WRONG[i], strlen(WRONG[i]), true));
         assert_int_equal(writer.size, 0);
     }
     json_writer_deinit(&writer);

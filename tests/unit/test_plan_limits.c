@@ -2,8 +2,8 @@
 #include "config_case.h"
 
 #include "config/config_renew.h"
-#include "ledger/ledger.h"
 #include "core/plan_limits.h"
+#include "ledger/ledger.h"
 #include "runtime/runtime.h"
 
 #define CAP          "rate.max.per.partition = 10\n"

@@ -1,5 +1,5 @@
-/* Which read tasks are slow, and how long a task was waited for. */
-#include "parts/slow/speculation.h"
+/* Which readings are slower than the others, and how long a reading was waited for. */
+#include "parts/slow/slow_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-enum { TASKS_MAX = 9, HEDGED = 1000000 };
+enum { READINGS_MAX = 9, HELPED = 1000000 };
 
 static const struct speculation_settings DEFAULTS = {
     .enabled = true,
@@ -24,9 +24,9 @@ struct line {
     double quantile; /* 0 = default */
     double multiplier;
     int64_t min_runtime_ms; /* −1 = default */
-    int64_t finished[TASKS_MAX];
+    int64_t finished[READINGS_MAX];
     size_t finished_count;
-    int64_t running[TASKS_MAX]; /* HEDGED + run time: had one already */
+    int64_t running[READINGS_MAX]; /* HELPED + run time: had one already */
     size_t running_count;
     unsigned slow; /* bit i: running[i] */
 };
@@ -54,7 +54,7 @@ static const struct line TABLE[] = {
     {"of four the mean of 200 and 300", 0, 0, -1, {900, 200, 300, 100}, 4, {375}, 1, 0},
     {"above 375", 0, 0, -1, {900, 200, 300, 100}, 4, {376}, 1, 1},
     {"each that is slow", 0, 0, -1, {10, 10, 10, 10, 10, 10}, 6, {500, 50, 101}, 3, 1 | 4},
-    {"once a batch", 0, 0, -1, {10, 10, 10, 10, 10, 10}, 6, {HEDGED + 500, 101}, 2, 2},
+    {"once a batch", 0, 0, -1, {10, 10, 10, 10, 10, 10}, 6, {HELPED + 500, 101}, 2, 2},
     {"another multiplier", 0, 3, -1, {100, 100}, 2, {300}, 1, 0},
     {"above it", 0, 3, -1, {100, 100}, 2, {301}, 1, 1},
     {"no min runtime: whatever was waited for", 0, 0, 0, {0, 0}, 2, {1}, 1, 1},
@@ -67,8 +67,9 @@ static void the_table_of_who_is_slow(void **state)
     for (size_t n = 0; n < sizeof(TABLE) / sizeof(TABLE[0]); n++) {
         const struct line *line = &TABLE[n];
         struct speculation_settings settings = DEFAULTS;
-        struct speculation_task tasks[2 * TASKS_MAX] = {0};
-        size_t slow[2 * TASKS_MAX];
+        struct source_reading readings[2 * READINGS_MAX] = {0};
+        size_t count = line->running_count + line->finished_count;
+        size_t slow[2 * READINGS_MAX];
         unsigned bits = 0;
         size_t found;
 
@@ -76,16 +77,14 @@ static void the_table_of_who_is_slow(void **state)
         settings.multiplier = line->multiplier > 0 ? line->multiplier : settings.multiplier;
         settings.min_runtime_ms =
             line->min_runtime_ms >= 0 ? line->min_runtime_ms : settings.min_runtime_ms;
-        for (size_t i = 0; i < line->running_count; i++) {
-            tasks[i].hedged = line->running[i] >= HEDGED;
-            tasks[i].run_ms = line->running[i] % HEDGED;
+        for (size_t i = 0; i < count; i++) {
+            readings[i].range.until = 1;
+            readings[i].done = i >= line->running_count;
+            readings[i].waited_ms = readings[i].done ? line->finished[i - line->running_count]
+                                                     : line->running[i] % HELPED;
+            readings[i].slow.was_slower = !readings[i].done && line->running[i] >= HELPED;
         }
-        for (size_t i = 0; i < line->finished_count; i++) {
-            tasks[line->running_count + i].finished = true;
-            tasks[line->running_count + i].run_ms = line->finished[i];
-        }
-        found =
-            speculation_slow(&settings, tasks, line->running_count + line->finished_count, slow);
+        found = slow_rules_compare(&settings, readings, count, slow);
         for (size_t i = 0; i < found; i++) {
             assert_true(i == 0 || slow[i] > slow[i - 1]);
             bits |= 1U << slow[i];
@@ -93,59 +92,69 @@ static void the_table_of_who_is_slow(void **state)
         if (bits != line->slow) {
             fail_msg("%s: %#x instead of %#x", line->why, bits, line->slow);
         }
-        settings.enabled = false;
-        assert_int_equal(
-            speculation_slow(&settings, tasks, line->running_count + line->finished_count, slow),
-            0);
     }
+}
+
+/* Their range has nothing: they were done before anybody waited. */
+static void partitions_without_records_are_compared_with_nothing(void **state)
+{
+    struct source_reading readings[] = {{.done = true},
+                                        {.done = true},
+                                        {.done = true},
+                                        {.range.until = 1, .waited_ms = 5000},
+                                        {.range.until = 1, .waited_ms = 5000}};
+    size_t slow[5];
+
+    (void)state;
+    assert_int_equal(slow_rules_compare(&DEFAULTS, readings, 5, slow), 0);
 }
 
 static void what_lies_between_two_looks_that_found_nothing_was_waited_for(void **state)
 {
-    struct speculation_clock clock;
+    struct source_reading reading = {.asked_ms = 1000};
 
     (void)state;
-    speculation_clock_reset(&clock, 1000);
-    speculation_clock_asked(&clock, false, 1002);
-    assert_int_equal(clock.run_ms, 2);
-    speculation_clock_asked(&clock, false, 1500);
-    assert_int_equal(clock.run_ms, 500);
-    speculation_clock_asked(&clock, true, 1540); /* an event woke us */
-    assert_int_equal(clock.run_ms, 540);
+    source_reading_asked(&reading, false, true, 1002);
+    assert_int_equal(reading.waited_ms, 2);
+    source_reading_asked(&reading, false, true, 1500);
+    assert_int_equal(reading.waited_ms, 500);
+    source_reading_asked(&reading, true, false, 1540); /* an event woke us */
+    assert_int_equal(reading.waited_ms, 540);
+    assert_int_equal(reading.silent_ms, 0);
 }
 
 static void records_that_lie_there_while_the_output_is_full_are_no_slowness(void **state)
 {
-    struct speculation_clock clock;
+    struct source_reading reading = {.asked_ms = 1000};
 
     (void)state;
-    speculation_clock_reset(&clock, 0);
-    speculation_clock_asked(&clock, true, 5);
-    for (int64_t now_ms = 1000; now_ms < 60000; now_ms += 1000) {
-        speculation_clock_asked(&clock, true, now_ms); /* each time some; seldom asked */
+    source_reading_asked(&reading, true, false, 1005);
+    for (int64_t now_ms = 2000; now_ms < 60000; now_ms += 1000) {
+        source_reading_asked(&reading, true, false, now_ms); /* each time some; seldom asked */
     }
-    assert_int_equal(clock.run_ms, 5);
+    assert_int_equal(reading.waited_ms, 5);
 }
 
 static void what_came_while_nobody_looked_counts_for_a_look_at_most(void **state)
 {
-    struct speculation_clock clock;
+    enum { LOOK_MS = 100 };
+    struct source_reading reading = {.asked_ms = 1000};
 
     (void)state;
-    speculation_clock_reset(&clock, 0);
-    speculation_clock_asked(&clock, false, 10);
-    speculation_clock_asked(&clock, true, 5000); /* the output was full for so long */
-    assert_int_equal(clock.run_ms, 10 + SPECULATION_LOOK_MS);
-    speculation_clock_asked(&clock, false, 5100); /* had some a moment ago: not waited for */
-    assert_int_equal(clock.run_ms, 10 + SPECULATION_LOOK_MS);
-    speculation_clock_asked(&clock, false, 5150);
-    assert_int_equal(clock.run_ms, 60 + SPECULATION_LOOK_MS);
+    source_reading_asked(&reading, false, true, 1010);
+    source_reading_asked(&reading, true, false, 5000); /* the output was full for so long */
+    assert_int_equal(reading.waited_ms, 10 + LOOK_MS);
+    source_reading_asked(&reading, false, true, 5100); /* had some a moment ago: not waited for */
+    assert_int_equal(reading.waited_ms, 10 + LOOK_MS);
+    source_reading_asked(&reading, false, true, 5150);
+    assert_int_equal(reading.waited_ms, 60 + LOOK_MS);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_table_of_who_is_slow),
+        cmocka_unit_test(partitions_without_records_are_compared_with_nothing),
         cmocka_unit_test(what_lies_between_two_looks_that_found_nothing_was_waited_for),
         cmocka_unit_test(records_that_lie_there_while_the_output_is_full_are_no_slowness),
         cmocka_unit_test(what_came_while_nobody_looked_counts_for_a_look_at_most),

@@ -1,49 +1,85 @@
-/* Read tasks: what counts as waiting, when an attempt fails and when the batch does, and what ends
- * that. */
-#include "parts/slow/retry_policy.h"
+/* Readings that get nothing: what counts as waiting, when an attempt fails and when the batch does,
+ * and what ends that. */
+#include "parts/slow/slow_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
 enum { TIMEOUT_MS = 10000, FAILURES_MAX = 4, COUNT = 3, LOOK_MS = 100 };
 
-static struct read_task room[COUNT];
-static struct retry_policy tasks;
+static const struct slow_limits LIMITS = {.timeout_ms = TIMEOUT_MS, .failures_max = FAILURES_MAX};
+static struct source_reading readings[COUNT];
+static struct slow batch;
 static int64_t now_ms;
+
+enum found { CAME, NOTHING, EXCUSED, FINISHED };
+
+/* What judging led to. */
+enum led { GO_ON, ATTEMPT_FAILED, BATCH_FAILED };
 
 static int set_up(void **state)
 {
     (void)state;
     now_ms = 5000;
-    retry_policy_init(&tasks, room, COUNT, TIMEOUT_MS, FAILURES_MAX);
+    batch = (struct slow){0};
+    memset(readings, 0, sizeof(readings));
     return 0;
 }
 
-static void look(size_t index, enum read_task_found found)
+static void look(size_t index, enum found found)
 {
-    retry_policy_note(&tasks, index, found, now_ms);
+    source_reading_asked(&readings[index], found == CAME || found == FINISHED, found == NOTHING,
+                         now_ms);
+    readings[index].done |= found == FINISHED;
 }
 
-/* Nothing comes for tasks[index] for for_ms, with a look every LOOK_MS. Ends with the first verdict
- * that isn't GO_ON. */
-static enum retry_policy_verdict starve(size_t index, int64_t for_ms)
+static size_t count_in(enum slow_state state)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < COUNT; i++) {
+        count += readings[i].slow.state == state ? 1 : 0;
+    }
+    return count;
+}
+
+static enum led judge(void)
+{
+    if (slow_rules_judge(&batch, &LIMITS, readings, COUNT, now_ms)) {
+        return BATCH_FAILED;
+    }
+    return count_in(SLOW_MOVING) > 0 ? ATTEMPT_FAILED : GO_ON;
+}
+
+/* It has a fresh consumer. */
+static void restart(size_t index)
+{
+    assert_int_equal(readings[index].slow.state, SLOW_MOVING);
+    readings[index].slow.state = SLOW_RUNNING;
+    readings[index].silent_ms = 0;
+}
+
+/* Nothing comes for a reading for for_ms, with a look every LOOK_MS. Ends with what that leads
+ * to. */
+static enum led starve(size_t index, int64_t for_ms)
 {
     int64_t end_ms = now_ms + for_ms;
 
     while (now_ms < end_ms) {
-        enum retry_policy_verdict verdict;
+        enum led led;
 
         now_ms += LOOK_MS;
-        look(index, READ_TASK_NOTHING);
-        verdict = retry_policy_judge(&tasks, now_ms);
-        if (verdict != RETRY_POLICY_GO_ON) {
-            return verdict;
+        look(index, NOTHING);
+        led = judge();
+        if (led != GO_ON) {
+            return led;
         }
     }
-    return RETRY_POLICY_GO_ON;
+    return GO_ON;
 }
 
 /* Long enough for any of the first attempts. */
@@ -51,49 +87,49 @@ enum { STARVE_MS = 4 * TIMEOUT_MS };
 
 static void fail_once(size_t index)
 {
-    assert_int_equal(starve(index, STARVE_MS), RETRY_POLICY_FAILED);
-    assert_int_equal(room[index].state, READ_TASK_FAILED);
-    retry_policy_restarted(&tasks, index);
+    assert_int_equal(starve(index, STARVE_MS), ATTEMPT_FAILED);
+    assert_int_equal(readings[index].slow.state, SLOW_MOVING);
+    restart(index);
 }
 
 static void expire(size_t index)
 {
-    while (room[index].failures < FAILURES_MAX - 1) {
+    while (readings[index].slow.failures < FAILURES_MAX - 1) {
         fail_once(index);
     }
-    assert_int_equal(starve(index, STARVE_MS), RETRY_POLICY_EXPIRED);
-    assert_int_equal(room[index].state, READ_TASK_RESTING);
+    assert_int_equal(starve(index, STARVE_MS), BATCH_FAILED);
+    assert_int_equal(readings[index].slow.state, SLOW_RESTING);
 }
 
-static void a_task_that_gets_nothing_fails_at_the_time_out_and_not_before(void **state)
+static void a_reading_that_gets_nothing_fails_at_the_time_out_and_not_before(void **state)
 {
     (void)state;
-    look(0, READ_TASK_NOTHING);
-    assert_int_equal(starve(0, TIMEOUT_MS - LOOK_MS), RETRY_POLICY_GO_ON);
-    assert_int_equal(starve(0, LOOK_MS), RETRY_POLICY_FAILED);
-    assert_int_equal(room[0].failures, 1);
-    assert_int_equal(room[1].state, READ_TASK_RUNNING);
+    look(0, NOTHING);
+    assert_int_equal(starve(0, TIMEOUT_MS - LOOK_MS), GO_ON);
+    assert_int_equal(starve(0, LOOK_MS), ATTEMPT_FAILED);
+    assert_int_equal(readings[0].slow.failures, 1);
+    assert_int_equal(readings[1].slow.state, SLOW_RUNNING);
 }
 
 static void whatever_comes_makes_the_wait_begin_anew(void **state)
 {
     (void)state;
     for (int i = 0; i < 20; i++) {
-        assert_int_equal(starve(0, TIMEOUT_MS - LOOK_MS), RETRY_POLICY_GO_ON);
+        assert_int_equal(starve(0, TIMEOUT_MS - LOOK_MS), GO_ON);
         now_ms += LOOK_MS;
-        look(0, READ_TASK_CAME);
+        look(0, CAME);
     }
-    assert_int_equal(room[0].failures, 0);
+    assert_int_equal(readings[0].slow.failures, 0);
 }
 
 static void time_in_which_nobody_looked_is_ours(void **state)
 {
     (void)state;
-    look(0, READ_TASK_NOTHING);
+    look(0, NOTHING);
     now_ms += 3600 * 1000; /* stood still for an hour */
-    look(0, READ_TASK_NOTHING);
-    assert_int_equal(retry_policy_judge(&tasks, now_ms), RETRY_POLICY_GO_ON);
-    assert_true(room[0].waited_ms <= READ_TASK_LOOK_MS);
+    look(0, NOTHING);
+    assert_int_equal(judge(), GO_ON);
+    assert_true(readings[0].silent_ms <= 1000);
 }
 
 static void what_somebody_else_judges_is_no_waiting(void **state)
@@ -101,21 +137,21 @@ static void what_somebody_else_judges_is_no_waiting(void **state)
     (void)state;
     for (int i = 0; i < 1000; i++) {
         now_ms += LOOK_MS;
-        look(0, READ_TASK_EXCUSED);
-        assert_int_equal(retry_policy_judge(&tasks, now_ms), RETRY_POLICY_GO_ON);
+        look(0, EXCUSED);
+        assert_int_equal(judge(), GO_ON);
     }
-    assert_int_equal(room[0].waited_ms, 0);
+    assert_int_equal(readings[0].silent_ms, 0);
 }
 
 static void an_attempt_that_got_something_before_it_failed_counts_too(void **state)
 {
     (void)state;
     for (int i = 0; i < FAILURES_MAX - 1; i++) {
-        look(1, READ_TASK_CAME);
+        look(1, CAME);
         fail_once(1);
-        assert_int_equal(room[1].failures, i + 1);
+        assert_int_equal(readings[1].slow.failures, i + 1);
     }
-    assert_int_equal(starve(1, 2 * TIMEOUT_MS), RETRY_POLICY_EXPIRED);
+    assert_int_equal(starve(1, 2 * TIMEOUT_MS), BATCH_FAILED);
 }
 
 static void the_batch_fails_with_the_last_attempt_and_begins_again_after_a_back_off(void **state)
@@ -126,16 +162,16 @@ static void the_batch_fails_with_the_last_attempt_and_begins_again_after_a_back_
     fail_once(1);
     expire(0);
     failed_ms = now_ms;
-    assert_int_equal(tasks.rest_until_ms, now_ms + READ_TASK_REST_MS);
-    assert_int_equal(starve(0, TIMEOUT_MS), RETRY_POLICY_RESTED);
-    assert_true(now_ms - failed_ms >= READ_TASK_REST_MS);
-    assert_int_equal(room[0].state, READ_TASK_FAILED);
+    assert_int_equal(batch.rest_until_ms, now_ms + SLOW_REST_MS);
+    assert_int_equal(starve(0, TIMEOUT_MS), ATTEMPT_FAILED);
+    assert_true(now_ms - failed_ms >= SLOW_REST_MS);
+    assert_int_equal(readings[0].slow.state, SLOW_MOVING);
     for (size_t i = 0; i < COUNT; i++) {
-        assert_int_equal(room[i].failures, 0);
+        assert_int_equal(readings[i].slow.failures, 0);
     }
-    retry_policy_restarted(&tasks, 0);
+    restart(0);
     expire(0);
-    assert_int_equal(tasks.rest_until_ms, now_ms + 2 * READ_TASK_REST_MS);
+    assert_int_equal(batch.rest_until_ms, now_ms + 2 * SLOW_REST_MS);
 }
 
 /* More aborted data stands before a record than a broker sends within the time-out: the record is
@@ -144,15 +180,15 @@ static void a_batch_that_begins_again_gives_each_attempt_twice_the_time(void **s
 {
     (void)state;
     expire(0);
-    assert_int_equal(starve(0, TIMEOUT_MS), RETRY_POLICY_RESTED);
-    retry_policy_restarted(&tasks, 0);
-    assert_int_equal(starve(0, 2 * TIMEOUT_MS - LOOK_MS), RETRY_POLICY_GO_ON);
-    assert_int_equal(starve(0, 2 * LOOK_MS), RETRY_POLICY_FAILED);
-    retry_policy_restarted(&tasks, 0);
-    look(0, READ_TASK_CAME);
-    assert_int_equal(starve(0, TIMEOUT_MS + 2 * LOOK_MS), RETRY_POLICY_FAILED);
-    assert_int_equal(retry_policy_attempt_ms(&tasks, 1000),
-                     (int64_t)TIMEOUT_MS << READ_TASK_DOUBLINGS_MAX);
+    assert_int_equal(starve(0, TIMEOUT_MS), ATTEMPT_FAILED);
+    restart(0);
+    assert_int_equal(starve(0, 2 * TIMEOUT_MS - LOOK_MS), GO_ON);
+    assert_int_equal(starve(0, 2 * LOOK_MS), ATTEMPT_FAILED);
+    restart(0);
+    look(0, CAME);
+    assert_int_equal(starve(0, TIMEOUT_MS + 2 * LOOK_MS), ATTEMPT_FAILED);
+    assert_int_equal(slow_rules_attempt_ms(&LIMITS, 1000),
+                     (int64_t)TIMEOUT_MS << SLOW_DOUBLINGS_MAX);
 }
 
 static void what_comes_while_it_rests_ends_the_rest(void **state)
@@ -160,46 +196,49 @@ static void what_comes_while_it_rests_ends_the_rest(void **state)
     (void)state;
     expire(0);
     now_ms += LOOK_MS;
-    look(0, READ_TASK_CAME);
-    assert_int_equal(room[0].state, READ_TASK_RUNNING);
-    assert_int_equal(room[0].failures, 0);
-    assert_int_equal(tasks.rest_until_ms, 0);
+    look(0, CAME);
+    assert_int_equal(judge(), GO_ON);
+    assert_int_equal(readings[0].slow.state, SLOW_RUNNING);
+    assert_int_equal(readings[0].slow.failures, 0);
+    assert_int_equal(batch.rest_until_ms, 0);
     expire(0); /* and the next back-off is a short one */
-    assert_int_equal(tasks.rest_until_ms, now_ms + READ_TASK_REST_MS);
+    assert_int_equal(batch.rest_until_ms, now_ms + SLOW_REST_MS);
 }
 
 static void two_that_rest_begin_again_together(void **state)
 {
-    size_t indexes[COUNT];
-
     (void)state;
     fail_once(2);
     fail_once(2);
     fail_once(2);
     expire(0);
-    for (int64_t end_ms = tasks.rest_until_ms - LOOK_MS; now_ms < end_ms; now_ms += LOOK_MS) {
-        look(0, READ_TASK_NOTHING);
+    for (int64_t end_ms = batch.rest_until_ms - LOOK_MS; now_ms < end_ms; now_ms += LOOK_MS) {
+        look(0, NOTHING);
     }
-    room[2].waited_ms = TIMEOUT_MS; /* its last attempt fails just before the rest is over */
-    assert_int_equal(retry_policy_judge(&tasks, now_ms), RETRY_POLICY_EXPIRED);
-    assert_int_equal(retry_policy_list(&tasks, READ_TASK_RESTING, indexes), 2);
-    look(2, READ_TASK_CAME); /* one alone doesn't end the rest of the other */
-    assert_int_equal(room[0].state, READ_TASK_RESTING);
-    assert_int_equal(retry_policy_judge(&tasks, tasks.rest_until_ms), RETRY_POLICY_RESTED);
-    assert_int_equal(retry_policy_list(&tasks, READ_TASK_FAILED, indexes), 1);
-    assert_int_equal(indexes[0], 0);
+    readings[2].silent_ms = TIMEOUT_MS; /* its last attempt fails just before the rest is over */
+    assert_int_equal(judge(), BATCH_FAILED);
+    assert_int_equal(count_in(SLOW_RESTING), 2);
+    look(2, CAME); /* one alone doesn't end the rest of the other */
+    assert_int_equal(judge(), GO_ON);
+    assert_int_equal(readings[0].slow.state, SLOW_RESTING);
+    now_ms = batch.rest_until_ms;
+    assert_int_equal(judge(), ATTEMPT_FAILED);
+    assert_int_equal(count_in(SLOW_MOVING), 1);
+    assert_int_equal(readings[0].slow.state, SLOW_MOVING);
 }
 
-static void a_finished_task_is_done_wherever_it_was(void **state)
+static void a_reading_that_ends_is_running_wherever_it_was(void **state)
 {
     (void)state;
-    look(0, READ_TASK_FINISHED);
+    look(0, FINISHED);
     expire(1);
-    look(1, READ_TASK_FINISHED);
-    assert_int_equal(tasks.rest_until_ms, 0);
+    look(1, FINISHED);
+    judge();
+    assert_int_equal(batch.rest_until_ms, 0);
     starve(2, 2 * TIMEOUT_MS);
-    look(2, READ_TASK_FINISHED);
-    assert_int_equal(retry_policy_list(&tasks, READ_TASK_DONE, NULL), COUNT);
+    look(2, FINISHED);
+    judge();
+    assert_int_equal(count_in(SLOW_RUNNING), COUNT);
 }
 
 static void back_off_grows_to_a_minute(void **state)
@@ -207,50 +246,47 @@ static void back_off_grows_to_a_minute(void **state)
     int64_t last_ms = 0;
 
     (void)state;
-    assert_int_equal(retry_policy_rest_ms(1), READ_TASK_REST_MS);
+    assert_int_equal(slow_rules_rest_ms(1), SLOW_REST_MS);
     for (int64_t rests = 1; rests < 100; rests++) {
-        int64_t rest_ms = retry_policy_rest_ms(rests);
+        int64_t rest_ms = slow_rules_rest_ms(rests);
 
-        assert_true(rest_ms >= last_ms && rest_ms <= READ_TASK_REST_MS_MAX);
+        assert_true(rest_ms >= last_ms && rest_ms <= SLOW_REST_MS_MAX);
         last_ms = rest_ms;
     }
-    assert_int_equal(last_ms, READ_TASK_REST_MS_MAX);
+    assert_int_equal(last_ms, SLOW_REST_MS_MAX);
 }
 
-/* Eight hours without a broker, with the default settings and tasks that begin to wait one after
- * another. Counts the ledger's events: one for the tasks that fail together, and one each time the
+/* Eight hours without a broker, with the default settings and readings that begin to wait one after
+ * another. Counts the ledger's events: one for those that fail together, and one each time the
  * batch fails. */
 static void a_night_without_a_broker_is_told_by_some_hundred_events(void **state)
 {
     enum { NIGHT_MS = 8 * 3600 * 1000, EVENTS_MAX = 500 };
-    size_t failed[COUNT];
     int events = 0;
 
     (void)state;
     for (int64_t end_ms = now_ms + NIGHT_MS; now_ms < end_ms; now_ms += 1000) {
-        enum retry_policy_verdict verdict;
+        bool is_told = false;
 
         for (size_t i = 0; i < COUNT; i++) {
-            look(i, now_ms < 5000 + 3000 * (int64_t)i ? READ_TASK_CAME : READ_TASK_NOTHING);
+            look(i, now_ms < 5000 + 3000 * (int64_t)i ? CAME : NOTHING);
         }
-        verdict = retry_policy_judge(&tasks, now_ms);
-        events += verdict == RETRY_POLICY_EXPIRED ? 1 : 0;
-        if (verdict != RETRY_POLICY_RESTED &&
-            retry_policy_list(&tasks, READ_TASK_FAILED, NULL) > 0) {
-            events++;
+        events += judge() == BATCH_FAILED ? 1 : 0;
+        for (size_t i = 0; i < COUNT; i++) {
+            if (readings[i].slow.state == SLOW_MOVING) {
+                is_told |= readings[i].slow.failures > 0;
+                restart(i);
+            }
         }
-        for (size_t i = retry_policy_list(&tasks, READ_TASK_FAILED, failed); i > 0; i--) {
-            retry_policy_restarted(&tasks, failed[i - 1]);
-        }
+        events += is_told ? 1 : 0;
     }
     assert_in_range(events, EVENTS_MAX / 5, EVENTS_MAX);
-    assert_int_equal(retry_policy_list(&tasks, READ_TASK_DONE, NULL), 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests_of_tasks[] = {
-        cmocka_unit_test_setup(a_task_that_gets_nothing_fails_at_the_time_out_and_not_before,
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(a_reading_that_gets_nothing_fails_at_the_time_out_and_not_before,
                                set_up),
         cmocka_unit_test_setup(whatever_comes_makes_the_wait_begin_anew, set_up),
         cmocka_unit_test_setup(time_in_which_nobody_looked_is_ours, set_up),
@@ -261,10 +297,10 @@ int main(void)
         cmocka_unit_test_setup(a_batch_that_begins_again_gives_each_attempt_twice_the_time, set_up),
         cmocka_unit_test_setup(what_comes_while_it_rests_ends_the_rest, set_up),
         cmocka_unit_test_setup(two_that_rest_begin_again_together, set_up),
-        cmocka_unit_test_setup(a_finished_task_is_done_wherever_it_was, set_up),
+        cmocka_unit_test_setup(a_reading_that_ends_is_running_wherever_it_was, set_up),
         cmocka_unit_test_setup(back_off_grows_to_a_minute, set_up),
         cmocka_unit_test_setup(a_night_without_a_broker_is_told_by_some_hundred_events, set_up),
     };
 
-    return cmocka_run_group_tests(tests_of_tasks, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

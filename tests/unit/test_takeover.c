@@ -1,10 +1,12 @@
-/* Whose transaction is ended before a partition is taken over. */
+/* Where a transactional job goes on, by its group's offsets. */
 #include "protocol/takeover.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -18,7 +20,7 @@ static void the_mark_tells_whose_transaction_may_be_open(void **state)
         enum takeover next;
     } ROWS[] = {
         {{.has_offset = false}, TAKEOVER_CLAIM},
-        {{.has_offset = true, .ours = false}, TAKEOVER_MOVED},
+        {{.has_offset = true, .ours = false}, TAKEOVER_MOVED_ONE},
         {{true, true, {.uuid = OTHER, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_HELD}},
          TAKEOVER_END_MEMBER},
         {{true, true, {.uuid = SELF, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_HELD}},
@@ -77,9 +79,138 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
     }
 }
 
+/* ---- a job that runs alone ---- */
+
+enum { SETTLED = 7, DOUBT = 8, FROM = 100, UNTIL = 200 };
+
+enum text { NONE, FOREIGN, OURS, IDEMPOTENT, STRANGE_START, OTHER_LEDGER, OTHER_NEW, OTHER_MEMBER };
+
+struct row {
+    enum text text;
+    int64_t offset, batch;
+    enum takeover_answer answer;
+};
+
+static struct takeover_place make_place(const struct row *row, bool is_read)
+{
+    struct takeover_place place = {
+        .offset = row->offset,
+        .ours = row->text > FOREIGN,
+        .text = {.batch = row->batch,
+                 .delivery = row->text == IDEMPOTENT ? DELIVERY_IDEMPOTENT : DELIVERY_TRANSACTIONAL,
+                 .hold = row->text == OTHER_MEMBER ? MARK_HELD : MARK_ALONE},
+        .incarnation_known = row->text != STRANGE_START,
+        .from = FROM,
+        .until = is_read ? UNTIL : FROM,
+    };
+
+    strcpy(place.text.uuid, row->text >= OTHER_LEDGER ? OTHER : SELF);
+    return place;
+}
+
+static void judge_rows(const struct row *rows, size_t count, bool in_doubt, bool by_transaction,
+                       bool may_be_behind)
+{
+    const struct verdict_self self = {
+        .uuid = SELF, .settled = SETTLED, .in_doubt = in_doubt ? DOUBT : 0, .by_mark = in_doubt};
+
+    for (size_t i = 0; i < count; i++) {
+        struct takeover_place place = make_place(&rows[i], in_doubt);
+        enum takeover_answer answer = takeover_judge(&self, by_transaction, may_be_behind, &place);
+
+        if (answer != rows[i].answer) {
+            fail_msg("row %zu: %d instead of %d", i, (int)answer, (int)rows[i].answer);
+        }
+    }
+}
+
+#define JUDGE(rows, ...) judge_rows(rows, sizeof(rows) / sizeof((rows)[0]), __VA_ARGS__)
+
+static void between_batches_the_offset_is_the_ledgers(void **state)
+{
+    static const struct row ROWS[] = {
+        {OURS, FROM, SETTLED, TAKEOVER_KNOWN},
+        {OURS, FROM, SETTLED - 3, TAKEOVER_KNOWN}, /* its topic was hidden since (C5) */
+        {OURS, FROM - 1, SETTLED, TAKEOVER_MOVED},
+        {OURS, FROM + 1, SETTLED, TAKEOVER_MOVED},
+        {NONE, -1, 0, TAKEOVER_UNTOLD},
+        {IDEMPOTENT, FROM, SETTLED, TAKEOVER_UNTOLD}, /* it came late */
+        {FOREIGN, FROM, 0, TAKEOVER_UNTOLD},
+        {FOREIGN, FROM - 1, 0, TAKEOVER_MOVED},
+    };
+
+    (void)state;
+    JUDGE(ROWS, false, true, true);
+}
+
+static void in_doubt_the_offset_is_within_the_batch(void **state)
+{
+    static const struct row ROWS[] = {
+        {OURS, FROM, SETTLED, TAKEOVER_KNOWN}, /* nothing of it is committed */
+        {OURS, FROM + 1, SETTLED, TAKEOVER_MOVED},
+        {OURS, FROM, DOUBT, TAKEOVER_KNOWN},
+        {OURS, 150, DOUBT, TAKEOVER_KNOWN},
+        {OURS, UNTIL, DOUBT, TAKEOVER_KNOWN},
+        {OURS, UNTIL + 1, DOUBT, TAKEOVER_MOVED},
+        {OURS, FROM - 1, DOUBT, TAKEOVER_MOVED},
+        {FOREIGN, 150, 0, TAKEOVER_UNTOLD},
+        {FOREIGN, UNTIL + 1, 0, TAKEOVER_MOVED},
+        {NONE, -1, 0, TAKEOVER_UNTOLD},
+    };
+
+    (void)state;
+    JUDGE(ROWS, true, true, true);
+}
+
+static void others_and_copies_of_the_ledger_are_told(void **state)
+{
+    static const struct row ROWS[] = {
+        {OTHER_LEDGER, FROM, 3, TAKEOVER_OTHER_LEDGER},
+        {OTHER_NEW, FROM, MARK_BATCH_NONE, TAKEOVER_UNTOLD}, /* it has delivered nothing */
+        {OTHER_MEMBER, FROM, MARK_BATCH_NONE, TAKEOVER_OTHER_LEDGER},
+        {STRANGE_START, FROM, SETTLED, TAKEOVER_COPY},
+        {STRANGE_START, 500, SETTLED + 5, TAKEOVER_AHEAD},
+    };
+
+    (void)state;
+    JUDGE(ROWS, false, true, true);
+    JUDGE(ROWS, false, false, true);
+    JUDGE(ROWS, true, true, false);
+}
+
+static void a_copy_follows_its_group_when_the_ledger_has_lost_its_newest_batches(void **state)
+{
+    static const struct row FOLLOWS[] = {{OURS, 500, DOUBT + 3, TAKEOVER_KNOWN},
+                                         {IDEMPOTENT, 500, DOUBT + 3, TAKEOVER_AHEAD}};
+    static const struct row STOPS[] = {{OURS, 500, DOUBT + 3, TAKEOVER_AHEAD}};
+
+    (void)state;
+    JUDGE(FOLLOWS, false, true, true);
+    JUDGE(FOLLOWS, true, true, true);
+    JUDGE(STOPS, false, true, false);
+}
+
+static void after_idempotent_batches_the_ledger_decides(void **state)
+{
+    static const struct row ROWS[] = {
+        {IDEMPOTENT, FROM - 50, SETTLED - 1, TAKEOVER_LEDGER},
+        {FOREIGN, 5000, 0, TAKEOVER_LEDGER},
+        {OURS, FROM - 90, 2, TAKEOVER_LEDGER},
+        {NONE, -1, 0, TAKEOVER_UNTOLD},
+    };
+
+    (void)state;
+    JUDGE(ROWS, false, false, true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(between_batches_the_offset_is_the_ledgers),
+        cmocka_unit_test(in_doubt_the_offset_is_within_the_batch),
+        cmocka_unit_test(others_and_copies_of_the_ledger_are_told),
+        cmocka_unit_test(a_copy_follows_its_group_when_the_ledger_has_lost_its_newest_batches),
+        cmocka_unit_test(after_idempotent_batches_the_ledger_decides),
         cmocka_unit_test(the_mark_tells_whose_transaction_may_be_open),
         cmocka_unit_test(without_an_offset_the_outputs_tell_where_to_begin),
     };

@@ -49,16 +49,6 @@ static char *find_job(const char *path)
     return job;
 }
 
-/* The service has another working directory. */
-static char *make_absolute(const char *path)
-{
-    char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
-    char *absolute = here == NULL ? mem_text(path) : mem_print("%s/%s", here, path);
-
-    free(here);
-    return absolute;
-}
-
 /* Systemd takes $$ for a $, and $NAME for a variable. */
 static char *escape(const char *text)
 {
@@ -126,8 +116,9 @@ static _Noreturn void run_as(const char *job, int argc, char **argv,
     }
     memcpy(all, begin, sizeof(begin));
     for (int i = 1; i < argc; i++) {
+        /* the service has another working directory */
         bool is_path = argv[i] == line->file || argv[i] == line->copy || argv[i] == line->ledger;
-        char *path = is_path ? make_absolute(argv[i]) : NULL;
+        char *path = is_path ? command_line_absolute(argv[i]) : NULL;
 
         all[count + (size_t)i - 1] = escape(is_path ? path : argv[i]);
         free(path);
@@ -142,7 +133,7 @@ static _Noreturn void run_as(const char *job, int argc, char **argv,
 
 void as_service(int argc, char **argv, const struct command_line *line)
 {
-    char *path = make_absolute(line->file);
+    char *path = command_line_absolute(line->file);
     char *job = geteuid() == 0 ? find_job(path) : NULL;
 
     free(path);

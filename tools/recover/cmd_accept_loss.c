@@ -1,16 +1,22 @@
 /* oncesink-recover accept-loss CONF: records are lost, and the job goes on without them. This holds
  * for the losses that are there now, not for the next ones.
  *
- * Kafka has deleted input records that the job still needs: input_losses.c.
+ * Kafka has deleted input records that the job still needs: the ledger keeps up to which offset
+ * that is accepted. When the service meets the gap, it goes on behind it and stores it as an event,
+ * however often it is killed meanwhile. What Kafka deletes above that offset is another loss. A
+ * staged batch of a SQL pipeline has been read, but may need bytes of its input records once more
+ * (S3, references to the input). So its ranges are looked at from their beginning.
  *
  * An output has lost records that Kafka had acknowledged: the output's place moves back to where
  * the log was cut, and the topic's id becomes that of today. If a batch is in doubt, the next start
  * reads the output back from there, and sends what isn't there of that batch. What the batch's last
  * checkpoint had accounted for is lost, too. */
-#include "recover/command_line.h"
-
-#include "recover/input_losses.h"
 #include "recover/losses.h"
+#include "recover/moved_inputs.h"
+
+#include "ledger/ledger_repair.h"
+
+#include <stdlib.h>
 
 static const struct command_line_usage USAGE = {
     .doc =
@@ -24,27 +30,107 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES,
 };
 
-static const char WHAT_NEXT[] = "The job goes on without these records.";
+/* ---- inputs ---- */
+
+/* NULL: no staged batch has read the partition. */
+static const struct range *staged_range(const struct survey *survey,
+                                        const struct survey_place *place)
+{
+    int64_t at = survey->batch.is_staged
+                     ? batch_find_range(&survey->batch, place->topic, place->partition)
+                     : -1;
+
+    return at < 0 ? NULL : &survey->batch.ranges[at];
+}
+
+/* The job can meet a loss there. Another topic with the name of an input is for `forget`, but for
+ * what a staged batch has read of the old one. */
+static bool is_needed(const void *arg, const struct survey_place *place)
+{
+    return place->input != NULL && place->is_there &&
+           (staged_range(arg, place) != NULL || (place->is_named && !place->is_other));
+}
+
+static bool is_lost(const void *arg, const struct survey_place *place)
+{
+    (void)arg;
+    return place->until > place->from && place->until > place->input->lost_until;
+}
+
+/* Keeps the inputs that have lost records [from, until). */
+static bool find_inputs(struct survey *survey, struct err *err)
+{
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    char from[NUMBER_SIZE];
+    char until[NUMBER_SIZE];
+
+    survey_keep(survey, SIDE_INPUTS, is_needed, survey);
+    if ((survey->batch.is_staged && !moved_inputs_find_cut(survey, err)) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_place *place = &inputs->items[i];
+        const struct range *range = staged_range(survey, place);
+
+        place->from = range != NULL ? range->from : place->input->next_offset;
+        place->until = place->log[OFFSET_LOG_START];
+        if (range != NULL && place->until < range->until &&
+            (place->is_other || place->to < range->until)) {
+            place->until = range->until; /* others are there now */
+        }
+    }
+    survey_keep(survey, SIDE_INPUTS, is_lost, NULL);
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_place *place = &inputs->items[i];
+
+        answer_add(&survey->answer,
+                   "%s[%d] has lost its records from offset %s to %s. The job goes on without "
+                   "those that it still needs.",
+                   place->topic, (int)place->partition, command_line_number(place->from, from),
+                   command_line_number(place->until - 1, until));
+    }
+    return true;
+}
+
+/* ---- the command ---- */
+
+struct accepting {
+    const struct survey *survey;
+    struct losses losses; /* of outputs */
+};
+
+static bool put_losses(void *arg, struct err *err)
+{
+    const struct accepting *it = arg;
+    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+    bool ok = losses_accept(it->survey, &it->losses, err);
+
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct survey_place *place = &inputs->items[i];
+
+        ok = ledger_input_loss_accept(it->survey->ledger, place->topic, place->partition,
+                                      place->until, err);
+    }
+    return ok;
+}
+
+bool run_accept_loss(struct survey *survey, struct err *err)
+{
+    struct accepting it = {.survey = survey};
+    bool ok = losses_find(survey, &it.losses, "The job goes on without these records.", err) &&
+              find_inputs(survey, err) &&
+              (!survey->line.yes || survey_change(survey, put_losses, &it, err));
+
+    free(it.losses.items);
+    if (ok) {
+        survey->nothing = survey->answer.text == NULL;
+        survey->must_decide = true;
+    }
+    return ok;
+}
 
 int cmd_accept_loss(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct answer answer = {0};
-    struct losses losses = {0};
-    struct input_losses inputs = {0};
-    struct err err = {0};
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = losses_find(&losses, &arguments, &err) && input_losses_find(&inputs, &losses, &err) &&
-         (!arguments.yes ||
-          (losses_accept(&losses, WHAT_NEXT, &err) && input_losses_accept(&inputs, &losses, &err)));
-    if (ok) {
-        losses_describe(&losses, WHAT_NEXT, &answer);
-        input_losses_describe(&inputs, &answer);
-        answer_print(&answer, &arguments, losses.count + inputs.count == 0 && !losses.moved);
-    }
-    input_losses_deinit(&inputs);
-    losses_deinit(&losses);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, run_accept_loss);
 }

@@ -4,17 +4,16 @@
  *
  *     settled batches loaded → outputs read to their ends → each batch judged
  *     If a record is missing: outputs read again → the first missing record named */
-#include "recover/audit_missing.h"
-#include "recover/audit_read.h"
-#include "recover/command_line.h"
+#include "recover/survey.h"
 
 #include "base/mem.h"
-#include "kafka/topic_metadata.h"
+#include "base/wait.h"
 #include "ledger/ledger_audit.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Reads the outputs back, and proves by the records' headers that each settled batch is "
@@ -26,12 +25,257 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_BATCHES,
 };
 
-struct auditing {
-    struct cluster cluster;
-    struct ledger *ledger;
-    struct audit audit;
-    struct audit_read read;
+/* ---- the outputs' records, one partition after the other ---- */
+
+enum { FIRST_STEP = 8000, WIDER = 8, PROBE = 1000, TELL_EVERY_MS = 5000, TELL_MASK = 1023 };
+
+struct reading {
+    struct survey *survey; /* with the outputs that have records of this ledger */
+    int64_t first; /* records of earlier batches aren't needed; some are found nevertheless */
+
+    /* An output begins. `cut`: its first records, some of which may have been needed, are gone.
+     * NULL = not called. */
+    void (*begin)(void *arg, const struct survey_place *output, bool cut);
+    /* A record of this ledger. */
+    bool (*found)(void *arg, const struct survey_place *output, int64_t offset,
+                  const struct provenance *provenance, struct err *err);
+    void *arg;
+
+    int64_t records; /* how many were looked at, also of others */
+    int64_t highest; /* of a probe: our highest batch; 0 = none */
+    int64_t told_ms;
 };
+
+static void tell_progress(struct reading *reading, const struct survey_place *output,
+                          int64_t offset)
+{
+    const struct survey_places *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    int64_t now_ms = wait_now_ms();
+    char at[NUMBER_SIZE];
+    char end[NUMBER_SIZE];
+
+    if (now_ms - reading->told_ms >= TELL_EVERY_MS) {
+        reading->told_ms = now_ms;
+        fprintf(stderr, "%s[%d], partition %zu of %zu: at offset %s of %s\n", output->topic,
+                (int)output->partition, (size_t)(output - outputs->items) + 1, outputs->count,
+                command_line_number(offset, at),
+                command_line_number(output->log[OFFSET_LOG_END], end));
+    }
+}
+
+static bool on_record(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+                      struct err *err)
+{
+    struct reading *reading = arg;
+    struct provenance provenance;
+
+    if ((++reading->records & TELL_MASK) == 0) {
+        tell_progress(reading, output, message->offset);
+    }
+    return !survey_is_ours(reading->survey, message, &provenance) ||
+           reading->found(reading->arg, output, message->offset, &provenance, err);
+}
+
+static bool on_probe(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+                     struct err *err)
+{
+    struct reading *reading = arg;
+    struct provenance provenance;
+
+    (void)output;
+    (void)err;
+    if (survey_is_ours(reading->survey, message, &provenance) &&
+        provenance.batch > reading->highest) {
+        reading->highest = provenance.batch;
+    }
+    return true;
+}
+
+static bool read_records(struct reading *reading, struct survey_place *output, int64_t from,
+                         int64_t until, survey_found found, struct err *err)
+{
+    bool ok;
+
+    output->from = from;
+    output->until = until;
+    ok = survey_read(reading->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, found, reading, err);
+    output->until = 0; /* the next call is about another one */
+    return ok;
+}
+
+/* Batches follow one another in an output. We look at some places, each eight times as far from the
+ * log's end as the one before. Reading begins at the first place found whose records are all of
+ * batches before `first`. */
+static bool choose_start(struct reading *reading, struct survey_place *output, int64_t *from_out,
+                         struct err *err)
+{
+    int64_t start = output->log[OFFSET_LOG_START];
+    int64_t end = output->log[OFFSET_LOG_END];
+
+    for (int64_t step = FIRST_STEP; end - step > start; step *= WIDER) {
+        reading->highest = 0;
+        if (!read_records(reading, output, end - step, end - step + PROBE, on_probe, err)) {
+            return false;
+        }
+        if (reading->highest > 0 && reading->highest < reading->first) {
+            *from_out = end - step;
+            return true;
+        }
+    }
+    *from_out = start;
+    return true;
+}
+
+/* Retention may delete records that weren't read yet: goes on behind them. */
+static bool read_output(struct reading *reading, struct survey_place *output, struct err *err)
+{
+    struct err trouble;
+    int64_t from;
+    bool cut;
+
+    if (!choose_start(reading, output, &from, err)) {
+        return false;
+    }
+    cut = from == output->log[OFFSET_LOG_START] && from > 0;
+    for (;;) {
+        if (reading->begin != NULL) {
+            reading->begin(reading->arg, output, cut);
+        }
+        if (read_records(reading, output, from, output->log[OFFSET_LOG_END], on_record, err)) {
+            return true;
+        }
+        if (err->kind != ERR_DECISION ||
+            !survey_ask_log(reading->survey, SIDE_OUTPUTS, OFFSET_LOG_START, &trouble) ||
+            output->log[OFFSET_LOG_START] <= output->from) {
+            return false;
+        }
+        from = output->log[OFFSET_LOG_START];
+        cut = true;
+    }
+}
+
+/* Committed records only, up to where each log ends now. */
+static bool read_outputs(struct reading *reading, struct err *err)
+{
+    const struct survey_places *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    bool ok = survey_ask_stable(reading->survey, err);
+
+    reading->told_ms = wait_now_ms();
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        ok = read_output(reading, &outputs->items[i], err);
+    }
+    return ok;
+}
+
+/* ---- a record that is missing: each offset of its batch has a bit, 1 = it was found ---- */
+
+struct part {
+    const struct ledger_audit_part *of;
+    uint8_t *bits;
+    int64_t found;
+};
+
+struct missing {
+    struct ledger *ledger;
+    int64_t batch;
+    struct part *parts;
+    size_t count;
+};
+
+static struct part *part_of(const struct missing *missing, const struct provenance *record)
+{
+    for (size_t i = 0; i < missing->count; i++) {
+        const struct ledger_audit_part *of = missing->parts[i].of;
+
+        if (of->partition == record->partition && record->offset >= of->from &&
+            record->offset < of->until && strcmp(of->topic, record->topic) == 0) {
+            return &missing->parts[i];
+        }
+    }
+    return NULL;
+}
+
+static bool on_part(void *arg, const struct survey_place *output, int64_t offset,
+                    const struct provenance *record, struct err *err)
+{
+    struct missing *missing = arg;
+    struct part *part = part_of(missing, record);
+    struct audit_range range = {.batch = record->batch};
+    size_t at;
+
+    (void)output;
+    (void)offset;
+    if (part == NULL || (record->batch != missing->batch && record->topic[0] != '\0' &&
+                         !ledger_audit_range(missing->ledger, record, 0, &range, err))) {
+        return part == NULL;
+    }
+    at = (size_t)(record->offset - part->of->from);
+    if (range.batch == missing->batch && (part->bits[at / 8] >> at % 8 & 1) == 0) {
+        part->bits[at / 8] |= (uint8_t)(1U << at % 8);
+        part->found++;
+    }
+    return true;
+}
+
+static char *describe_missing(const struct missing *missing)
+{
+    for (size_t i = 0; i < missing->count; i++) {
+        const struct part *part = &missing->parts[i];
+        const struct ledger_audit_part *of = part->of;
+        size_t at = 0;
+
+        if (part->found >= of->records) {
+            continue;
+        }
+        while ((part->bits[at / 8] >> at % 8 & 1) != 0) {
+            at++;
+        }
+        if (of->topic[0] == '\0') {
+            return mem_print("record %zu of batch %" PRId64 " isn't in the outputs", at,
+                             missing->batch);
+        }
+        return of->records == of->until - of->from
+                   ? mem_print(
+                         "%s[%d] offset %" PRId64 " of batch %" PRId64 " isn't in the outputs",
+                         of->topic, (int)of->partition, of->from + (int64_t)at, missing->batch)
+                   : mem_print("%s[%d] offsets %" PRId64 " to %" PRId64 " of batch %" PRId64
+                               " had %" PRId64 " records; %" PRId64 " are in the outputs",
+                               of->topic, (int)of->partition, of->from, of->until - 1,
+                               missing->batch, of->records, part->found);
+    }
+    return mem_print("batch %" PRId64 " has records in the outputs twice", missing->batch);
+}
+
+/* Names a record that a settled batch should have in the outputs and hasn't. */
+static bool find_missing(struct survey *survey, int64_t batch, char **words_out, struct err *err)
+{
+    struct missing missing = {.ledger = survey->ledger, .batch = batch};
+    struct reading reading = {.survey = survey, .first = batch, .found = on_part, .arg = &missing};
+    struct ledger_audit_part *parts;
+    bool ok;
+
+    if (!ledger_audit_parts(survey->ledger, batch, &parts, &missing.count, err)) {
+        return false;
+    }
+    missing.parts = mem_array(missing.count, sizeof(*missing.parts));
+    for (size_t i = 0; i < missing.count; i++) {
+        missing.parts[i] = (struct part){
+            .of = &parts[i], .bits = mem_zero((size_t)(parts[i].until - parts[i].from) / 8 + 1)};
+    }
+    ok = read_outputs(&reading, err);
+    if (ok) {
+        *words_out = describe_missing(&missing);
+    }
+    for (size_t i = 0; i < missing.count; i++) {
+        free(missing.parts[i].bits);
+        free(parts[i].topic);
+    }
+    free(missing.parts);
+    free(parts);
+    return ok;
+}
+
+/* ---- all batches ---- */
 
 struct result {
     int64_t there, records; /* batches that are there, and their records */
@@ -40,68 +284,65 @@ struct result {
     char *difference; /* owned; NULL = none */
 };
 
-static bool is_compacted(const struct auditing *it, const char *topic)
+static void on_output(void *arg, const struct survey_place *output, bool cut)
 {
-    return topic_sides_find(&it->cluster.metadata, SIDE_OUTPUTS, topic)->compacted;
-}
+    struct audit *audit = arg;
 
-static void on_output(void *arg, const struct ledger_output *output, bool cut)
-{
-    struct auditing *it = arg;
-
-    audit_begin_output(&it->audit, cut);
-    if (is_compacted(it, output->topic)) {
-        it->audit.gone = INT64_MAX;
+    audit_begin_output(audit, cut);
+    if (output->info->compacted) {
+        audit->gone = INT64_MAX;
     }
 }
 
-static bool on_found(void *arg, const struct ledger_output *output, int64_t offset,
+static bool on_found(void *arg, const struct survey_place *output, int64_t offset,
                      const struct provenance *provenance, struct err *err)
 {
-    struct auditing *it = arg;
-
-    return audit_add(&it->audit, output->topic, output->partition, offset, provenance, err);
+    return audit_add(arg, output->topic, output->partition, offset, provenance, err);
 }
 
-static bool load(struct auditing *it, const struct command_line *arguments, struct err *err)
+/* Partitions that don't exist, and those of another topic with the same name, have no records. */
+static bool has_records(const void *arg, const struct survey_place *place)
 {
-    if (!cluster_open(arguments, &it->cluster, err) ||
-        !cluster_read_ledger(&it->cluster, &it->ledger, err) ||
-        !ledger_audit_load(it->ledger, arguments->from_batch, arguments->to_batch, &it->audit,
-                           err)) {
+    (void)arg;
+    return place->output != NULL && place->is_there && !place->is_other;
+}
+
+static bool find_batches(struct survey *survey, struct audit *audit, struct err *err)
+{
+    const struct command_line *line = &survey->line;
+    struct reading reading = {
+        .survey = survey, .begin = on_output, .found = on_found, .arg = audit};
+
+    if (!survey_read_ledger(survey, err) ||
+        !ledger_audit_load(survey->ledger, line->from_batch, line->to_batch, audit, err)) {
         return false;
     }
-    if (it->audit.count == 0 && (arguments->from_batch > 1 || arguments->to_batch < INT64_MAX)) {
-        return err_set(err, ERR_USAGE, 0,
+    if (audit->count == 0) {
+        return (line->from_batch == 1 && line->to_batch == INT64_MAX) ||
+               err_set(err, ERR_USAGE, 0,
                        "the ledger has no settled batch in this range; the last one is %" PRId64,
-                       ledger_identity(it->ledger)->settled);
+                       ledger_identity(survey->ledger)->settled);
     }
-    return true;
+    audit->find_range = ledger_audit_range;
+    audit->arg = survey->ledger;
+    reading.first = audit->first;
+    if (!survey_ask_topics(survey, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_OUTPUTS, has_records, NULL);
+    return read_outputs(&reading, err);
 }
 
-static bool read_outputs(struct auditing *it, struct err *err)
+static bool judge_batches(struct survey *survey, const struct audit *audit, struct result *result,
+                          struct err *err)
 {
-    it->audit.find_range = ledger_audit_range;
-    it->audit.arg = it->ledger;
-    it->read = (struct audit_read){.cluster = &it->cluster,
-                                   .ledger = it->ledger,
-                                   .first = it->audit.first,
-                                   .begin = on_output,
-                                   .found = on_found,
-                                   .arg = it};
-    return it->audit.count == 0 ||
-           (cluster_ask_topics(&it->cluster, it->ledger, NULL, err) && audit_read(&it->read, err));
-}
+    for (size_t i = 0; i < audit->count; i++) {
+        int64_t number = audit->first + (int64_t)i;
 
-static bool judge(struct auditing *it, struct result *result, struct err *err)
-{
-    for (size_t i = 0; i < it->audit.count; i++) {
-        int64_t number = it->audit.first + (int64_t)i;
-
-        switch (audit_judge(&it->audit, i)) {
+        switch (audit_judge(audit, i)) {
         case AUDIT_THERE:
             result->there++;
-            result->records += it->audit.batches[i].records;
+            result->records += audit->batches[i].records;
             break;
         case AUDIT_UNTOLD:
             result->untold++;
@@ -115,22 +356,23 @@ static bool judge(struct auditing *it, struct result *result, struct err *err)
     if (result->different == 0) {
         return true;
     }
-    if (it->audit.suspect[0] != '\0' &&
-        audit_judge(&it->audit, (size_t)(it->audit.suspect_batch - it->audit.first)) ==
-            AUDIT_DIFFERS) {
-        result->difference = mem_text(it->audit.suspect);
+    if (audit->suspect[0] != '\0' &&
+        audit_judge(audit, (size_t)(audit->suspect_batch - audit->first)) == AUDIT_DIFFERS) {
+        result->difference = mem_text(audit->suspect);
         return true;
     }
-    return audit_missing(&it->read, result->first_different, &result->difference, err);
+    return find_missing(survey, result->first_different, &result->difference, err);
 }
 
-static void print(const struct auditing *it, const struct result *result)
+/* ---- the answer ---- */
+
+static void print_result(const struct audit *audit, const struct result *result)
 {
     char there[NUMBER_SIZE];
     char records[NUMBER_SIZE];
     char number[NUMBER_SIZE];
 
-    if (it->audit.count == 0) {
+    if (audit->count == 0) {
         puts("the ledger has no settled batch to look for");
         return;
     }
@@ -138,9 +380,9 @@ static void print(const struct auditing *it, const struct result *result)
         printf("%s\n", result->difference);
     }
     printf("batches %" PRId64 " to %" PRId64 ": %s there exactly once, with %s records\n",
-           it->audit.first, it->audit.first + (int64_t)it->audit.count - 1,
-           result->there == (int64_t)it->audit.count ? "all are"
-                                                     : command_line_number(result->there, there),
+           audit->first, audit->first + (int64_t)audit->count - 1,
+           result->there == (int64_t)audit->count ? "all are"
+                                                  : command_line_number(result->there, there),
            command_line_number(result->records, records));
     if (result->different > 0) {
         printf("%s differ, the first is batch %" PRId64 "\n",
@@ -151,53 +393,46 @@ static void print(const struct auditing *it, const struct result *result)
                ": outputs don't have all their records any more, or the records have no headers\n",
                command_line_number(result->untold, number), result->last_untold);
     }
-    if (it->audit.behind > 0 && result->different == 0) {
+    if (audit->behind > 0 && result->different == 0) {
         printf("%s records stand behind newer ones, as oncesink-recover replay leaves them\n",
-               command_line_number(it->audit.behind, number));
+               command_line_number(audit->behind, number));
     }
 }
 
-static void print_json(const struct auditing *it, const struct result *result)
+static void print_json_result(const struct audit *audit, const struct result *result)
 {
     printf("{\"first_batch\":%" PRId64 ",\"batches\":%zu,\"there\":%" PRId64 ",\"records\":%" PRId64
            ",\"different\":%" PRId64 ",\"untold\":%" PRId64 ",\"behind\":%" PRId64
            ",\"difference\":",
-           it->audit.first, it->audit.count, result->there, result->records, result->different,
-           result->untold, it->audit.behind);
+           audit->first, audit->count, result->there, result->records, result->different,
+           result->untold, audit->behind);
     if (result->difference == NULL) {
         printf("null");
     } else {
-        command_line_print_json_text(result->difference);
+        command_line_print_json_text(stdout, result->difference);
     }
     puts("}");
 }
 
-static int exit_code(const struct auditing *it, const struct result *result)
+static bool audit_outputs(struct survey *survey, struct err *err)
 {
-    if (result->different > 0) {
-        return EXIT_NOT_SO;
+    struct audit audit = {0};
+    struct result result = {0};
+    bool ok = find_batches(survey, &audit, err) && judge_batches(survey, &audit, &result, err);
+
+    survey->is_told = true;
+    if (ok) {
+        (survey->line.json ? print_json_result : print_result)(&audit, &result);
+        survey->code = result.different > 0                   ? EXIT_NOT_SO
+                       : audit.count > 0 && result.there == 0 ? err_exit_code(ERR_DECISION)
+                                                              : 0;
     }
-    return it->audit.count > 0 && result->there == 0 ? err_exit_code(ERR_DECISION) : 0;
+    free(result.difference);
+    audit_deinit(&audit);
+    return ok;
 }
 
 int cmd_audit(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct auditing it = {0};
-    struct result result = {0};
-    struct err err = {0};
-    int code;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    if (load(&it, &arguments, &err) && read_outputs(&it, &err) && judge(&it, &result, &err)) {
-        (arguments.json ? print_json : print)(&it, &result);
-        code = exit_code(&it, &result);
-    } else {
-        code = command_line_failed(&err);
-    }
-    free(result.difference);
-    audit_deinit(&it.audit);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return code;
+    return survey_run(argc, argv, &USAGE, audit_outputs);
 }

@@ -7,17 +7,11 @@
  *
  * In transactional mode the next start compares the group's offsets with the ledger, so they are
  * written first. If we are killed between the two, the same command does the rest. */
-#include "recover/command_line.h"
+#include "recover/moved_inputs.h"
 
-#include "base/mem.h"
-#include "kafka/list_offsets.h"
-#include "ledger/ledger_repair.h"
-#include "recover/cluster.h"
-#include "recover/drop_ranges.h"
+#include "config/config_inputs.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const struct command_line_usage USAGE = {
@@ -31,168 +25,92 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_INPUT,
 };
 
-struct forgetting {
-    struct cluster cluster;
-    struct ledger *ledger;
-    struct batch batch; /* the one in doubt; zero if there is none */
-    bool in_doubt;
-    struct ledger_inputs inputs;
-    const char *topic;
-    struct listed_offset *starts; /* of its partitions, as far as the ledger has the old topic's */
-    size_t count;
-    char words[TOPIC_NAME_MAX + 256];
-};
-
-static void describe(struct forgetting *it)
+/* The ledger may have some partitions of the new topic already. */
+static bool is_old(const void *arg, const struct survey_place *place)
 {
-    snprintf(
-        it->words, sizeof(it->words),
-        "%s was created again: the job reads it from its beginning, and goes on with its other "
-        "topics.%s",
-        it->topic,
-        it->cluster.is_sql ? " The tables keep what the old topic's records have changed." : "");
+    const struct survey *survey = arg;
+    const char *id = survey_topic_id(place);
+
+    return place->input != NULL && strcmp(place->topic, survey->line.input) == 0 &&
+           (id[0] == '\0' || strcmp(id, place->input->topic_id) != 0);
 }
 
-static bool open_all(struct forgetting *it, const struct command_line *line, struct err *err)
+/* Keeps the partitions that are forgotten: none if it is still the topic that the job has read. */
+static bool find_old(struct survey *survey, struct err *err)
 {
-    if (!cluster_open(line, &it->cluster, err)) {
-        return false;
-    }
-    it->cluster.takes_others = true;
-    return cluster_open_ledger(&it->cluster, &it->ledger, err) &&
-           ledger_unsettled(it->ledger, &it->batch, &it->in_doubt, err) &&
-           ledger_inputs_load(it->ledger, &it->inputs, err) &&
-           cluster_ask_topics(&it->cluster, it->ledger, it->in_doubt ? &it->batch.definition : NULL,
-                              err);
-}
+    const char *topic = survey->line.input;
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    int32_t known = (int32_t)ledger_inputs_count(&survey->inputs, topic);
 
-/* The ledger may have some partitions of the new topic already. Returns how many it has in all. */
-static size_t list_old(struct forgetting *it, const char *topic_id)
-{
-    size_t known = 0;
-
-    it->starts = mem_array(it->inputs.count, sizeof(*it->starts));
-    for (size_t i = 0; i < it->inputs.count; i++) {
-        const struct ledger_input *input = &it->inputs.items[i];
-
-        if (strcmp(input->topic, it->topic) != 0) {
-            continue;
-        }
-        known++;
-        if (topic_id[0] == '\0' || strcmp(topic_id, input->topic_id) != 0) {
-            it->starts[it->count++] =
-                (struct listed_offset){.topic = it->topic, .partition = input->partition};
-        }
-    }
-    return known;
-}
-
-/* Finds where the new topic's logs begin. *same_out: it is still the topic that the job has
- * read. */
-static bool look(struct forgetting *it, bool *same_out, struct err *err)
-{
-    const struct topic_info *info = topic_sides_find(&it->cluster.metadata, SIDE_INPUTS, it->topic);
-    int32_t partitions = cluster_partitions(&it->cluster, SIDE_INPUTS, it->topic);
-    size_t known;
-
-    describe(it);
-    known = list_old(it, info == NULL ? "" : info->topic_id);
-    *same_out = it->count == 0;
+    survey_keep(survey, SIDE_INPUTS, is_old, survey);
     if (known == 0) {
-        return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", it->topic);
+        return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
-    if (partitions == 0 && !cluster_reads(&it->cluster, it->topic)) {
+    if (partitions == 0 && !config_inputs_has(survey->config, topic)) {
         return err_set(err, ERR_DECISION, 0,
                        "input.topics doesn't have '%s', so nothing of it is read. Name it there "
                        "first, then try again",
-                       it->topic);
+                       topic);
     }
-    if (partitions < (int32_t)known) {
-        return cluster_refuse_partitions(&it->cluster, it->topic, partitions, (int32_t)known, err);
+    if (partitions < known) {
+        return survey_refuse_partitions(survey, topic, known, err);
     }
-    if (it->batch.is_staged && !*same_out) {
+    if (survey->batch.is_staged && survey->places[SIDE_INPUTS].count > 0) {
         return err_set(err, ERR_DECISION, 0,
                        "batch %" PRId64 " is in doubt: start the service first, which finishes it "
                        "and stops again; then try again",
-                       it->batch.number);
+                       survey->batch.number);
     }
-    return cluster_log_starts(&it->cluster, SIDE_INPUTS, it->starts, it->count, err);
+    return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
 }
 
-static bool is_forgotten(const void *arg, const char *topic, int32_t partition)
+static bool put_beginnings(void *arg, struct err *err)
 {
-    const struct forgetting *it = arg;
+    const struct survey *survey = arg;
 
-    for (size_t i = 0; i < it->count; i++) {
-        if (it->starts[i].partition == partition) {
-            return strcmp(topic, it->topic) == 0;
-        }
-    }
-    return false;
+    return moved_inputs_put(survey, err) && survey_take_cluster(survey, SIDE_INPUTS, err) &&
+           survey_note_answer(survey, err);
 }
 
-static bool put_inputs(struct forgetting *it, struct err *err)
+static bool begin_anew(struct survey *survey, struct err *err)
 {
-    const struct topic_info *info = topic_sides_find(&it->cluster.metadata, SIDE_INPUTS, it->topic);
-    bool ok = true;
+    const struct survey_places *places = &survey->places[SIDE_INPUTS];
+    const struct mark_text mark = survey_mark(survey);
 
-    for (size_t i = 0; ok && i < it->count; i++) {
-        struct ledger_input input = {
-            .topic = (char *)(uintptr_t)it->topic,
-            .partition = it->starts[i].partition,
-            .next_offset = it->starts[i].offset,
-            .leader_epoch = -1,
-        };
-
-        memcpy(input.topic_id, info->topic_id, TOPIC_ID_SIZE);
-        ok = ledger_input_put(it->ledger, &input, err);
+    for (size_t i = 0; i < places->count; i++) {
+        places->items[i].to = places->items[i].log[OFFSET_LOG_START];
+        places->items[i].is_other = true; /* the person says so, if the brokers don't */
     }
-    return ok;
+    return (!ledger_identity(survey->ledger)->batch_by_mark ||
+            survey_write_marks(survey, &mark, err)) &&
+           survey_change(survey, put_beginnings, survey, err);
 }
 
-static bool act(struct forgetting *it, struct err *err)
+bool run_forget(struct survey *survey, struct err *err)
 {
-    int64_t batch = it->in_doubt ? it->batch.number : 0;
+    bool same;
 
-    if (ledger_identity(it->ledger)->batch_by_mark &&
-        !cluster_mark_settled(&it->cluster, it->ledger, it->starts, it->count, err)) {
+    survey->takes_others = true;
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
+        !find_old(survey, err)) {
         return false;
     }
-    if (!ledger_begin(it->ledger, err)) {
+    same = survey->places[SIDE_INPUTS].count == 0;
+    answer_add(&survey->answer,
+               same ? "%s is still the topic that the job has read."
+                    : "%s was created again: the job reads it from its beginning, and goes on with "
+                      "its other topics.%s",
+               survey->line.input,
+               survey->is_sql ? " The tables keep what the old topic's records have changed." : "");
+    if (!same && survey->line.yes && !begin_anew(survey, err)) {
         return false;
     }
-    if (drop_ranges(it->ledger, &it->batch, is_forgotten, it, err) && put_inputs(it, err) &&
-        cluster_take(&it->cluster, SIDE_INPUTS, it->ledger, err) &&
-        ledger_event(it->ledger, EVENT_OPERATOR, batch, cluster_wall_ms(), err, "%s", it->words) &&
-        ledger_commit(it->ledger, err)) {
-        return true;
-    }
-    ledger_rollback(it->ledger);
-    return false;
+    survey->nothing = same;
+    survey->must_decide = true;
+    return true;
 }
 
 int cmd_forget(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct forgetting it = {0};
-    struct answer answer = {0};
-    struct err err = {0};
-    bool same = false;
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    it.topic = arguments.input;
-    ok = open_all(&it, &arguments, &err) && look(&it, &same, &err) &&
-         (same || !arguments.yes || act(&it, &err));
-    if (ok) {
-        answer_add(&answer, same ? "%s is still the topic that the job has read." : "%s",
-                   same ? it.topic : it.words);
-        answer_print(&answer, &arguments, same);
-    }
-    free(it.starts);
-    ledger_inputs_deinit(&it.inputs);
-    batch_deinit(&it.batch);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, run_forget);
 }

@@ -3,12 +3,26 @@
  *
  *     producer made → what is missing → losses stored → sent in transactions → losses accepted
  *
- * It can be killed at any time: the next call goes on with the first record that isn't there. */
+ * It can be killed at any time: the next call goes on with the first record that isn't there.
+ *
+ * An input partition's records reach an output partition in order, and an unclean election cuts a
+ * log's end. So of each input partition everything up to the last record that is left below the cut
+ * is there:
+ *
+ *     … left │ cut │ batch in doubt, sent after the loss │ sent again by replay
+ *       last ▲      ▲ later
+ *
+ * What is missing begins behind `last`. It ends before `later`; or, if there is no such record,
+ * where the ledger knows the input as delivered. Records that replay sends have the number of a
+ * settled batch: so the next call takes them for what they are. */
 #include "recover/replay.h"
 
+#include "base/log.h"
+#include "base/mem.h"
+
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc =
@@ -26,99 +40,281 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_ACCEPT_LOSS,
 };
 
-static const char WHAT_NEXT[] = "What can be sent again is sent again.";
+/* ---- what the outputs have ---- */
 
-/* From now on each call sees the same losses, whatever was sent again meanwhile. */
-static bool store_losses(struct losses *losses, struct err *err)
+static bool on_left(void *arg, struct survey_place *place, const rd_kafka_message_t *message,
+                    struct err *err)
 {
+    const struct replay *replay = arg;
+    const struct survey *survey = replay->survey;
+    size_t output = (size_t)(place - survey->places[SIDE_OUTPUTS].items);
+    const struct survey_place *input;
+    struct provenance record;
+    struct replay_gap *gap;
+    size_t index;
+
+    (void)err;
+    if (!survey_is_ours(survey, message, &record) ||
+        (input = survey_find(survey, SIDE_INPUTS, record.topic, record.partition)) == NULL) {
+        return true;
+    }
+    index = (size_t)(input - survey->places[SIDE_INPUTS].items);
+    if (record.batch <= replay->beginnings[index].after_batch) {
+        return true; /* of another topic that had this name */
+    }
+    gap = replay_gap(replay, index, output);
+    if (message->offset >= replay->losses.items[output].found_offset && survey->in_doubt &&
+        record.batch == survey->batch.number) {
+        gap->later = gap->later < 0 || record.offset < gap->later ? record.offset : gap->later;
+    } else if (record.offset > gap->last) {
+        gap->last = record.offset;
+    }
+    return true;
+}
+
+static bool read_outputs(struct replay *replay, struct err *err)
+{
+    const struct survey_places *outputs = &replay->survey->places[SIDE_OUTPUTS];
+    bool ok = survey_ask_stable(replay->survey, err);
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        outputs->items[i].from = outputs->items[i].log[OFFSET_LOG_START];
+        outputs->items[i].until = outputs->items[i].log[OFFSET_LOG_END];
+    }
+    log_set_level(LOG_INFO); /* a long reading tells how far it is */
+    ok = ok &&
+         survey_read(replay->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_left, replay, err);
+    log_set_level(LOG_ERROR);
+    return ok;
+}
+
+/* ---- what is missing ---- */
+
+/* Up to where the next start takes the input for delivered to this output. In transactional mode a
+ * mark of the batch in doubt tells what of it is committed. */
+static int64_t delivered_until(const struct survey *survey, const struct survey_place *input,
+                               const struct survey_place *output)
+{
+    const struct batch *batch = &survey->batch;
+    int64_t range = batch_find_range(batch, input->topic, input->partition);
+    int64_t until = input->input->next_offset;
+
+    if (range < 0) {
+        return until;
+    }
+    if (batch->definition.delivery == DELIVERY_TRANSACTIONAL) {
+        return input->mark.ours && input->mark.text.batch == batch->number ? input->mark.offset
+                                                                           : until;
+    }
+    for (size_t i = 0; i < batch->progress_count; i++) {
+        const struct progress *progress = &batch->progress[i];
+
+        if (progress->range == range && progress->partition == output->partition &&
+            strcmp(progress->topic, output->topic) == 0 && progress->offset >= until) {
+            until = progress->offset + 1;
+        }
+    }
+    return until;
+}
+
+static void judge_gap(struct replay *replay, size_t input_index, size_t output_index)
+{
+    const struct survey *survey = replay->survey;
+    const struct survey_place *input = &survey->places[SIDE_INPUTS].items[input_index];
+    const struct survey_place *output = &survey->places[SIDE_OUTPUTS].items[output_index];
+    struct replay_gap *gap = replay_gap(replay, input_index, output_index);
+    int64_t began = replay->beginnings[input_index].offset;
+    int64_t start = input->log[OFFSET_LOG_START];
+    int64_t goes_on = 0;
+    const char *why = NULL;
+    char first[NUMBER_SIZE];
+    char last[NUMBER_SIZE];
+
+    gap->from = gap->last >= began ? gap->last + 1 : began;
+    gap->until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
+    if (gap->from >= gap->until) {
+        return;
+    }
+    if (gap->last < began && !output->is_other && !replay->losses.moved &&
+        output->log[OFFSET_LOG_START] > 0) {
+        why = "the output has lost its beginning, too, so nothing tells what is missing";
+        goes_on = gap->until;
+    } else if (start > gap->from) {
+        why = "the input doesn't have them any more";
+        goes_on = start;
+    }
+    if (why != NULL) {
+        answer_add(&replay->unsendable,
+                   "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.", input->topic,
+                   (int)input->partition, command_line_number(gap->from, first),
+                   command_line_number((goes_on < gap->until ? goes_on : gap->until) - 1, last),
+                   output->topic, (int)output->partition, why);
+        gap->from = goes_on;
+    }
+}
+
+bool replay_missing(const struct replay *replay, size_t input, struct range *range_out)
+{
+    *range_out = (struct range){.from = INT64_MAX};
+    for (size_t i = 0; i < replay->survey->places[SIDE_OUTPUTS].count; i++) {
+        const struct replay_gap *gap = replay_gap(replay, input, i);
+
+        if (gap->from < gap->until) {
+            range_out->from = gap->from < range_out->from ? gap->from : range_out->from;
+            range_out->until = gap->until > range_out->until ? gap->until : range_out->until;
+        }
+    }
+    return range_out->from < range_out->until;
+}
+
+static bool is_known(const void *arg, const struct survey_place *place)
+{
+    (void)arg;
+    return place->input != NULL;
+}
+
+/* What an earlier call has sent again is there again, so its work isn't repeated. */
+static bool find_gaps(struct replay *replay, struct err *err)
+{
+    struct survey *survey = replay->survey;
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    struct range missing;
     bool ok = true;
 
-    for (size_t i = 0; ok && i < losses->count; i++) {
-        ok = ledger_loss_put(losses->ledger, &losses->items[i].loss, cluster_wall_ms(), err);
+    survey_keep(survey, SIDE_INPUTS, is_known, NULL);
+    replay->gaps = mem_array(inputs->count * outputs->count, sizeof(*replay->gaps));
+    replay->beginnings = mem_array(inputs->count, sizeof(*replay->beginnings));
+    for (size_t i = 0; i < inputs->count * outputs->count; i++) {
+        replay->gaps[i] = (struct replay_gap){.last = -1, .later = -1};
+    }
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        ok =
+            ledger_input_began(survey->ledger, inputs->items[i].input, &replay->beginnings[i], err);
+    }
+    if (!ok || !read_outputs(replay, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_place *input = &inputs->items[i];
+
+        for (size_t o = 0; o < outputs->count; o++) {
+            if (survey_reaches(&replay->definition, input->topic, input->partition,
+                               outputs->items[o].topic, outputs->items[o].partition)) {
+                judge_gap(replay, i, o);
+            }
+        }
+        replay->left += replay_missing(replay, i, &missing) ? missing.until - missing.from : 0;
+    }
+    for (size_t i = 0; i < outputs->count; i++) {
+        if (definition_find_output(&replay->definition, outputs->items[i].topic) < 0) {
+            answer_add(&replay->unsendable,
+                       "%s[%d] isn't an output.topic of the settings: nothing is sent there again. "
+                       "The ledger has the records that were set aside (oncesink_set_aside).",
+                       outputs->items[i].topic, (int)outputs->items[i].partition);
+        }
+    }
+    return true;
+}
+
+/* ---- doing it ---- */
+
+/* From now on each call sees the same losses, whatever was sent again meanwhile. */
+static bool store_losses(void *arg, struct err *err)
+{
+    const struct replay *replay = arg;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < replay->survey->places[SIDE_OUTPUTS].count; i++) {
+        ok = ledger_loss_put(replay->survey->ledger, &replay->losses.items[i], survey_wall_ms(),
+                             err);
     }
     return ok;
 }
 
-/* The producer comes first, also if nothing will be sent: it ends the transaction that a call
- * before has left open, so that all there is can be read. */
-static bool find(struct replay *replay, struct replay_sender **sender_out, struct err *err)
+static bool accept_losses(void *arg, struct err *err)
 {
-    const struct cluster *cluster = &replay->losses.cluster;
+    const struct replay *replay = arg;
 
-    if (cluster->is_sql) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "what a SQL pipeline has made can't be made again; to go on without the lost "
-            "records: oncesink-recover accept-loss %s",
-            cluster->config->path);
-    }
-    if (cluster->config->provenance != PROVENANCE_HEADERS) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "without headers (output.provenance) nothing tells which records an output has, "
-            "so none can be sent again; to go on without them: oncesink-recover "
-            "accept-loss %s",
-            cluster->config->path);
-    }
-    return replay_sender_open(replay, sender_out, err) &&
-           topics_definition_make(cluster->config, &cluster->metadata, NULL, 0, NULL,
-                                  &(struct config_list){0}, false, &replay->definition, err) &&
-           ledger_inputs_load(replay->losses.ledger, &replay->inputs, err) &&
-           replay_gaps_find(replay, err);
+    return losses_accept(replay->survey, &replay->losses, err);
 }
 
-static bool act(struct replay *replay, struct replay_sender *sender, bool accept_loss,
-                int64_t *sent_out, struct err *err)
+static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64_t *sent_out,
+                      struct err *err)
 {
-    if (replay->unsendable.text != NULL && !accept_loss) {
+    if (replay->unsendable.text != NULL && !replay->survey->line.accept_loss) {
         return err_set(err, ERR_DECISION, 0,
                        "not all can be sent again; --accept-loss sends the rest:\n%s",
                        replay->unsendable.text);
     }
-    return store_losses(&replay->losses, err) && replay_send(sender, sent_out, err) &&
-           losses_accept(&replay->losses, WHAT_NEXT, err);
+    return survey_change(replay->survey, store_losses, replay, err) &&
+           replay_send(sender, sent_out, err) &&
+           survey_change(replay->survey, accept_losses, replay, err);
 }
 
-static void print(struct replay *replay, const struct command_line *arguments, int64_t sent)
+static bool check_job(const struct survey *survey, struct err *err)
 {
-    struct answer answer = {0};
+    if (survey->is_sql) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "what a SQL pipeline has made can't be made again; to go on without the lost "
+            "records: oncesink-recover accept-loss %s",
+            config_path(survey->config));
+    }
+    return survey->config->provenance == PROVENANCE_HEADERS ||
+           err_set(
+               err, ERR_DECISION, 0,
+               "without headers (output.provenance) nothing tells which records an output has, "
+               "so none can be sent again; to go on without them: oncesink-recover accept-loss %s",
+               config_path(survey->config));
+}
+
+/* The producer comes first, also if nothing will be sent: it ends the transaction that a call
+ * before has left open, so that all there is can be read. */
+static bool replay_losses(struct replay *replay, struct replay_sender **sender_out, struct err *err)
+{
+    struct survey *survey = replay->survey;
     char number[NUMBER_SIZE];
+    int64_t sent = 0;
 
-    losses_describe(&replay->losses, WHAT_NEXT, &answer);
-    answer_add(&answer, "%s", replay->unsendable.text == NULL ? "" : replay->unsendable.text);
-    if (arguments->yes && replay->losses.count > 0) {
-        answer_add(&answer, "%s records were sent again.", command_line_number(sent, number));
-    } else if (replay->losses.count > 0) {
-        answer_add(&answer, "For this, %s input records are looked through.",
-                   command_line_number(replay->left, number));
+    if (!losses_find(survey, &replay->losses, "What can be sent again is sent again.", err)) {
+        return false;
     }
-    answer_print(&answer, arguments, replay->losses.count == 0);
+    if (survey->places[SIDE_OUTPUTS].count == 0) {
+        survey->nothing = true;
+        return true;
+    }
+    if (!check_job(survey, err) || !replay_sender_open(replay, sender_out, err) ||
+        !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
+        (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
+        return false;
+    }
+    answer_add(&survey->answer, "%s",
+               replay->unsendable.text == NULL ? "" : replay->unsendable.text);
+    answer_add(&survey->answer,
+               survey->line.yes ? "%s records were sent again."
+                                : "For this, %s input records are looked through.",
+               command_line_number(survey->line.yes ? sent : replay->left, number));
+    return true;
 }
 
-int cmd_replay(int argc, char **argv)
+static bool run_replay(struct survey *survey, struct err *err)
 {
-    struct command_line arguments;
-    struct replay replay = {0};
+    struct replay replay = {.survey = survey};
     struct replay_sender *sender = NULL;
-    struct err err = {0};
-    int64_t sent = 0;
-    bool ok;
+    bool ok = replay_losses(&replay, &sender, err);
 
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = losses_find(&replay.losses, &arguments, &err);
-    if (ok && replay.losses.count > 0) {
-        ok = find(&replay, &sender, &err) &&
-             (!arguments.yes || act(&replay, sender, arguments.accept_loss, &sent, &err));
-    }
-    if (ok) {
-        print(&replay, &arguments, sent);
-    }
     replay_sender_close(sender);
     free(replay.unsendable.text);
     free(replay.gaps);
     free(replay.beginnings);
-    ledger_inputs_deinit(&replay.inputs);
+    free(replay.losses.items);
     definition_deinit(&replay.definition);
-    losses_deinit(&replay.losses);
-    return ok ? 0 : command_line_failed(&err);
+    return ok;
+}
+
+int cmd_replay(int argc, char **argv)
+{
+    return survey_run(argc, argv, &USAGE, run_replay);
 }

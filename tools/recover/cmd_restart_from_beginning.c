@@ -10,17 +10,13 @@
  * If the ledger was lost, a new one takes the job over: it writes its mark over the other one's
  * (O2). That comes last. If we are killed before it, the next start writes the marks of the same
  * ledger itself, and refuses a new one as before: the same command does it then. */
-#include "recover/command_line.h"
+#include "recover/moved_inputs.h"
 
-#include "base/mem.h"
-#include "kafka/group_offsets.h"
-#include "kafka/list_offsets.h"
+#include "core/topics_inputs.h"
 #include "ledger/filled_tables.h"
 #include "ledger/ledger_repair.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/sql/pipeline.h"
-#include "recover/cluster.h"
-#include "core/topics_inputs.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -42,46 +38,37 @@ static const struct command_line_usage USAGE = {
 };
 
 struct restarting {
-    struct cluster cluster;
-    bool is_lost;          /* there is no ledger */
-    struct ledger *ledger; /* if it is lost: one in memory, until a new one is made */
-    struct ledger_inputs known;
-    struct listed_offset *inputs; /* where each input partition begins */
-    size_t count;
+    struct survey *survey;
+    bool is_lost; /* there is no ledger: the survey has one in memory, until a new one is made */
     struct filled_tables tables;
     char other[UUID_SIZE]; /* the ledger whose mark the group carries, if it isn't this one; "" */
-    struct answer answer;
 };
 
 /* ---- looking ---- */
 
 static bool open_ledger(struct restarting *it, struct err *err)
 {
-    const struct config *config = it->cluster.config;
+    struct survey *survey = it->survey;
+    const struct config *config = survey->config;
 
+    survey->takes_others = true;
     it->is_lost = access(config->ledger_path, F_OK) != 0 && errno == ENOENT;
-    return it->is_lost
-               ? ledger_scratch_open(config->ledger_path, config->job_name, false, &it->ledger, err)
-               : cluster_open_ledger(&it->cluster, &it->ledger, err);
-}
-
-static bool open_all(struct restarting *it, const struct command_line *line, struct err *err)
-{
-    if (!cluster_open(line, &it->cluster, err)) {
+    if (it->is_lost) {
+        return ledger_scratch_open(config->ledger_path, config->job_name, false, &survey->ledger,
+                                   err);
+    }
+    if (!survey_open_ledger(survey, err)) {
         return false;
     }
-    it->cluster.takes_others = true;
-    if (it->cluster.config->group_share) {
-        return cluster_refuse_shared(&it->cluster, err);
-    }
-    return open_ledger(it, err) && ledger_inputs_load(it->ledger, &it->known, err) &&
-           cluster_ask_topics(&it->cluster, it->ledger, NULL, err);
+    batch_deinit(&survey->batch); /* it is given up, so nobody needs its topics */
+    survey->in_doubt = false;
+    return true;
 }
 
 /* Tables that are there may have other columns than today's text: that is what people change. */
 static bool find_tables(struct restarting *it, struct err *err)
 {
-    const struct config *config = it->cluster.config;
+    const struct config *config = it->survey->config;
     struct ledger *scratch = NULL;
     struct user_sql_text source;
     char *text = NULL;
@@ -92,7 +79,7 @@ static bool find_tables(struct restarting *it, struct err *err)
     }
     ok = ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, err) &&
          (text = pipeline_text(config, scratch, &source, err)) != NULL &&
-         filled_tables_find(it->ledger, scratch, &source, &it->tables, err);
+         filled_tables_find(it->survey->ledger, scratch, &source, &it->tables, err);
     free(text);
     ledger_close(scratch);
     return ok;
@@ -100,136 +87,114 @@ static bool find_tables(struct restarting *it, struct err *err)
 
 static bool find_beginnings(struct restarting *it, struct err *err)
 {
-    const struct config *config = it->cluster.config;
+    struct survey *survey = it->survey;
+    const struct config *config = survey->config;
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    enum offset_kind first = topics_inputs_first(config);
 
-    for (size_t t = 0; t < config->input_topics.count; t++) {
-        const char *topic = config->input_topics.items[t];
-        int32_t partitions = cluster_partitions(&it->cluster, SIDE_INPUTS, topic);
-        size_t before = ledger_inputs_count(&it->known, topic);
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        const char *topic = config->input_topics.items[i];
+        int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+        int32_t before = (int32_t)ledger_inputs_count(&survey->inputs, topic);
 
-        if (partitions > 0 && partitions < (int32_t)before) {
-            return cluster_refuse_partitions(&it->cluster, topic, partitions, (int32_t)before, err);
-        }
-        it->inputs = mem_grow(it->inputs, it->count + (size_t)partitions, sizeof(*it->inputs));
-        for (int32_t p = 0; p < partitions; p++) {
-            it->inputs[it->count++] =
-                (struct listed_offset){.topic = topic, .partition = p, .time_ms = config->start_ms};
+        if (partitions > 0 && partitions < before) {
+            return survey_refuse_partitions(survey, topic, before, err);
         }
     }
-    return list_offsets_get(it->cluster.admin[SIDE_INPUTS], topics_inputs_first(config), it->inputs,
-                            it->count, &it->cluster.patience, err);
-}
-
-static bool find_other_ledger(struct restarting *it, struct err *err)
-{
-    struct group_offset *marks = mem_array(it->count, sizeof(*marks));
-    bool ok;
-
-    for (size_t i = 0; i < it->count; i++) {
-        marks[i] = (struct group_offset){.topic = it->inputs[i].topic,
-                                         .partition = it->inputs[i].partition};
+    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    survey->time_ms = config->start_ms;
+    if (!survey_ask_log(survey, SIDE_INPUTS, first, err) ||
+        !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
+        return false;
     }
-    ok = group_offsets_read(it->cluster.admin[SIDE_INPUTS], it->cluster.config->group_id,
-                            OFFSETS_AS_THEY_ARE, marks, it->count, &it->cluster.patience, err);
-    for (size_t i = 0; ok && i < it->count; i++) {
-        if (marks[i].offset >= 0 && marks[i].ours &&
-            strcmp(marks[i].text.uuid, ledger_identity(it->ledger)->uuid) != 0) {
-            memcpy(it->other, marks[i].text.uuid, UUID_SIZE);
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_place *place = &inputs->items[i];
+
+        place->to = place->log[first];
+        if (place->mark.offset >= 0 && place->mark.ours &&
+            strcmp(place->mark.text.uuid, ledger_identity(survey->ledger)->uuid) != 0) {
+            memcpy(it->other, place->mark.text.uuid, UUID_SIZE);
         }
     }
-    free(marks);
-    return ok;
+    return true;
 }
 
 /* ---- telling ---- */
 
-static void tell_ledger(struct restarting *it)
+static void tell_ledger(const struct restarting *it)
 {
-    const char *path = it->cluster.config->ledger_path;
-    char *folder = path[0] == '/' ? NULL : getcwd(NULL, 0);
+    struct answer *answer = &it->survey->answer;
+    const struct ledger_identity *identity = ledger_identity(it->survey->ledger);
+    char *path = command_line_absolute(it->survey->config->ledger_path);
 
     if (it->is_lost) {
-        answer_add(&it->answer, "There is no ledger %s%s%s: a new one is made.",
-                   folder == NULL ? "" : folder, folder == NULL ? "" : "/", path);
+        answer_add(answer, "There is no ledger %s: a new one is made.", path);
     }
     if (it->other[0] != '\0') {
-        answer_add(&it->answer,
+        answer_add(answer,
                    "The job has run with another ledger (%s), and goes on with this one: that one "
                    "can't be used any more.",
                    it->other);
     }
-    free(folder);
-}
-
-static void tell_inputs(struct restarting *it)
-{
-    const struct ledger_identity *identity = ledger_identity(it->ledger);
-
     if (identity->settled < identity->batch) {
-        answer_add(&it->answer, "Batch %" PRId64 ", which isn't finished, is given up.",
+        answer_add(answer, "Batch %" PRId64 ", which isn't finished, is given up.",
                    identity->batch);
     }
-    for (size_t i = 0; i < it->count; i++) {
-        const struct listed_offset *input = &it->inputs[i];
-        int64_t known = ledger_inputs_find(&it->known, input->topic, input->partition);
-
-        if (known >= 0 && it->known.items[known].next_offset != input->offset) {
-            answer_add(&it->answer, "%s[%d] goes from offset %" PRId64 " to %" PRId64, input->topic,
-                       (int)input->partition, it->known.items[known].next_offset, input->offset);
-        }
-    }
+    free(path);
 }
 
-static void tell_tables(struct restarting *it)
+static void tell_inputs_and_tables(const struct restarting *it)
 {
+    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_place *place = &inputs->items[i];
+
+        if (place->input != NULL && place->input->next_offset != place->to) {
+            answer_add(&it->survey->answer, "%s[%d] goes from offset %" PRId64 " to %" PRId64,
+                       place->topic, (int)place->partition, place->input->next_offset, place->to);
+        }
+    }
     for (size_t i = 0; i < it->tables.count; i++) {
         const struct filled_table *table = &it->tables.items[i];
         char rows[NUMBER_SIZE];
 
-        answer_add(&it->answer, "The table %s loses its %s rows%s.", table->name,
+        answer_add(&it->survey->answer, "The table %s loses its %s rows%s.", table->name,
                    command_line_number(table->rows, rows),
                    table->has_changed ? ", and is made anew, as its definition has changed" : "");
     }
 }
 
-/* A lost ledger knew how many records the job had sent: the topics of output.topic have as many or
- * more. */
-static bool count_outputs(struct restarting *it, int64_t *records_out, struct err *err)
+/* A lost ledger knew how many records the job had sent: the output topics have as many or more. */
+static bool count_outputs(struct survey *survey, int64_t *records_out, struct err *err)
 {
-    const struct config *config = it->cluster.config;
-    size_t topics = strstr(config->output_topic, "{topic}") != NULL ? config->input_topics.count
-                    : it->count > 0                                 ? 1
-                                                                    : 0;
-    bool ok = true;
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
 
-    for (size_t t = 0; ok && t < topics; t++) {
-        char *topic = config_topic_name(config->output_topic, config->input_topics.items[t]);
-        int32_t partitions = cluster_partitions(&it->cluster, SIDE_OUTPUTS, topic);
-
-        for (int32_t p = 0; ok && p < partitions; p++) {
-            int64_t start = 0;
-            int64_t end = 0;
-
-            ok = cluster_log(&it->cluster, SIDE_OUTPUTS, topic, p, &start, &end, err);
-            *records_out += end - start;
-        }
-        free(topic);
+    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+        return false;
     }
-    return ok;
+    for (size_t i = 0; i < outputs->count; i++) {
+        const int64_t *log = outputs->items[i].log;
+
+        *records_out +=
+            outputs->items[i].is_error ? 0 : log[OFFSET_LOG_END] - log[OFFSET_LOG_START];
+    }
+    return true;
 }
 
-static bool tell_outputs(struct restarting *it, struct err *err)
+static bool tell_outputs(struct survey *survey, struct err *err)
 {
-    bool is_new = ledger_identity(it->ledger)->batch == 0;
+    bool is_new = ledger_identity(survey->ledger)->batch == 0;
     struct ledger_figures figures = {0};
     char number[NUMBER_SIZE];
 
-    if (!ledger_figures(it->ledger, &figures, err) ||
-        (is_new && !count_outputs(it, &figures.outputs, err))) {
+    if (!ledger_figures(survey->ledger, &figures, err) ||
+        (is_new && !count_outputs(survey, &figures.outputs, err))) {
         return false;
     }
     if (figures.outputs > 0) {
-        answer_add(&it->answer,
+        answer_add(&survey->answer,
                    "The output topics keep %s %s records%s. What the job sends again is there "
                    "twice then.",
                    is_new ? "their" : "the", command_line_number(figures.outputs, number),
@@ -238,107 +203,40 @@ static bool tell_outputs(struct restarting *it, struct err *err)
     return true;
 }
 
-static bool look(struct restarting *it, struct err *err)
-{
-    if (!find_beginnings(it, err) || !find_tables(it, err) || !find_other_ledger(it, err)) {
-        return false;
-    }
-    tell_ledger(it);
-    tell_inputs(it);
-    tell_tables(it);
-    return tell_outputs(it, err);
-}
-
 /* ---- doing it ---- */
-
-static bool put_input(struct restarting *it, const struct listed_offset *place, struct err *err)
-{
-    const struct topic_info *info =
-        topic_sides_find(&it->cluster.metadata, SIDE_INPUTS, place->topic);
-    int64_t at = ledger_inputs_find(&it->known, place->topic, place->partition);
-    const struct ledger_input *known = at < 0 ? NULL : &it->known.items[at];
-    struct ledger_input input = {.topic = (char *)(uintptr_t)place->topic,
-                                 .partition = place->partition,
-                                 .next_offset = place->offset,
-                                 .leader_epoch = -1};
-    bool other = known != NULL &&
-                 cluster_is_other_topic(&it->cluster, SIDE_INPUTS, place->topic, known->topic_id);
-
-    memcpy(input.topic_id, info->topic_id, TOPIC_ID_SIZE);
-    return known != NULL && !other && input.next_offset < known->next_offset
-               ? ledger_rewind(it->ledger, &input, err)
-               : ledger_input_put(it->ledger, &input, err);
-}
 
 /* An input that the settings don't name now goes back to where the job began with it: if it is
  * named again, its records are missing in the tables, too. */
-static bool put_inputs(struct restarting *it, struct err *err)
+static bool put_inputs(const struct survey *survey, struct err *err)
 {
-    bool ok = true;
+    bool ok = moved_inputs_put(survey, err);
 
-    for (size_t i = 0; ok && i < it->count; i++) {
-        ok = put_input(it, &it->inputs[i], err);
-    }
-    for (size_t i = 0; ok && i < it->known.count; i++) {
-        struct ledger_input input = it->known.items[i];
+    for (size_t i = 0; ok && i < survey->inputs.count; i++) {
+        struct ledger_input input = survey->inputs.items[i];
 
-        if (cluster_partitions(&it->cluster, SIDE_INPUTS, input.topic) == 0 &&
+        if (survey_find(survey, SIDE_INPUTS, input.topic, input.partition) == NULL &&
             input.first_offset < input.next_offset) {
             input.next_offset = input.first_offset;
             input.leader_epoch = -1;
-            ok = ledger_rewind(it->ledger, &input, err);
+            ok = ledger_rewind(survey->ledger, &input, err);
         }
     }
     return ok;
 }
 
 /* All that is in the outputs lies below their places. One that is gone has nothing. */
-static bool find_places(struct restarting *it, struct ledger_outputs *outputs, struct err *err)
+static bool put_outputs(const struct survey *survey, struct err *err)
 {
-    struct listed_offset *ends;
-    size_t count = 0;
-    bool ok;
-
-    if (!ledger_outputs_load(it->ledger, outputs, err)) {
-        return false;
-    }
-    ends = mem_array(outputs->count, sizeof(*ends));
-    for (size_t i = 0; i < outputs->count; i++) {
-        const struct ledger_output *output = &outputs->items[i];
-
-        if (output->partition < cluster_partitions(&it->cluster, SIDE_OUTPUTS, output->topic)) {
-            ends[count++] =
-                (struct listed_offset){.topic = output->topic, .partition = output->partition};
-        }
-    }
-    ok = cluster_log_ends(&it->cluster, SIDE_OUTPUTS, false, ends, count, err);
-    for (size_t i = outputs->count; i-- > 0;) {
-        struct ledger_output *output = &outputs->items[i];
-        const struct topic_info *info =
-            topic_sides_find(&it->cluster.metadata, SIDE_OUTPUTS, output->topic);
-        bool is_there = count > 0 && ends[count - 1].topic == output->topic;
-
-        output->next_offset = is_there ? ends[--count].offset : 0;
-        output->refreshed_wall_ms = cluster_wall_ms();
-        memcpy(output->topic_id, info->topic_id, TOPIC_ID_SIZE);
-    }
-    free(ends);
-    return ok;
-}
-
-static bool put_all(struct restarting *it, const struct ledger_outputs *outputs, struct err *err)
-{
-    bool ok = ledger_begin_anew(it->ledger, err) && put_inputs(it, err);
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
-        ok = ledger_output_put(it->ledger, &outputs->items[i], err);
+        const struct ledger_output output =
+            survey_output(&outputs->items[i], outputs->items[i].log[OFFSET_LOG_END]);
+
+        ok = outputs->items[i].output == NULL || ledger_output_put(survey->ledger, &output, err);
     }
-    return ok && filled_tables_empty(it->ledger, &it->tables, err) &&
-           cluster_take(&it->cluster, SIDE_INPUTS, it->ledger, err) &&
-           cluster_take(&it->cluster, SIDE_OUTPUTS, it->ledger, err) &&
-           ledger_event(it->ledger, EVENT_OPERATOR, 0, cluster_wall_ms(), err,
-                        "the job begins anew%s%s",
-                        it->other[0] == '\0' ? "" : ", and takes over from ledger ", it->other);
+    return ok;
 }
 
 /* Marks name a start, and a new ledger has none yet. */
@@ -354,55 +252,67 @@ static bool name_start(struct ledger *ledger, struct err *err)
         return err_set(err, ERR_FAILED, errno, "no random numbers: %s", strerror(errno));
     }
     snprintf(incarnation, sizeof(incarnation), "%08" PRIx32, number);
-    return ledger_learn_incarnation(ledger, incarnation, cluster_wall_ms(), err);
+    return ledger_learn_incarnation(ledger, incarnation, survey_wall_ms(), err);
 }
 
-static bool make_ledger(struct restarting *it, struct err *err)
+static bool put_all(void *arg, struct err *err)
 {
-    const struct ledger_options options = {.path = it->cluster.config->ledger_path,
-                                           .job = it->cluster.config->job_name,
-                                           .create = true};
+    const struct restarting *it = arg;
+    const struct survey *survey = it->survey;
 
-    ledger_close(it->ledger);
-    it->ledger = NULL;
-    return ledger_open(&options, &it->ledger, err);
+    return name_start(survey->ledger, err) && ledger_begin_anew(survey->ledger, err) &&
+           put_inputs(survey, err) && put_outputs(survey, err) &&
+           filled_tables_empty(survey->ledger, &it->tables, err) &&
+           survey_take_cluster(survey, SIDE_INPUTS, err) &&
+           survey_take_cluster(survey, SIDE_OUTPUTS, err) &&
+           ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                        "the job begins anew%s%s",
+                        it->other[0] == '\0' ? "" : ", and takes over from ledger ", it->other);
 }
 
-static bool act(struct restarting *it, struct err *err)
+static bool make_ledger(struct survey *survey, struct err *err)
 {
-    struct ledger_outputs outputs = {0};
-    bool ok;
+    const struct ledger_options options = {
+        .path = survey->config->ledger_path, .job = survey->config->job_name, .create = true};
 
-    cluster_settle(&it->cluster);
-    ok = (!it->is_lost || make_ledger(it, err)) && find_places(it, &outputs, err) &&
-         ledger_begin(it->ledger, err);
-    if (ok && !(name_start(it->ledger, err) && put_all(it, &outputs, err) &&
-                ledger_commit(it->ledger, err))) {
-        ledger_rollback(it->ledger);
-        ok = false;
+    ledger_close(survey->ledger);
+    survey->ledger = NULL;
+    return ledger_open(&options, &survey->ledger, err);
+}
+
+static bool begin_anew(struct restarting *it, struct err *err)
+{
+    struct survey *survey = it->survey;
+    struct mark_text mark;
+
+    survey_settle(survey);
+    if ((it->is_lost && !make_ledger(survey, err)) ||
+        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
+        !survey_change(survey, put_all, it, err)) {
+        return false;
     }
-    ledger_outputs_deinit(&outputs);
-    return ok && (it->count == 0 || /* no input is there yet */
-                  cluster_mark_settled(&it->cluster, it->ledger, it->inputs, it->count, err));
+    mark = survey_mark(survey);
+    return survey_write_marks(survey, &mark, err);
+}
+
+static bool restart_job(struct survey *survey, struct err *err)
+{
+    struct restarting it = {.survey = survey};
+    bool ok = survey_refuse_shared(survey, err) && open_ledger(&it, err) &&
+              survey_ask_topics(survey, err) && find_beginnings(&it, err) && find_tables(&it, err);
+
+    if (ok) {
+        tell_ledger(&it);
+        tell_inputs_and_tables(&it);
+        ok = tell_outputs(survey, err) && (!survey->line.yes || begin_anew(&it, err));
+    }
+    filled_tables_deinit(&it.tables);
+    if (ok) {
+    }
+    return ok;
 }
 
 int cmd_restart_from_beginning(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct restarting it = {0};
-    struct err err = {0};
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = open_all(&it, &arguments, &err) && look(&it, &err) && (!arguments.yes || act(&it, &err));
-    if (ok) {
-        answer_print(&it.answer, &arguments, false);
-    }
-    free(it.answer.text);
-    free(it.inputs);
-    filled_tables_deinit(&it.tables);
-    ledger_inputs_deinit(&it.known);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, restart_job);
 }

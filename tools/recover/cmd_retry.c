@@ -1,18 +1,22 @@
 /* oncesink-recover retry CONF: records that the SQL has set aside go through it once more, for
  * example after the SQL was mended.
  *
- * Here they are only marked in the ledger, which gets older ones back from their error topic
- * (retry_errors.c). The next start puts them through the SQL before it reads anything else
- * (parts/sql/stage_retry.c). */
-#include "recover/command_line.h"
+ * Here they are only marked in the ledger. The next start puts them through the SQL before it reads
+ * anything else (parts/sql/stage_retry.c).
+ *
+ * Older ones come back from their error topic, which is read from its beginning. Of each record the
+ * ledger tells whether it went through the SQL again. So whoever calls the command again gets the
+ * next ones. */
+#include "recover/survey.h"
 
 #include "base/mem.h"
+#include "config/config_inputs.h"
+#include "kafka/record_headers.h"
 #include "ledger/ledger_retry.h"
-#include "recover/cluster.h"
-#include "recover/retry_errors.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Puts records that were set aside through today's SQL, each once: all that the ledger "
@@ -24,17 +28,32 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_RECORDS,
 };
 
-enum { REASONS_SHOWN = 10 };
+enum { REASONS_SHOWN = 10, ERRORS_MAX = 10000 };
 
 struct retrying {
-    struct cluster cluster;
-    struct ledger *ledger;
-    struct answer answer;
+    struct survey *survey;
     int64_t records; /* that the ledger has */
     int64_t reasons;
-    bool *in_errors;            /* beside the places: an error topic has them */
-    struct retry_errors errors; /* what those have */
+    bool *in_errors; /* beside the places of the command line: an error topic has them */
+    bool wants;      /* [txn] the ledger gets what is found there; else it is only counted */
+
+    /* What the error topics have: */
+    int64_t found;      /* at the last place */
+    int64_t wanted;     /* go through the SQL; ERRORS_MAX at most */
+    bool is_full;       /* there are more */
+    int64_t tried;      /* did that already, or will */
+    int64_t read_again; /* the job reads them again by itself, or has */
+    int64_t unnamed;    /* don't say which input record they are */
+    int64_t others;     /* weren't set aside by this job */
 };
+
+static struct ledger_record record_of(const struct command_line_place *place)
+{
+    return (struct ledger_record){
+        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+}
+
+/* ---- what the ledger has ---- */
 
 static void take_reason(void *arg, const char *reason, int64_t records)
 {
@@ -43,22 +62,13 @@ static void take_reason(void *arg, const char *reason, int64_t records)
 
     it->records += records;
     if (it->reasons++ < REASONS_SHOWN) {
-        answer_add(&it->answer, "%s: %s", command_line_number(records, number), reason);
+        answer_add(&it->survey->answer, "%s: %s", command_line_number(records, number), reason);
     }
 }
 
-static struct ledger_record record_of(const struct command_line_place *place)
-{
-    return (struct ledger_record){
-        .topic = place->topic, .partition = place->partition, .offset = place->offset};
-}
-
-/* ---- looking ---- */
-
-static bool refuse_place(const struct retrying *it, const struct command_line_place *place,
+static bool refuse_place(const struct config *config, const struct command_line_place *place,
                          struct err *err)
 {
-    const struct config *config = it->cluster.config;
     char *errors = config_topic_name(config->error_topic, place->topic);
 
     err_set(err, ERR_USAGE, 0,
@@ -70,156 +80,281 @@ static bool refuse_place(const struct retrying *it, const struct command_line_pl
     return false;
 }
 
-static bool look_at(struct retrying *it, const struct command_line_place *place, bool *in_errors,
-                    struct err *err)
+static bool look_in_ledger(struct retrying *it, struct err *err)
 {
-    const struct ledger_record which = record_of(place);
-    int64_t before = it->records;
+    const struct survey *survey = it->survey;
 
-    if (!ledger_retry_reasons(it->ledger, &which, take_reason, it, err)) {
-        return false;
-    }
-    *in_errors = it->records == before;
-    return !*in_errors || !cluster_reads(&it->cluster, place->topic) ||
-           refuse_place(it, place, err);
-}
-
-static bool look(struct retrying *it, const struct command_line *line, struct err *err)
-{
-    bool ok = true;
-
-    if (!cluster_open(line, &it->cluster, err) ||
-        !cluster_open_ledger(&it->cluster, &it->ledger, err)) {
-        return false;
-    }
-    if (!config_is_sql(it->cluster.config)) {
+    if (!config_is_sql(survey->config)) {
         return err_set(err, ERR_DECISION, 0,
                        "this job has no SQL. To send its input again from a record on: "
                        "oncesink-recover rewind %s --to TOPIC[PARTITION]=OFFSET",
-                       config_path(it->cluster.config));
+                       config_path(survey->config));
     }
-    if (line->place_count == 0) {
-        return ledger_retry_reasons(it->ledger, NULL, take_reason, it, err);
+    if (survey->line.place_count == 0) {
+        return ledger_retry_reasons(survey->ledger, NULL, take_reason, it, err);
     }
-    it->in_errors = mem_array(line->place_count, sizeof(*it->in_errors));
-    for (size_t i = 0; ok && i < line->place_count; i++) {
-        ok = look_at(it, &line->places[i], &it->in_errors[i], err);
+    for (size_t i = 0; i < survey->line.place_count; i++) {
+        const struct command_line_place *place = &survey->line.places[i];
+        const struct ledger_record which = record_of(place);
+        int64_t before = it->records;
+
+        if (!ledger_retry_reasons(survey->ledger, &which, take_reason, it, err)) {
+            return false;
+        }
+        it->in_errors[i] = it->records == before;
+        if (it->in_errors[i] && config_inputs_has(survey->config, place->topic)) {
+            return refuse_place(survey->config, place, err);
+        }
     }
+    return true;
+}
+
+/* ---- what an error topic has ---- */
+
+static bool take_back(const struct retrying *it, const rd_kafka_message_t *message,
+                      struct ledger_error_record *from, enum ledger_aside aside, struct err *err)
+{
+    struct ledger_record *record = &from->record;
+    rd_kafka_timestamp_type_t type;
+    size_t size = 0;
+    bool ok;
+
+    record->timestamp_ms = rd_kafka_message_timestamp(message, &type);
+    if (aside == LEDGER_ASIDE_GONE && type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "'%s' has message.timestamp.type=LogAppendTime, so its records have lost "
+            "their own times, and the SQL would see wrong ones. Only those go through "
+            "the SQL again that the ledger still has: leave --record out. Set CreateTime "
+            "for records to come",
+            from->error_topic);
+    }
+    if (!it->wants) {
+        return true;
+    }
+    record->key = message->key;
+    record->key_size = message->key == NULL ? -1 : (int64_t)message->key_len;
+    record->value = message->payload;
+    record->value_size = message->payload == NULL ? -1 : (int64_t)message->len;
+    record->headers = record_headers_pack_input(message, &size);
+    record->headers_size = record->headers == NULL ? -1 : (int64_t)size;
+    ok = ledger_retry_take_back(it->survey->ledger, from, survey_wall_ms(), err);
+    free((void *)(uintptr_t)record->headers);
     return ok;
 }
 
-/* Without `wants` they are only counted. */
-static bool read_errors(struct retrying *it, const struct command_line *line, bool wants,
-                        struct err *err)
+/* The record has a place in an input. */
+static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
+                         struct ledger_error_record *from, struct survey_place *place,
+                         struct err *err)
+{
+    enum ledger_aside aside;
+
+    if (!ledger_retry_find(it->survey->ledger, from, &aside, err)) {
+        return false;
+    }
+    if (aside == LEDGER_ASIDE_TRIED) {
+        it->tried++;
+    } else if (aside == LEDGER_ASIDE_VOID) {
+        it->read_again++;
+    } else if (it->wanted == ERRORS_MAX) {
+        it->is_full = true;
+        place->until = message->offset + 1; /* the others end at their next record */
+    } else {
+        it->wanted++;
+        return take_back(it, message, from, aside, err);
+    }
+    return true;
+}
+
+static bool on_error_record(void *arg, struct survey_place *place,
+                            const rd_kafka_message_t *message, struct err *err)
+{
+    struct retrying *it = arg;
+    struct provenance provenance;
+    char *reason = NULL;
+    bool ok = true;
+
+    it->found++;
+    if (!record_headers_input(message, &provenance, &reason) ||
+        strcmp(provenance.job, it->survey->job) != 0) {
+        it->others++;
+    } else if (strncmp(provenance.ledger, ledger_identity(it->survey->ledger)->uuid,
+                       PROVENANCE_LEDGER_SIZE - 1) != 0) {
+        it->read_again++; /* a new ledger begins anew */
+    } else if (provenance.topic[0] == '\0') {
+        it->unnamed++;
+    } else {
+        struct ledger_error_record from = {.record = {.topic = provenance.topic,
+                                                      .partition = provenance.partition,
+                                                      .offset = provenance.offset},
+                                           .batch = provenance.batch,
+                                           .incarnation = provenance.incarnation,
+                                           .reason = reason,
+                                           .error_topic = place->topic,
+                                           .error_partition = place->partition};
+
+        ok = judge_record(it, message, &from, place, err);
+    }
+    free(reason);
+    return ok;
+}
+
+static bool is_asked(const void *arg, const struct survey_place *place)
+{
+    const struct survey *survey = arg;
+
+    return strcmp(place->topic, survey->also) == 0;
+}
+
+static bool choose_records(const struct command_line_place *wanted, struct survey_place *place,
+                           struct err *err)
+{
+    int64_t start = place->log[OFFSET_LOG_START];
+    int64_t end = place->log[OFFSET_LOG_END];
+
+    if (wanted->partition >= 0 && wanted->partition != place->partition) {
+        return true;
+    }
+    place->from = wanted->offset < 0 ? start : wanted->offset;
+    place->until = wanted->offset < 0 ? end : wanted->offset + 1;
+    return (place->from >= start && place->until <= end) ||
+           err_set(err, ERR_USAGE, 0,
+                   "%s[%d] has the offsets %" PRId64 " to %" PRId64 ", and not %" PRId64,
+                   place->topic, (int)place->partition, start, end - 1, wanted->offset);
+}
+
+static bool read_error_topic(struct retrying *it, const struct command_line_place *wanted,
+                             struct err *err)
+{
+    struct survey *survey = it->survey;
+    const struct survey_places *places = &survey->places[SIDE_OUTPUTS];
+    int32_t partitions;
+    bool ok;
+
+    survey->also = wanted->topic;
+    if (!survey_ask_topics(survey, err)) {
+        return false;
+    }
+    partitions = survey_partitions(survey, SIDE_OUTPUTS, wanted->topic);
+    if (partitions <= wanted->partition) {
+        return err_set(err, ERR_USAGE, 0, "there is no %s '%s'%s",
+                       partitions == 0 ? "topic" : "such partition of", wanted->topic,
+                       partitions == 0 ? ", neither among the job's inputs nor as an error topic"
+                                       : "");
+    }
+    survey_keep(survey, SIDE_OUTPUTS, is_asked, survey);
+    ok = survey_ask_stable(survey, err);
+    for (size_t i = 0; ok && i < places->count; i++) {
+        ok = choose_records(wanted, &places->items[i], err);
+    }
+    it->found = 0;
+    return ok &&
+           survey_read(survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_error_record, it, err) &&
+           (wanted->offset < 0 || it->found > 0 ||
+            err_set(err, ERR_USAGE, 0, "%s[%d] has no record at offset %" PRId64, wanted->topic,
+                    (int)wanted->partition, wanted->offset));
+}
+
+static bool look_in_errors(struct retrying *it, struct err *err)
 {
     bool ok = true;
 
-    for (size_t i = 0; ok && i < line->place_count; i++) {
-        ok = !it->in_errors[i] ||
-             retry_errors_read(&it->cluster, it->ledger, &line->places[i], wants, &it->errors, err);
+    for (size_t i = 0; ok && i < it->survey->line.place_count; i++) {
+        ok = !it->in_errors[i] || read_error_topic(it, &it->survey->line.places[i], err);
     }
     return ok;
 }
 
 /* ---- doing it ---- */
 
-static bool want_all(struct retrying *it, const struct command_line *line, struct err *err)
+static bool put_wanted(void *arg, struct err *err)
 {
-    bool ok = line->place_count > 0 || ledger_retry_want(it->ledger, NULL, err);
+    struct retrying *it = arg;
+    const struct command_line *line = &it->survey->line;
+    struct ledger *ledger = it->survey->ledger;
+    bool ok = line->place_count > 0 || ledger_retry_want(ledger, NULL, err);
 
     for (size_t i = 0; ok && i < line->place_count; i++) {
         const struct ledger_record which = record_of(&line->places[i]);
 
-        ok = it->in_errors[i] || ledger_retry_want(it->ledger, &which, err);
+        ok = it->in_errors[i] || ledger_retry_want(ledger, &which, err);
     }
-    return ok && read_errors(it, line, true, err);
-}
-
-static bool act(struct retrying *it, const struct command_line *line, struct err *err)
-{
-    if (!ledger_begin(it->ledger, err)) {
-        return false;
-    }
-    if (want_all(it, line, err) &&
-        (it->records + it->errors.wanted == 0 ||
-         ledger_event(it->ledger, EVENT_OPERATOR, 0, cluster_wall_ms(), err,
-                      "%" PRId64 " records that were set aside shall go through the SQL again",
-                      it->records + it->errors.wanted)) &&
-        ledger_commit(it->ledger, err)) {
-        return true;
-    }
-    ledger_rollback(it->ledger);
-    return false;
+    it->wants = true;
+    return ok && look_in_errors(it, err) &&
+           (it->records + it->wanted == 0 ||
+            ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                         "%" PRId64 " records that were set aside shall go through the SQL again",
+                         it->records + it->wanted));
 }
 
 /* ---- telling ---- */
 
-static void tell_errors(struct retrying *it)
+static void tell_errors(const struct retrying *it)
 {
-    const struct retry_errors *errors = &it->errors;
     const struct {
         int64_t records;
         const char *what;
     } lines[] = {
-        {errors->wanted, "from the error topic"},
-        {errors->tried, "left out, as they went through the SQL again, or the next start does it"},
-        {errors->read_again, "left out, as the job has begun anew since, or gone on with an older "
-                             "ledger: it reads them again by itself"},
-        {errors->unnamed, "left out, as they don't say which input record they are: an earlier "
-                          "version has written them. Those that the ledger still has go through "
-                          "the SQL without --record"},
-        {errors->others, "left out, as this job hasn't set them aside"},
+        {it->wanted, "from the error topic"},
+        {it->tried, "left out, as they went through the SQL again, or the next start does it"},
+        {it->read_again, "left out, as the job has begun anew since, or gone on with an older "
+                         "ledger: it reads them again by itself"},
+        {it->unnamed, "left out, as they don't say which input record they are: an earlier "
+                      "version has written them. Those that the ledger still has go through "
+                      "the SQL without --record"},
+        {it->others, "left out, as this job hasn't set them aside"},
     };
     char number[NUMBER_SIZE];
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (lines[i].records > 0) {
-            answer_add(&it->answer, "%s: %s", command_line_number(lines[i].records, number),
+            answer_add(&it->survey->answer, "%s: %s", command_line_number(lines[i].records, number),
                        lines[i].what);
         }
     }
-    if (errors->is_full) {
-        answer_add(&it->answer,
+    if (it->is_full) {
+        answer_add(&it->survey->answer,
                    "There are more. One call takes %s: call it again for the next ones.",
-                   command_line_number(RETRY_ERRORS_MAX, number));
+                   command_line_number(ERRORS_MAX, number));
     }
 }
 
-static void tell(struct retrying *it, const struct command_line *line)
+static void tell_retry(const struct retrying *it)
 {
-    int64_t records = it->records + it->errors.wanted;
+    struct survey *survey = it->survey;
+    int64_t records = it->records + it->wanted;
     char number[NUMBER_SIZE];
 
     tell_errors(it);
     if (records > 0) {
-        answer_add(&it->answer,
+        answer_add(&survey->answer,
                    "The next start puts %s record%s through the SQL, before it reads others.",
                    command_line_number(records, number), records == 1 ? "" : "s");
     } else {
-        answer_add(&it->answer, line->place_count == 0
-                                    ? "The ledger has no record that was set aside."
-                                    : "No record is left that could go through the SQL again.");
+        answer_add(&survey->answer, survey->line.place_count == 0
+                                        ? "The ledger has no record that was set aside."
+                                        : "No record is left that could go through the SQL again.");
     }
-    answer_print(&it->answer, line, records == 0);
+    survey->nothing = records == 0;
+}
+
+static bool retry_records(struct survey *survey, struct err *err)
+{
+    struct retrying it = {.survey = survey,
+                          .in_errors = mem_array(survey->line.place_count, sizeof(bool))};
+    bool ok =
+        survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
+        (survey->line.yes ? survey_change(survey, put_wanted, &it, err) : look_in_errors(&it, err));
+
+    if (ok) {
+        tell_retry(&it);
+    }
+    free(it.in_errors);
+    return ok;
 }
 
 int cmd_retry(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct retrying it = {0};
-    struct err err = {0};
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = look(&it, &arguments, &err) &&
-         (arguments.yes ? act(&it, &arguments, &err) : read_errors(&it, &arguments, false, &err));
-    if (ok) {
-        tell(&it, &arguments);
-    }
-    free(it.answer.text);
-    free(it.in_errors);
-    free(arguments.places);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, retry_records);
 }

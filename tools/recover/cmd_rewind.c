@@ -12,18 +12,11 @@
  * --to-cut is the way out when an unclean leader election has cut an input (I1, the leader epoch).
  * The job goes back to where others have the offsets of records that it has read. The batch in
  * doubt was planned behind them, so it doesn't read the partition any more. */
-#include "recover/command_line.h"
+#include "recover/moved_inputs.h"
 
-#include "base/mem.h"
-#include "kafka/list_offsets.h"
 #include "ledger/ledger_repair.h"
-#include "recover/cluster.h"
-#include "recover/drop_ranges.h"
-#include "recover/input_cut.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Lets the job send records again: its inputs go back to where they were before a batch, "
@@ -36,251 +29,170 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_TARGET,
 };
 
-struct rewinding {
-    struct cluster cluster;
-    struct ledger *ledger;
-    struct batch batch; /* the one in doubt; zero if there is none */
-    bool in_doubt;
-    struct ledger_inputs inputs; /* those that the job reads now come first: */
-    size_t count;
-    struct listed_offset *targets; /* beside them; then only those that go back */
-    struct answer answer;
-    int64_t offsets; /* how many are read again */
-};
-
 /* ---- what may be rewound ---- */
 
-static bool open_all(struct rewinding *it, const struct command_line *arguments, struct err *err)
+static bool check_job(const struct survey *survey, struct err *err)
 {
-    if (!cluster_open(arguments, &it->cluster, err) ||
-        !cluster_open_ledger(&it->cluster, &it->ledger, err)) {
+    if (!survey_refuse_shared(survey, err)) {
         return false;
     }
-    if (it->cluster.config->group_share) {
-        return cluster_refuse_shared(&it->cluster, err);
-    }
-    if (it->cluster.is_sql && !arguments->to_cut) {
+    if (survey->is_sql && !survey->line.to_cut) {
         return err_set(
             err, ERR_DECISION, 0,
             "the tables of a SQL pipeline have counted these records, and can't go back. To begin "
             "anew, with empty tables and where auto.offset.reset says: oncesink-recover "
             "restart-from-beginning %s",
-            config_path(it->cluster.config));
+            config_path(survey->config));
     }
-    if (!ledger_unsettled(it->ledger, &it->batch, &it->in_doubt, err)) {
-        return false;
-    }
-    if (it->in_doubt && (!arguments->to_cut || it->batch.is_staged)) {
-        return err_set(err, ERR_DECISION, 0,
-                       "batch %" PRId64 " is in doubt: start the service, which finishes it, and "
-                       "stop it; then try again",
-                       it->batch.number);
-    }
-    return ledger_inputs_load(it->ledger, &it->inputs, err) &&
-           cluster_ask_topics(&it->cluster, it->ledger, it->in_doubt ? &it->batch.definition : NULL,
-                              err);
+    return !survey->in_doubt || (survey->line.to_cut && !survey->batch.is_staged) ||
+           err_set(err, ERR_DECISION, 0,
+                   "batch %" PRId64 " is in doubt: start the service, which finishes it, and stop "
+                   "it; then try again",
+                   survey->batch.number);
 }
 
-/* Moves the inputs that the job reads now to the front. */
-static bool list_inputs(struct rewinding *it, struct err *err)
+static bool is_read(const void *arg, const struct survey_place *place)
 {
-    for (size_t i = 0; i < it->inputs.count; i++) {
-        struct ledger_input input = it->inputs.items[i];
+    (void)arg;
+    return place->is_named && place->input != NULL;
+}
 
-        if (!cluster_reads(&it->cluster, input.topic)) {
-            continue;
-        }
-        if (input.partition >= cluster_partitions(&it->cluster, SIDE_INPUTS, input.topic) ||
-            cluster_is_other_topic(&it->cluster, SIDE_INPUTS, input.topic, input.topic_id)) {
+static bool check_topics(const struct survey *survey, struct err *err)
+{
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (!inputs->items[i].is_there || inputs->items[i].is_other) {
             return err_set(err, ERR_DECISION, 0,
                            "%s isn't the topic that the job has read: oncesink-recover forget %s "
                            "--input %s",
-                           input.topic, config_path(it->cluster.config), input.topic);
+                           inputs->items[i].topic, config_path(survey->config),
+                           inputs->items[i].topic);
         }
-        it->inputs.items[i] = it->inputs.items[it->count];
-        it->inputs.items[it->count++] = input;
-    }
-    it->targets = mem_array(it->count, sizeof(*it->targets));
-    for (size_t i = 0; i < it->count; i++) {
-        it->targets[i] = (struct listed_offset){.topic = it->inputs.items[i].topic,
-                                                .partition = it->inputs.items[i].partition,
-                                                .offset = it->inputs.items[i].next_offset};
     }
     return true;
 }
 
 /* ---- where to ---- */
 
-static bool to_batch(struct rewinding *it, int64_t batch, struct err *err)
+static bool choose_offsets(struct survey *survey, struct err *err)
 {
-    bool ok = true;
+    for (size_t i = 0; i < survey->line.place_count; i++) {
+        const struct command_line_place *wanted = &survey->line.places[i];
+        struct survey_place *place =
+            survey_find(survey, SIDE_INPUTS, wanted->topic, wanted->partition);
 
-    for (size_t i = 0; ok && i < it->count; i++) {
-        ok = ledger_batch_began(it->ledger, batch, &it->inputs.items[i], &it->targets[i].offset,
-                                err);
-    }
-    return ok;
-}
-
-static bool to_time(struct rewinding *it, int64_t time_ms, struct err *err)
-{
-    for (size_t i = 0; i < it->count; i++) {
-        it->targets[i].time_ms = time_ms;
-    }
-    return list_offsets_get(it->cluster.admin[SIDE_INPUTS], OFFSET_AT_TIME, it->targets, it->count,
-                            &it->cluster.patience, err);
-}
-
-static bool to_offsets(struct rewinding *it, const struct command_line *arguments, struct err *err)
-{
-    for (size_t p = 0; p < arguments->place_count; p++) {
-        const struct command_line_place *place = &arguments->places[p];
-        struct listed_offset *target = NULL;
-
-        for (size_t i = 0; i < it->count; i++) {
-            if (it->targets[i].partition == place->partition &&
-                strcmp(it->targets[i].topic, place->topic) == 0) {
-                target = &it->targets[i];
-            }
+        if (place == NULL) {
+            return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", wanted->topic,
+                           (int)wanted->partition);
         }
-        if (target == NULL) {
-            return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", place->topic,
-                           (int)place->partition);
-        }
-        target->offset = place->offset;
+        place->to = wanted->offset;
     }
     return true;
 }
 
-static bool to_cut(struct rewinding *it, struct err *err)
+static bool choose_targets(struct survey *survey, struct err *err)
 {
+    struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct command_line *line = &survey->line;
     bool ok = true;
 
-    for (size_t i = 0; ok && i < it->count; i++) {
-        ok = input_cut_find(&it->cluster, &it->inputs.items[i], &it->targets[i].offset, err);
+    if (line->to_cut) {
+        return moved_inputs_find_cut(survey, err);
     }
-    return ok;
+    survey->time_ms = line->to_time_ms;
+    if (line->to_time_ms >= 0 && !survey_ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, err)) {
+        return false;
+    }
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        struct survey_place *place = &inputs->items[i];
+
+        place->to = line->to_time_ms >= 0 ? place->log[OFFSET_AT_TIME] : place->input->next_offset;
+        ok = line->to_batch == INT64_MAX ||
+             ledger_batch_began(survey->ledger, line->to_batch, place->input, &place->to, err);
+    }
+    return ok && choose_offsets(survey, err);
 }
 
-static bool choose(struct rewinding *it, const struct command_line *arguments, struct err *err)
+static bool goes_back(const void *arg, const struct survey_place *place)
 {
-    if (arguments->place_count > 0) {
-        return to_offsets(it, arguments, err);
-    }
-    if (arguments->to_cut) {
-        return to_cut(it, err);
-    }
-    return arguments->to_time_ms >= 0 ? to_time(it, arguments->to_time_ms, err)
-                                      : to_batch(it, arguments->to_batch, err);
+    (void)arg;
+    return place->to < place->input->next_offset;
 }
 
 /* Keeps the inputs that go back, and says how far. Records that are gone can't be sent again. */
-static bool look(struct rewinding *it, struct err *err)
+static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct err *err)
 {
-    struct listed_offset *starts = mem_array(it->count, sizeof(*starts));
-    size_t kept = 0;
-    bool ok;
+    struct survey_places *inputs = &survey->places[SIDE_INPUTS];
 
-    memcpy(starts, it->targets, it->count * sizeof(*starts));
-    ok = cluster_log_starts(&it->cluster, SIDE_INPUTS, starts, it->count, err);
-    for (size_t i = 0; ok && i < it->count; i++) {
-        struct ledger_input input = it->inputs.items[i];
-        int64_t wanted = it->targets[i].offset;
-        int64_t to = wanted < starts[i].offset ? starts[i].offset : wanted;
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    *offsets_out = 0;
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_place *place = &inputs->items[i];
+        int64_t start = place->log[OFFSET_LOG_START];
+        bool is_deleted = place->to < start;
 
-        if (to >= input.next_offset) {
-            continue;
+        place->to = is_deleted ? start : place->to;
+        if (goes_back(NULL, place)) {
+            answer_add(&survey->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",
+                       place->topic, (int)place->partition, place->input->next_offset, place->to,
+                       is_deleted ? ", as earlier records are deleted" : "");
+            *offsets_out += place->input->next_offset - place->to;
         }
-        answer_add(&it->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",
-                   input.topic, (int)input.partition, input.next_offset, to,
-                   to > wanted ? ", as earlier records are deleted" : "");
-        it->offsets += input.next_offset - to;
-        it->inputs.items[i] = it->inputs.items[kept];
-        it->inputs.items[kept] = input;
-        it->targets[kept] = it->targets[i];
-        it->targets[kept++].offset = to;
     }
-    it->count = kept;
-    free(starts);
-    if (ok && it->in_doubt && kept == 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "no input was cut before batch %" PRId64 ", which is in doubt: start the "
-                       "service. If it stops again, because the batch needs input records that are "
-                       "gone: oncesink-recover(8), 'When nothing can be proved'",
-                       it->batch.number);
-    }
-    return ok;
+    survey_keep(survey, SIDE_INPUTS, goes_back, NULL);
+    survey->nothing = inputs->count == 0;
+    return !survey->in_doubt || inputs->count > 0 ||
+           err_set(err, ERR_DECISION, 0,
+                   "no input was cut before batch %" PRId64 ", which is in doubt: start the "
+                   "service. If it stops again, because the batch needs input records that are "
+                   "gone: oncesink-recover(8), 'When nothing can be proved'",
+                   survey->batch.number);
 }
 
 /* ---- doing it ---- */
 
 /* The batch in doubt was planned with offsets that the partition had before it was cut. */
-static bool goes_back(const void *arg, const char *topic, int32_t partition)
+static bool put_targets(void *arg, struct err *err)
 {
-    const struct rewinding *it = arg;
-
-    for (size_t i = 0; i < it->count; i++) {
-        if (it->targets[i].partition == partition && strcmp(it->targets[i].topic, topic) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return moved_inputs_put(arg, err) && survey_note_answer(arg, err);
 }
 
-static bool act(struct rewinding *it, struct err *err)
+bool run_rewind(struct survey *survey, struct err *err)
 {
-    bool ok;
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    char number[NUMBER_SIZE];
+    struct mark_text mark;
+    int64_t offsets;
 
-    if (!cluster_mark_settled(&it->cluster, it->ledger, it->targets, it->count, err) ||
-        !ledger_begin(it->ledger, err)) {
+    if (!survey_open_ledger(survey, err) || !check_job(survey, err) ||
+        !survey_ask_topics(survey, err)) {
         return false;
     }
-    ok = drop_ranges(it->ledger, &it->batch, goes_back, it, err);
-    for (size_t i = 0; ok && i < it->count; i++) {
-        const struct ledger_input input = {.topic = it->inputs.items[i].topic,
-                                           .partition = it->inputs.items[i].partition,
-                                           .next_offset = it->targets[i].offset,
-                                           .leader_epoch = -1};
-
-        ok = ledger_rewind(it->ledger, &input, err) &&
-             ledger_event(it->ledger, EVENT_OPERATOR, 0, cluster_wall_ms(), err,
-                          "%s[%d] goes back from offset %" PRId64 " to %" PRId64, input.topic,
-                          (int)input.partition, it->inputs.items[i].next_offset, input.next_offset);
+    survey_keep(survey, SIDE_INPUTS, is_read, NULL);
+    if (!check_topics(survey, err) || !choose_targets(survey, err) ||
+        !limit_targets(survey, &offsets, err)) {
+        return false;
     }
-    ok = ok && ledger_commit(it->ledger, err);
-    if (!ok) {
-        ledger_rollback(it->ledger);
+    mark = survey_mark(survey);
+    if (inputs->count > 0 && survey->line.yes &&
+        (!survey_write_marks(survey, &mark, err) ||
+         !survey_change(survey, put_targets, survey, err))) {
+        return false;
     }
-    return ok;
+    answer_add(&survey->answer,
+               inputs->count == 0 ? "The job isn't beyond that."
+               : survey->line.to_cut
+                   ? "The records there are others than those that the job had read."
+                   : "Up to %s records are sent again. What is in the outputs stays.",
+               command_line_number(offsets, number));
+    survey->must_decide = true;
+    return true;
 }
 
 int cmd_rewind(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct rewinding it = {0};
-    struct err err = {0};
-    char number[NUMBER_SIZE];
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = open_all(&it, &arguments, &err) && list_inputs(&it, &err) &&
-         choose(&it, &arguments, &err) && look(&it, &err) &&
-         (it.count == 0 || !arguments.yes || act(&it, &err));
-    if (ok) {
-        answer_add(&it.answer,
-                   it.count == 0 ? "The job isn't beyond that."
-                   : arguments.to_cut
-                       ? "The records there are others than those that the job had read."
-                       : "Up to %s records are sent again. What is in the outputs stays.",
-                   command_line_number(it.offsets, number));
-        answer_print(&it.answer, &arguments, it.count == 0);
-    }
-    free(it.answer.text);
-    free(arguments.places);
-    free(it.targets);
-    ledger_inputs_deinit(&it.inputs);
-    batch_deinit(&it.batch);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, run_rewind);
 }

@@ -4,10 +4,9 @@
  * Only the decision is stored. The next start meets the record again, and then does with it what
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
  * known here of what was delivered, and a record that can be processed by then is. */
-#include "recover/command_line.h"
+#include "recover/survey.h"
 
 #include "ledger/ledger_repair.h"
-#include "recover/cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,23 +21,19 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_RECORD,
 };
 
-static bool is_error_topic(const struct config *config, const char *topic)
+static bool refuse_topic(const struct survey *survey, struct err *err)
 {
-    bool is_one = false;
+    const struct config *config = survey->config;
+    const struct command_line_place *record = &survey->line.record;
+    bool is_error = false;
 
-    for (size_t i = 0; !is_one && i < config->input_topics.count; i++) {
+    for (size_t i = 0; config_is_sql(config) && !is_error && i < config->input_topics.count; i++) {
         char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
 
-        is_one = strcmp(errors, topic) == 0;
+        is_error = strcmp(errors, record->topic) == 0;
         free(errors);
     }
-    return is_one;
-}
-
-static bool refuse_topic(const struct config *config, const struct command_line_place *record,
-                         struct err *err)
-{
-    if (!config_is_sql(config) || !is_error_topic(config, record->topic)) {
+    if (!is_error) {
         return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", record->topic,
                        (int)record->partition);
     }
@@ -49,77 +44,49 @@ static bool refuse_topic(const struct config *config, const struct command_line_
                    record->offset);
 }
 
-static bool check(const struct config *config, struct ledger *ledger,
-                  const struct command_line_place *record, struct err *err)
+static bool put_skip(void *arg, struct err *err)
 {
-    struct ledger_inputs inputs;
-    const struct ledger_input *input = NULL;
-    bool ok;
+    const struct survey *survey = arg;
+    const struct ledger_record record = {.topic = survey->line.record.topic,
+                                         .partition = survey->line.record.partition,
+                                         .offset = survey->line.record.offset};
 
-    if (!ledger_inputs_load(ledger, &inputs, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < inputs.count; i++) {
-        if (inputs.items[i].partition == record->partition &&
-            strcmp(inputs.items[i].topic, record->topic) == 0) {
-            input = &inputs.items[i];
-        }
-    }
-    if (input == NULL) {
-        ok = refuse_topic(config, record, err);
-    } else {
-        ok = record->offset >= input->next_offset ||
-             err_set(err, ERR_USAGE, 0,
-                     "%s[%d] offset %" PRId64 " was processed; the job goes on at offset %" PRId64,
-                     record->topic, (int)record->partition, record->offset, input->next_offset);
-    }
-    ledger_inputs_deinit(&inputs);
-    return ok;
+    return ledger_skip_put(survey->ledger, &record, survey->line.reason, survey_wall_ms(), err) &&
+           ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                        "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
+                        (int)record.partition, record.offset, survey->line.reason);
 }
 
-static bool act(struct ledger *ledger, const struct command_line *arguments, struct err *err)
+static bool skip_record(struct survey *survey, struct err *err)
 {
-    const struct ledger_record record = {.topic = arguments->record.topic,
-                                         .partition = arguments->record.partition,
-                                         .offset = arguments->record.offset};
-    int64_t wall_ms = cluster_wall_ms();
+    const struct command_line_place *record = &survey->line.record;
+    int64_t at;
 
-    if (!ledger_begin(ledger, err)) {
+    if (!survey_open_ledger(survey, err)) {
         return false;
     }
-    if (ledger_skip_put(ledger, &record, arguments->reason, wall_ms, err) &&
-        ledger_event(ledger, EVENT_OPERATOR, 0, wall_ms, err,
-                     "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
-                     (int)record.partition, record.offset, arguments->reason) &&
-        ledger_commit(ledger, err)) {
-        return true;
+    at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
+    if (at < 0) {
+        return refuse_topic(survey, err);
     }
-    ledger_rollback(ledger);
-    return false;
+    if (record->offset < survey->inputs.items[at].next_offset) {
+        return err_set(err, ERR_USAGE, 0,
+                       "%s[%d] offset %" PRId64
+                       " was processed; the job goes on at offset %" PRId64,
+                       record->topic, (int)record->partition, record->offset,
+                       survey->inputs.items[at].next_offset);
+    }
+    if (survey->line.yes && !survey_change(survey, put_skip, survey, err)) {
+        return false;
+    }
+    answer_add(&survey->answer,
+               "%s[%d] offset %" PRId64 " goes to its error topic if it still can't be processed. "
+               "All other records are processed as before.",
+               record->topic, (int)record->partition, record->offset);
+    return true;
 }
 
 int cmd_skip(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct cluster cluster = {0};
-    struct ledger *ledger = NULL;
-    struct answer answer = {0};
-    struct err err = {0};
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = cluster_open(&arguments, &cluster, &err) && cluster_open_ledger(&cluster, &ledger, &err) &&
-         check(cluster.config, ledger, &arguments.record, &err) &&
-         (!arguments.yes || act(ledger, &arguments, &err));
-    if (ok) {
-        answer_add(&answer,
-                   "%s[%d] offset %" PRId64 " goes to its error topic if it still can't be "
-                   "processed. All other records are processed as before.",
-                   arguments.record.topic, (int)arguments.record.partition,
-                   arguments.record.offset);
-        answer_print(&answer, &arguments, false);
-    }
-    ledger_close(ledger);
-    cluster_close(&cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, skip_record);
 }

@@ -9,9 +9,8 @@
 #include "recover/translate.h"
 
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "config/config_inputs.h"
 #include "kafka/group_members.h"
-#include "recover/command_line.h"
 #include "recover/consumer_group.h"
 
 #include <inttypes.h>
@@ -35,29 +34,23 @@ static const struct command_line_usage USAGE = {
 };
 
 struct translating {
-    struct cluster cluster;
-    struct ledger *ledger;
-    const char *group;
+    struct survey *survey;
     rd_kafka_topic_partition_list_t *read;  /* the group's offsets on the inputs' cluster, */
     rd_kafka_topic_partition_list_t *moved; /* … and on the outputs' */
-    struct ledger_inputs inputs;
-    struct config_list topics;  /* inputs that the group reads; borrowed from `read` */
-    struct config_list outputs; /* beside them; owned */
     struct translate_place *places;
     size_t count;
-    struct answer answer;
 };
 
 /* ---- may it be done? ---- */
 
-static bool judge_settings(const struct translating *it, struct err *err)
+static bool judge_settings(const struct survey *survey, struct err *err)
 {
-    const struct config *config = it->cluster.config;
+    const struct config *config = survey->config;
 
-    if (strcmp(config->group_id, it->group) == 0) {
-        return err_set(err, ERR_USAGE, 0, "'%s' is the job's own group", it->group);
+    if (strcmp(config->group_id, survey->line.group) == 0) {
+        return err_set(err, ERR_USAGE, 0, "'%s' is the job's own group", survey->line.group);
     }
-    if (it->cluster.is_sql) {
+    if (survey->is_sql) {
         return err_set(err, ERR_DECISION, 0,
                        "the outputs have what a SQL pipeline has made, and no copies: no offset "
                        "there stands for one of the input");
@@ -83,19 +76,15 @@ static bool judge_settings(const struct translating *it, struct err *err)
 }
 
 /* Another input that goes to the same output; NULL = none. */
-static const char *find_companion(const struct translating *it, const char *topic,
+static const char *find_companion(const struct survey *survey, const char *topic,
                                   const char *output)
 {
-    for (size_t i = 0; i < it->inputs.count; i++) {
-        const char *other = it->inputs.items[i].topic;
-        char *to;
-        bool same;
+    for (size_t i = 0; i < survey->inputs.count; i++) {
+        const char *other = survey->inputs.items[i].topic;
+        char *to = config_topic_name(survey->config->output_topic, other);
+        bool same = strcmp(other, topic) != 0 && strcmp(to, output) == 0 &&
+                    config_inputs_has(survey->config, other);
 
-        if (strcmp(other, topic) == 0 || !cluster_reads(&it->cluster, other)) {
-            continue;
-        }
-        to = config_topic_name(it->cluster.config->output_topic, other);
-        same = strcmp(to, output) == 0;
         free(to);
         if (same) {
             return other;
@@ -104,20 +93,19 @@ static const char *find_companion(const struct translating *it, const char *topi
     return NULL;
 }
 
-static bool judge_topic(const struct translating *it, const char *topic, const char *output,
+static bool judge_topic(const struct survey *survey, const char *topic, const char *output,
                         struct err *err)
 {
-    int32_t partitions = cluster_partitions(&it->cluster, SIDE_INPUTS, topic);
-    int32_t copied = cluster_partitions(&it->cluster, SIDE_OUTPUTS, output);
-    int64_t input = ledger_inputs_find(&it->inputs, topic, 0);
-    const char *companion = find_companion(it, topic, output);
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    int32_t copied = survey_partitions(survey, SIDE_OUTPUTS, output);
+    const struct survey_place *first = survey_find(survey, SIDE_INPUTS, topic, 0);
+    const char *companion = find_companion(survey, topic, output);
 
-    if (input >= 0 && cluster_is_other_topic(&it->cluster, SIDE_INPUTS, topic,
-                                             it->inputs.items[input].topic_id)) {
+    if (first != NULL && first->is_other) {
         return err_set(err, ERR_DECISION, 0,
                        "%s isn't the topic that the job has read: oncesink-recover forget %s "
                        "--input %s",
-                       topic, config_path(it->cluster.config), topic);
+                       topic, config_path(survey->config), topic);
     }
     if (companion != NULL) {
         return err_set(err, ERR_DECISION, 0,
@@ -125,22 +113,20 @@ static bool judge_topic(const struct translating *it, const char *topic, const c
                        "input an output of its own, with {topic} in output.topic",
                        output, topic, companion);
     }
-    if (partitions != copied) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s has %d partitions and its copy %s has %d. For each there must be one",
-                       topic, (int)partitions, output, (int)copied);
-    }
-    return true;
+    return partitions == copied ||
+           err_set(err, ERR_DECISION, 0,
+                   "%s has %d partitions and its copy %s has %d. For each there must be one", topic,
+                   (int)partitions, output, (int)copied);
 }
 
 /* ---- the group ---- */
 
-static bool count_members(const struct translating *it, enum side side, size_t *count_out,
+static bool count_members(const struct survey *survey, enum side side, size_t *count_out,
                           struct err *err)
 {
     rd_kafka_event_t *event;
 
-    if (!group_members_ask(it->cluster.admin[side], it->group, &it->cluster.patience, &event,
+    if (!group_members_ask(survey->admin[side], survey->line.group, &survey->patience, &event,
                            err)) {
         return false;
     }
@@ -151,98 +137,85 @@ static bool count_members(const struct translating *it, enum side side, size_t *
 
 /* A consumer of the copy would go on where it is, and commit that. One of the input only reads
  * further. */
-static bool judge_members(struct translating *it, struct err *err)
+static bool judge_members(struct survey *survey, struct err *err)
 {
     size_t here = 0;
     size_t there = 0;
 
-    if (!count_members(it, SIDE_OUTPUTS, &there, err)) {
+    if (!count_members(survey, SIDE_OUTPUTS, &there, err)) {
         return false;
     }
     if (there > 0) {
         return err_set(err, ERR_TEMPORARY, 0,
                        "group '%s' has consumers on the outputs' cluster: stop them, and try again",
-                       it->group);
+                       survey->line.group);
     }
-    if (!count_members(it, SIDE_INPUTS, &here, err)) {
+    if (!count_members(survey, SIDE_INPUTS, &here, err)) {
         return false;
     }
-    if (here > 0) {
-        answer_add(&it->answer,
-                   "The group still reads the inputs. What it reads from now on comes again in the "
-                   "copies.");
-    }
+    answer_add(&survey->answer, "%s",
+               here == 0 ? ""
+                         : "The group still reads the inputs. What it reads from now on comes "
+                           "again in the copies.");
     return true;
 }
 
-static bool read_group(struct translating *it, struct err *err)
-{
-    const struct cluster *cluster = &it->cluster;
-
-    return judge_members(it, err) &&
-           consumer_group_read(cluster->admin[SIDE_INPUTS], it->group, &cluster->patience,
-                               &it->read, err) &&
-           consumer_group_read(cluster->admin[SIDE_OUTPUTS], it->group, &cluster->patience,
-                               &it->moved, err);
-}
-
-static int64_t committed(const rd_kafka_topic_partition_list_t *list, const char *topic,
-                         int32_t partition)
+static int64_t committed(const rd_kafka_topic_partition_list_t *list,
+                         const struct survey_place *place)
 {
     const rd_kafka_topic_partition_t *found = rd_kafka_topic_partition_list_find(
-        (rd_kafka_topic_partition_list_t *)(uintptr_t)list, topic, partition);
+        (rd_kafka_topic_partition_list_t *)(uintptr_t)list, place->topic, place->partition);
 
     return found == NULL ? -1 : found->offset;
 }
 
 /* ---- what it reads ---- */
 
-static bool is_output(const struct translating *it, const char *topic)
-{
-    return !it->cluster.config->two_clusters &&
-           topic_sides_find(&it->cluster.metadata, SIDE_OUTPUTS, topic) != NULL;
-}
-
 static bool add_topic(struct translating *it, const char *topic, struct err *err)
 {
+    struct survey *survey = it->survey;
     char *output;
+    bool ok;
 
-    if (!cluster_reads(&it->cluster, topic)) {
-        if (!is_output(it, topic)) {
-            answer_add(&it->answer, "%s isn't copied by this job", topic);
+    if (!config_inputs_has(survey->config, topic)) {
+        if (survey->config->two_clusters ||
+            topic_sides_find(&survey->metadata, SIDE_OUTPUTS, topic) == NULL) {
+            answer_add(&survey->answer, "%s isn't copied by this job", topic);
         }
         return true;
     }
-    output = config_topic_name(it->cluster.config->output_topic, topic);
-    config_list_add(&it->topics, (char *)(uintptr_t)topic);
-    config_list_add(&it->outputs, output);
-    return judge_topic(it, topic, output, err);
-}
+    output = config_topic_name(survey->config->output_topic, topic);
+    ok = judge_topic(survey, topic, output, err);
+    for (int32_t p = 0; ok && p < survey_partitions(survey, SIDE_INPUTS, topic); p++) {
+        struct survey_place *input = survey_find(survey, SIDE_INPUTS, topic, p);
+        struct survey_place *copy = survey_find(survey, SIDE_OUTPUTS, output, p);
 
-static void add_places(struct translating *it, const char *topic, const char *output)
-{
-    int32_t partitions = cluster_partitions(&it->cluster, SIDE_INPUTS, topic);
-
-    it->places = mem_grow(it->places, it->count + (size_t)partitions, sizeof(*it->places));
-    for (int32_t p = 0; p < partitions; p++) {
-        int64_t offset = committed(it->read, topic, p);
-
-        if (offset < 0) {
-            answer_add(&it->answer, "%s[%d]: the group has no offset, and gets none", topic,
+        if (committed(it->read, input) < 0) {
+            answer_add(&survey->answer, "%s[%d]: the group has no offset, and gets none", topic,
                        (int)p);
             continue;
         }
-        it->places[it->count++] = (struct translate_place){
-            .topic = topic, .partition = p, .offset = offset, .output = output};
+        input->own = copy->own = &it->places[it->count];
+        it->places[it->count++].offset = committed(it->read, input);
     }
+    free(output);
+    return ok;
+}
+
+static bool is_chosen(const void *arg, const struct survey_place *place)
+{
+    (void)arg;
+    return place->own != NULL;
 }
 
 /* The group's topics, each once. */
-static bool choose(struct translating *it, struct err *err)
+static bool choose_places(struct translating *it, struct err *err)
 {
+    struct survey *survey = it->survey;
     const char *last = "";
     bool ok = true;
 
+    it->places = mem_array(survey->places[SIDE_INPUTS].count, sizeof(*it->places));
     rd_kafka_topic_partition_list_sort(it->read, NULL, NULL);
     for (int i = 0; ok && i < it->read->cnt; i++) {
         const rd_kafka_topic_partition_t *each = &it->read->elems[i];
@@ -252,12 +225,19 @@ static bool choose(struct translating *it, struct err *err)
             ok = add_topic(it, last, err);
         }
     }
-    for (size_t i = 0; ok && i < it->topics.count; i++) {
-        add_places(it, it->topics.items[i], it->outputs.items[i]);
+    for (enum side side = 0; side < SIDES; side++) {
+        struct survey_places *places = &survey->places[side];
+
+        survey_keep(survey, side, is_chosen, NULL);
+        for (size_t i = 0; i < places->count; i++) {
+            struct translate_place *place = places->items[i].own;
+
+            *(side == SIDE_INPUTS ? &place->input : &place->copy) = &places->items[i];
+        }
     }
     return ok && (it->count > 0 ||
                   err_set(err, ERR_USAGE, 0, "group '%s' has read nothing that this job copies",
-                          it->group));
+                          survey->line.group));
 }
 
 /* ---- the answer ---- */
@@ -266,9 +246,9 @@ static bool choose(struct translating *it, struct err *err)
 static bool describe_hitch(const struct translating *it, const struct translate_place *place,
                            char text[ERR_TEXT_MAX])
 {
-    int64_t there = committed(it->moved, place->output, place->partition);
-    int size = snprintf(text, ERR_TEXT_MAX, "%s[%d] %" PRId64 ": ", place->topic,
-                        (int)place->partition, place->offset);
+    int64_t there = committed(it->moved, place->copy);
+    int size = snprintf(text, ERR_TEXT_MAX, "%s[%d] %" PRId64 ": ", place->input->topic,
+                        (int)place->input->partition, place->offset);
     char *to = text + size;
     size_t room = ERR_TEXT_MAX - (size_t)size;
 
@@ -278,7 +258,7 @@ static bool describe_hitch(const struct translating *it, const struct translate_
             snprintf(to, room,
                      "the group has gone on in %s, and is at %" PRId64 " there. To let it go back "
                      "to %" PRId64 ", delete its offsets there",
-                     place->output, there, place->to);
+                     place->copy->topic, there, place->to);
         }
         return there > place->to;
     case TRANSLATE_NOT_COPIED:
@@ -287,24 +267,25 @@ static bool describe_hitch(const struct translating *it, const struct translate_
     case TRANSLATE_LACKS:
         snprintf(to, room,
                  "the group hasn't read record %" PRId64 ", and %s doesn't have it (any more)",
-                 place->hitch, place->output);
+                 place->hitch, place->copy->topic);
         break;
     case TRANSLATE_BEYOND:
         snprintf(to, room, "the topic ends at %" PRId64, place->hitch);
         break;
     case TRANSLATE_LOST:
-        snprintf(to, room, "%s has lost records. Start the job: it says what to do", place->output);
+        snprintf(to, room, "%s has lost records. Start the job: it says what to do",
+                 place->copy->topic);
         break;
     case TRANSLATE_DISORDERED:
         snprintf(to, room, "in %s records that the group has read stand behind others",
-                 place->output);
+                 place->copy->topic);
         break;
     }
     return true;
 }
 
 /* *same_out: the group has these offsets there already. */
-static bool describe(struct translating *it, bool *same_out, struct err *err)
+static bool describe_places(const struct translating *it, bool *same_out, struct err *err)
 {
     char first[ERR_TEXT_MAX];
     char text[ERR_TEXT_MAX];
@@ -316,13 +297,13 @@ static bool describe(struct translating *it, bool *same_out, struct err *err)
         const struct translate_place *place = &it->places[i];
 
         if (!describe_hitch(it, place, text)) {
-            answer_add(&it->answer, "%s[%d] %" PRId64 " → %s[%d] %" PRId64, place->topic,
-                       (int)place->partition, place->offset, place->output, (int)place->partition,
-                       place->to);
-            *same_out &= committed(it->moved, place->output, place->partition) == place->to;
+            answer_add(&it->survey->answer, "%s[%d] %" PRId64 " → %s[%d] %" PRId64,
+                       place->input->topic, (int)place->input->partition, place->offset,
+                       place->copy->topic, (int)place->copy->partition, place->to);
+            *same_out &= committed(it->moved, place->copy) == place->to;
             continue;
         }
-        answer_add(&it->answer, "%s", text);
+        answer_add(&it->survey->answer, "%s", text);
         later &= place->verdict == TRANSLATE_NOT_COPIED;
         if (hitches++ == 0) {
             memcpy(first, text, sizeof(first));
@@ -333,18 +314,19 @@ static bool describe(struct translating *it, bool *same_out, struct err *err)
                                    hitches, it->count, first);
 }
 
-static bool commit(const struct translating *it, struct err *err)
+static bool commit_offsets(const struct translating *it, struct err *err)
 {
+    const struct survey *survey = it->survey;
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)it->count);
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
         const struct translate_place *place = &it->places[i];
 
-        rd_kafka_topic_partition_list_add(list, place->output, place->partition)->offset =
-            place->to;
+        rd_kafka_topic_partition_list_add(list, place->copy->topic, place->copy->partition)
+            ->offset = place->to;
     }
-    ok = consumer_group_commit(it->cluster.admin[SIDE_OUTPUTS], it->group, &it->cluster.patience,
+    ok = consumer_group_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, &survey->patience,
                                list, err);
     rd_kafka_topic_partition_list_destroy(list);
     return ok;
@@ -352,59 +334,51 @@ static bool commit(const struct translating *it, struct err *err)
 
 /* ---- all of it ---- */
 
-static bool translate(struct translating *it, const struct command_line *arguments, struct err *err)
+static bool translate_offsets(struct translating *it, struct err *err)
 {
+    struct survey *survey = it->survey;
+    const char *group = survey->line.group;
     bool same = false;
 
-    if (!cluster_open(arguments, &it->cluster, err) || !judge_settings(it, err) ||
-        !cluster_read_ledger(&it->cluster, &it->ledger, err) ||
-        !cluster_ask_topics(&it->cluster, it->ledger, NULL, err) ||
-        !ledger_inputs_load(it->ledger, &it->inputs, err) || !read_group(it, err) ||
-        !choose(it, err) ||
-        !translate_search(&it->cluster, it->ledger, it->places, it->count, err)) {
+    if (!judge_settings(survey, err) || !survey_read_ledger(survey, err) ||
+        !survey_ask_topics(survey, err) || !judge_members(survey, err) ||
+        !consumer_group_read(survey->admin[SIDE_INPUTS], group, &survey->patience, &it->read,
+                             err) ||
+        !consumer_group_read(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,
+                             err) ||
+        !choose_places(it, err) || !translate_search(survey, it->places, it->count, err)) {
         return false;
     }
-    if (!describe(it, &same, err)) {
-        if (!arguments->json) {
-            fputs(it->answer.text, stdout);
+    if (!describe_places(it, &same, err)) {
+        if (!survey->line.json) {
+            fputs(survey->answer.text, stdout);
         }
         return false;
     }
-    if (arguments->yes && !same && !commit(it, err)) {
+    if (survey->line.yes && !same && !commit_offsets(it, err)) {
         return false;
     }
-    answer_print(&it->answer, arguments, same);
+    survey->answer.next = "start the group's consumers with the copies";
+    survey->nothing = same;
     return true;
 }
 
-static void destroy(rd_kafka_topic_partition_list_t *list)
+static bool run_translate(struct survey *survey, struct err *err)
 {
-    if (list != NULL) {
-        rd_kafka_topic_partition_list_destroy(list);
+    struct translating it = {.survey = survey};
+    bool ok = translate_offsets(&it, err);
+
+    free(it.places);
+    if (it.read != NULL) {
+        rd_kafka_topic_partition_list_destroy(it.read);
     }
+    if (it.moved != NULL) {
+        rd_kafka_topic_partition_list_destroy(it.moved);
+    }
+    return ok;
 }
 
 int cmd_translate(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct translating it = {.answer.next = "start the group's consumers with the copies"};
-    struct err err = {0};
-    bool ok;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    it.group = arguments.group;
-    ok = translate(&it, &arguments, &err);
-    for (size_t i = 0; i < it.outputs.count; i++) {
-        free(it.outputs.items[i]);
-    }
-    free(it.outputs.items);
-    free(it.topics.items);
-    free(it.places);
-    free(it.answer.text);
-    ledger_inputs_deinit(&it.inputs);
-    destroy(it.read);
-    destroy(it.moved);
-    ledger_close(it.ledger);
-    cluster_close(&it.cluster);
-    return ok ? 0 : command_line_failed(&err);
+    return survey_run(argc, argv, &USAGE, run_translate);
 }

@@ -348,33 +348,49 @@ bool command_line_ledger(const char *file, char **path_out, struct err *err)
     return ok;
 }
 
+char *command_line_absolute(const char *path)
+{
+    char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
+    char *absolute = here == NULL ? mem_text(path) : mem_print("%s/%s", here, path);
+
+    free(here);
+    return absolute;
+}
+
 int command_line_failed(const struct err *err)
 {
     fprintf(stderr, "oncesink-recover: %s\n", err->text);
     return err_exit_code(err->kind);
 }
 
-void command_line_print_json_text(const char *text)
+void command_line_print_json_text(FILE *out, const char *text)
 {
     const char *valid_end = text;
 
-    putchar('"');
+    fputc('"', out);
     for (; *text != '\0'; text++) {
         if (text == valid_end) {
             valid_end += text_valid(text, strlen(text));
         }
         if (text == valid_end) {
-            fputs("\ufffd", stdout); /* a byte that isn't UTF-8 */
+            fputs("\ufffd", out); /* a byte that isn't UTF-8 */
             valid_end++;
         } else if (*text == '"' || *text == '\\') {
-            printf("\\%c", *text);
+            fprintf(out, "\\%c", *text);
         } else if ((unsigned char)*text < ' ') {
-            printf("\\u%04x", (unsigned)*text);
+            fprintf(out, "\\u%04x", (unsigned)*text);
         } else {
-            putchar(*text);
+            fputc(*text, out);
         }
     }
-    putchar('"');
+    fputc('"', out);
+}
+
+void answer_reset(struct answer *answer)
+{
+    free(answer->text);
+    free(answer->members);
+    *answer = (struct answer){0};
 }
 
 void answer_add(struct answer *answer, const char *format, ...)
@@ -393,29 +409,26 @@ void answer_add(struct answer *answer, const char *format, ...)
     free(line);
 }
 
-void answer_print(struct answer *answer, const struct command_line *line, bool nothing)
+void answer_print(const struct answer *answer, const struct command_line *line, bool nothing)
 {
     const char *text = answer->text == NULL ? "" : answer->text;
     const char *next = answer->next == NULL ? "start the service" : answer->next;
+    const char *shown = answer->shown == NULL ? "--yes does it" : answer->shown;
     bool done = line->yes && !nothing;
 
     if (line->json) {
         printf("{\"done\":%s,\"nothing\":%s,\"text\":", done ? "true" : "false",
                nothing ? "true" : "false");
-        command_line_print_json_text(text[0] == '\0' && nothing ? "nothing has to be decided"
-                                                                : text);
+        command_line_print_json_text(
+            stdout, text[0] == '\0' && nothing ? "nothing has to be decided" : text);
         printf("%s}\n", answer->members == NULL ? "" : answer->members);
     } else {
         printf("%s%s%s\n", text,
                nothing ? "nothing has to be decided: "
                : done  ? "done: "
-                       : "nothing was changed; --yes does it",
-               nothing || done ? next : "");
+                       : "nothing was changed; ",
+               nothing || done ? next : shown);
     }
-    free(answer->text);
-    free(answer->members);
-    answer->text = NULL;
-    answer->members = NULL;
 }
 
 const char *command_line_number(int64_t number, char text[NUMBER_SIZE])

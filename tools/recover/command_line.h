@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 /* --assume: what counts as true where nothing tells whether a record was delivered. */
 enum assumption { ASSUME_NOTHING, ASSUME_DELIVERED, ASSUME_MISSING };
@@ -91,26 +92,33 @@ MUST_CHECK bool command_line_ledger(const char *file, char **path_out, struct er
 /* ERR_LEDGER: ledger.path is relative, and there is no such file in the working directory. */
 MUST_CHECK bool command_line_finds(const char *ledger_path, struct err *err);
 
+/* The path from the root on; the caller frees it. */
+char *command_line_absolute(const char *path);
+
 /* Prints the error on stderr and returns its exit code. */
 int command_line_failed(const struct err *err);
 
-/* Prints the text on stdout as a JSON string. */
-void command_line_print_json_text(const char *text);
+/* Prints the text as a JSON string. */
+void command_line_print_json_text(FILE *out, const char *text);
 
 /* ---- the answer of a command that takes --yes, in whole sentences ---- */
 
 struct answer {
-    char *text;       /* owned */
-    const char *next; /* what to do then; NULL = "start the service" */
-    char *members;    /* more of them for --json, each behind a comma; owned, NULL = none */
+    char *text;        /* owned */
+    const char *next;  /* what to do then; NULL = "start the service" */
+    const char *shown; /* what to do if it was only shown; NULL = "--yes does it" */
+    char *members;     /* more of them for --json, each behind a comma; owned, NULL = none */
 };
 
 /* Adds a line, or several; an empty one isn't added. */
 void answer_add(struct answer *answer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Prints it, and whether it was done. `nothing`: there was nothing to do. Frees what it owns. */
-void answer_print(struct answer *answer, const struct command_line *line, bool nothing);
+/* Prints it, and whether it was done. `nothing`: there was nothing to do. */
+void answer_print(const struct answer *answer, const struct command_line *line, bool nothing);
+
+/* Frees what it owns; then it is empty. */
+void answer_reset(struct answer *answer);
 
 enum { NUMBER_SIZE = 32 };
 
@@ -134,5 +142,15 @@ int cmd_forget(int argc, char **argv);
 int cmd_reconcile(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
 int cmd_translate(int argc, char **argv);
+int cmd_mend(int argc, char **argv);
+
+/* What some of them do when settings and clients are there: mend runs them, too. */
+struct survey;
+bool run_accept_loss(struct survey *survey, struct err *err);
+bool run_rewind(struct survey *survey, struct err *err);
+bool run_forget(struct survey *survey, struct err *err);
+bool run_resolve(struct survey *survey, struct err *err);
+bool run_reconcile(struct survey *survey, struct err *err);
+bool run_rebuild(struct survey *survey, struct err *err); /* whatever file is in its place */
 
 #endif

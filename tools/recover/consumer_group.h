@@ -4,7 +4,7 @@
 #define CONSUMER_GROUP_H
 
 #include "base/err.h"
-#include "base/patience.h"
+#include "base/wait.h"
 
 #include <librdkafka/rdkafka.h>
 

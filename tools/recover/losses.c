@@ -7,170 +7,112 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct ledger_loss *stored_loss(const struct ledger_loss *stored, size_t count,
-                                             const struct ledger_output *output)
+/* What a lost output had lies between `from` and `until`. */
+static bool is_lost(const void *arg, const struct survey_place *place)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (stored[i].partition == output->partition &&
-            strcmp(stored[i].topic, output->topic) == 0) {
-            return &stored[i];
-        }
-    }
-    return NULL;
+    (void)arg;
+    return place->from < place->until;
 }
 
-/* Adds the output if it has lost records. A topic that nobody has created again yet can only be
- * judged when it is there. */
-static bool judge(struct losses *losses, const struct ledger_output *output,
-                  const struct ledger_loss *stored, struct err *err)
+/* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again
+ * yet can only be judged when it is there. */
+static bool judge_output(struct survey_place *place, bool is_other,
+                         const struct ledger_loss *stored, struct err *err)
 {
-    const struct topic_info *info =
-        topic_sides_find(&losses->cluster.metadata, SIDE_OUTPUTS, output->topic);
-    bool other = losses->moved || cluster_is_other_topic(&losses->cluster, SIDE_OUTPUTS,
-                                                         output->topic, output->topic_id);
-    int64_t known = output->next_offset;
-    int64_t start;
-    int64_t end;
-    struct lost_output *lost;
-
-    if (!other &&
-        output->partition >= cluster_partitions(&losses->cluster, SIDE_OUTPUTS, output->topic)) {
+    if (place->output == NULL) {
+        return true;
+    }
+    if (!is_other && !place->is_there) {
         return stored == NULL || err_set(err, ERR_DECISION, 0,
                                          "output '%s'[%d] isn't there: create it again, then try "
                                          "again",
-                                         output->topic, (int)output->partition);
+                                         place->topic, (int)place->partition);
     }
-    if (!other && !cluster_log(&losses->cluster, SIDE_OUTPUTS, output->topic, output->partition,
-                               &start, &end, err)) {
-        return false;
-    }
-    end = other ? 0 : end;
+    place->from = is_other ? 0 : place->log[OFFSET_LOG_END];
+    place->until = place->output->next_offset;
     if (stored != NULL) {
-        known = stored->known_offset > known ? stored->known_offset : known;
-        end = stored->found_offset < end ? stored->found_offset : end;
-    }
-    if (end >= known && stored == NULL) {
-        return true;
-    }
-    losses->items = mem_grow(losses->items, losses->count + 1, sizeof(*losses->items));
-    lost = &losses->items[losses->count++];
-    *lost = (struct lost_output){
-        .loss = {.partition = output->partition, .known_offset = known, .found_offset = end},
-        .other_topic = other,
-    };
-    snprintf(lost->loss.topic, sizeof(lost->loss.topic), "%s", output->topic);
-    if (info != NULL) {
-        memcpy(lost->topic_id, info->topic_id, TOPIC_ID_SIZE);
+        place->from = stored->found_offset < place->from ? stored->found_offset : place->from;
+        place->until = stored->known_offset > place->until ? stored->known_offset : place->until;
     }
     return true;
 }
 
-static bool judge_all(struct losses *losses, struct err *err)
+static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
 {
-    struct ledger_outputs outputs;
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
     struct ledger_loss *stored = NULL;
     size_t count = 0;
-    bool ok;
+    bool ok = ledger_losses_load(survey->ledger, &stored, &count, err);
 
-    if (!ledger_outputs_load(losses->ledger, &outputs, err)) {
-        return false;
-    }
-    ok = ledger_losses_load(losses->ledger, &stored, &count, err);
-    for (size_t i = 0; ok && i < outputs.count; i++) {
-        ok = judge(losses, &outputs.items[i], stored_loss(stored, count, &outputs.items[i]), err);
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        struct survey_place *place = &outputs->items[i];
+        const struct ledger_loss *met = NULL;
+
+        for (size_t s = 0; s < count; s++) {
+            if (stored[s].partition == place->partition &&
+                strcmp(stored[s].topic, place->topic) == 0) {
+                met = &stored[s];
+            }
+        }
+        ok = judge_output(place, moved || place->is_other, met, err);
     }
     free(stored);
-    ledger_outputs_deinit(&outputs);
     return ok;
 }
 
-bool losses_find(struct losses *losses, const struct command_line *line, struct err *err)
+bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
+                 struct err *err)
 {
-    *losses = (struct losses){0};
-    if (!cluster_open(line, &losses->cluster, err)) {
-        return false;
-    }
-    losses->cluster.takes_others = true;
-    if (!cluster_open_ledger(&losses->cluster, &losses->ledger, err) ||
-        !ledger_unsettled(losses->ledger, &losses->batch, &losses->in_doubt, err) ||
-        !cluster_ask_topics(&losses->cluster, losses->ledger,
-                            losses->in_doubt ? &losses->batch.definition : NULL, err) ||
-        !cluster_is_other(&losses->cluster, SIDE_OUTPUTS, losses->ledger, &losses->moved, err)) {
-        return false;
-    }
-    cluster_settle(&losses->cluster); /* a new leader may tell an end that is still too low */
-    return judge_all(losses, err);
-}
-
-void losses_deinit(struct losses *losses)
-{
-    free(losses->items);
-    batch_deinit(&losses->batch);
-    ledger_close(losses->ledger);
-    cluster_close(&losses->cluster);
-    *losses = (struct losses){0};
-}
-
-static char *describe(const struct losses *losses, const struct lost_output *lost,
-                      const char *what_next)
-{
-    const char *how = losses->moved       ? "is on another cluster now, without"
-                      : lost->other_topic ? "was created again, without"
-                                          : "has lost";
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
-    return mem_print("%s[%d] %s what the job had written there from offset %s to %s. %s",
-                     lost->loss.topic, (int)lost->loss.partition, how,
-                     command_line_number(lost->loss.found_offset, from),
-                     command_line_number(lost->loss.known_offset - 1, until), what_next);
+    survey->takes_others = true;
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
+        !survey_has_moved(survey, SIDE_OUTPUTS, &losses->moved, err)) {
+        return false;
+    }
+    survey_settle(survey); /* a new leader may tell an end that is still too low */
+    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
+        !judge_outputs(survey, losses->moved, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
+    losses->items = mem_array(outputs->count, sizeof(*losses->items));
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct survey_place *place = &outputs->items[i];
+        struct ledger_loss *loss = &losses->items[i];
+
+        *loss = (struct ledger_loss){.partition = place->partition,
+                                     .known_offset = place->until,
+                                     .found_offset = place->from};
+        snprintf(loss->topic, sizeof(loss->topic), "%s", place->topic);
+        answer_add(&survey->answer,
+                   "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
+                   (int)loss->partition,
+                   losses->moved     ? "is on another cluster now, without"
+                   : place->is_other ? "was created again, without"
+                                     : "has lost",
+                   command_line_number(loss->found_offset, from),
+                   command_line_number(loss->known_offset - 1, until), what_next);
+    }
+    if (losses->moved && outputs->count == 0) {
+        answer_add(&survey->answer, "The outputs are on another cluster now.");
+    }
+    return true;
 }
 
-void losses_describe(const struct losses *losses, const char *what_next, struct answer *answer)
+bool losses_accept(const struct survey *survey, const struct losses *losses, struct err *err)
 {
-    if (losses->moved && losses->count == 0) {
-        answer_add(answer, "The outputs are on another cluster now.");
+    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        const struct ledger_output row =
+            survey_output(&outputs->items[i], losses->items[i].found_offset);
+
+        ok = ledger_output_put(survey->ledger, &row, err) &&
+             ledger_loss_drop(survey->ledger, &losses->items[i], err);
     }
-    for (size_t i = 0; i < losses->count; i++) {
-        char *words = describe(losses, &losses->items[i], what_next);
-
-        answer_add(answer, "%s", words);
-        free(words);
-    }
-}
-
-static bool accept_one(struct losses *losses, const struct lost_output *lost, const char *what_next,
-                       struct err *err)
-{
-    struct ledger_output row = {
-        .topic = (char *)(uintptr_t)lost->loss.topic,
-        .partition = lost->loss.partition,
-        .next_offset = lost->loss.found_offset,
-        .refreshed_wall_ms = cluster_wall_ms(),
-    };
-    char *words = describe(losses, lost, what_next);
-    bool ok;
-
-    memcpy(row.topic_id, lost->topic_id, TOPIC_ID_SIZE);
-    ok = ledger_output_put(losses->ledger, &row, err) &&
-         ledger_loss_drop(losses->ledger, &lost->loss, err) &&
-         ledger_event(losses->ledger, EVENT_OPERATOR, losses->in_doubt ? losses->batch.number : 0,
-                      row.refreshed_wall_ms, err, "%s", words);
-    free(words);
-    return ok;
-}
-
-bool losses_accept(struct losses *losses, const char *what_next, struct err *err)
-{
-    bool ok = ledger_begin(losses->ledger, err);
-
-    for (size_t i = 0; ok && i < losses->count; i++) {
-        ok = accept_one(losses, &losses->items[i], what_next, err);
-    }
-    ok = ok && cluster_take(&losses->cluster, SIDE_OUTPUTS, losses->ledger, err) &&
-         ledger_commit(losses->ledger, err);
-    if (!ok) {
-        ledger_rollback(losses->ledger);
-    }
-    return ok;
+    return ok && survey_take_cluster(survey, SIDE_OUTPUTS, err) && survey_note_answer(survey, err);
 }

@@ -1,16 +1,28 @@
 /* The group's offsets are the job's truth when several processes share it. So they are compared
  * with no ledger. Those without a mark are somebody else's: either the job goes on there, or behind
- * the last record that it has copied (last_copied.h). */
+ * the last record that it has copied. The headers of the records in the outputs tell that one: the
+ * job's ledgers may all be behind.
+ *
+ * Each output partition is read backwards, until it has shown a copy of each input partition that
+ * is asked for:
+ *
+ *     output      … ┃ a:7 b:4 a:8 ┃ b:5 b:6 │ end      a was copied up to 8, b up to 6
+ *                    second window  first
+ *
+ * An input partition's records are committed in order. So the last one is the highest of those that
+ * the output partitions show.
+ *
+ * The proof: the first input record behind that one must not have been copied. Its own output
+ * partition tells. It doesn't if retention or compaction may have deleted the copy. */
 #include "recover/reconcile_shared.h"
 
 #include "base/mem.h"
 #include "base/wait.h"
-#include "kafka/group_members.h"
-#include "kafka/group_offsets.h"
-#include "ledger/ledger.h"
-#include "recover/last_copied.h"
-#include "runtime/runtime.h"
 #include "core/transaction.h"
+#include "kafka/group_members.h"
+#include "kafka/record_headers.h"
+#include "kafka/route.h"
+#include "runtime/runtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,33 +32,238 @@
 
 enum { MEMBERS_PAUSE_MS = 500 };
 
-struct offsets {
-    struct group_offset *items;
-    size_t count;
+/* ---- where the job was: the last record copied of each input that the survey has kept ---- */
+
+/* The last copy of an input that an output shows. */
+struct last_copy {
+    bool may_come; /* its records can go there */
+    int64_t at;    /* where the copy stands in the output; −1 = none was found yet */
+    int64_t input; /* the input offset */
 };
 
-/* A lost ledger loses nothing here: *ledger_out = NULL. */
-static bool open_ledger(struct cluster *cluster, struct ledger **ledger_out, struct err *err)
-{
-    const char *path = cluster->config->ledger_path;
+struct last_output {
+    int64_t at; /* the job's last record there; −1 = none was found */
+    const struct survey_place *input;
+};
 
-    return command_line_finds(path, err) &&
-           (access(path, F_OK) != 0 || cluster_open_ledger(cluster, ledger_out, err));
+struct last_search {
+    struct survey *survey;
+    struct last_copy *copies;    /* [output][input] */
+    struct last_output *outputs; /* beside the survey's */
+    char **doubts;               /* beside the inputs: why nothing tells; NULL = it can be told */
+};
+
+static size_t input_index(const struct survey *survey, const struct survey_place *input)
+{
+    return (size_t)(input - survey->places[SIDE_INPUTS].items);
 }
 
+/* What the output shows of the inputs. */
+static struct last_copy *copies_in(const struct last_search *it, const struct survey_place *output)
+{
+    const struct survey *survey = it->survey;
+
+    return &it->copies[(size_t)(output - survey->places[SIDE_OUTPUTS].items) *
+                       survey->places[SIDE_INPUTS].count];
+}
+
+static bool may_reach(const struct survey *survey, const struct survey_place *input,
+                      const struct survey_place *output)
+{
+    const struct config *config = survey->config;
+    char *topic = config_topic_name(output->is_error ? config->error_topic : config->output_topic,
+                                    input->topic);
+    bool is_there = strcmp(topic, output->topic) == 0;
+
+    free(topic);
+    return is_there && (output->is_error || config->partitioner == PARTITIONER_KEY ||
+                        route_partition(PARTITIONER_SAME, input->partition, NULL, 0,
+                                        output->info->partitions) == output->partition);
+}
+
+static bool is_reached(const void *arg, const struct survey_place *output)
+{
+    const struct survey *survey = arg;
+    bool is = false;
+
+    for (size_t i = 0; output->is_there && !is && i < survey->places[SIDE_INPUTS].count; i++) {
+        is = may_reach(survey, &survey->places[SIDE_INPUTS].items[i], output);
+    }
+    return is;
+}
+
+static bool on_copy(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+                    struct err *err)
+{
+    struct last_search *it = arg;
+    const struct survey *survey = it->survey;
+    struct last_output *last = &it->outputs[output - survey->places[SIDE_OUTPUTS].items];
+    const struct survey_place *input;
+    struct provenance provenance;
+
+    (void)err;
+    if (!record_headers_provenance(message, &provenance) ||
+        strcmp(provenance.job, survey->job) != 0) {
+        return true;
+    }
+    input = survey_find(survey, SIDE_INPUTS, provenance.topic, provenance.partition);
+    if (input != NULL) {
+        struct last_copy *copy = &copies_in(it, output)[input_index(survey, input)];
+
+        if (message->offset > copy->at) {
+            copy->at = message->offset;
+            copy->input = provenance.offset;
+        }
+    }
+    if (message->offset > last->at) {
+        *last = (struct last_output){.at = message->offset, .input = input};
+    }
+    return true;
+}
+
+static bool has_shown_all(void *arg, const struct survey_place *output)
+{
+    const struct last_search *it = arg;
+    const struct last_copy *copies = copies_in(it, output);
+    bool lacks = false;
+
+    for (size_t i = 0; i < it->survey->places[SIDE_INPUTS].count; i++) {
+        lacks |= copies[i].may_come && copies[i].at < 0;
+    }
+    return !lacks;
+}
+
+/* Sets each input's `to` behind its last copy. */
+static bool read_copies(struct last_search *it, struct err *err)
+{
+    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_places *outputs = &it->survey->places[SIDE_OUTPUTS];
+
+    if (!survey_ask_stable(it->survey, err)) {
+        return false;
+    }
+    for (size_t o = 0; o < outputs->count; o++) {
+        struct survey_place *output = &outputs->items[o];
+
+        output->from = output->log[OFFSET_LOG_START];
+        output->until = output->log[OFFSET_LOG_END];
+        it->outputs[o].at = -1;
+        for (size_t i = 0; i < inputs->count; i++) {
+            copies_in(it, output)[i] = (struct last_copy){
+                .may_come = may_reach(it->survey, &inputs->items[i], output), .at = -1};
+        }
+    }
+    if (!survey_read_back(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, has_shown_all,
+                          it, err)) {
+        return false;
+    }
+    for (size_t o = 0; o < outputs->count; o++) {
+        const struct last_copy *copies = copies_in(it, &outputs->items[o]);
+
+        for (size_t i = 0; i < inputs->count; i++) {
+            if (copies[i].may_come && copies[i].at >= 0 && copies[i].input >= inputs->items[i].to) {
+                inputs->items[i].to = copies[i].input + 1;
+            }
+        }
+    }
+    return true;
+}
+
+/* The first record that the job would copy now. */
+static bool on_next(void *arg, struct survey_place *input, const rd_kafka_message_t *message,
+                    struct err *err)
+{
+    struct last_search *it = arg;
+    const struct survey_places *outputs = &it->survey->places[SIDE_OUTPUTS];
+    size_t index = input_index(it->survey, input);
+    char **doubt = &it->doubts[index];
+
+    (void)err;
+    input->until = message->offset + 1;
+    for (size_t o = 0; o < outputs->count && *doubt == NULL; o++) {
+        const struct survey_place *output = &outputs->items[o];
+        const struct last_copy *copy = &copies_in(it, output)[index];
+
+        if (output->is_error || !copy->may_come ||
+            route_partition(it->survey->config->partitioner, input->partition, message->key,
+                            message->key_len, output->info->partitions) != output->partition) {
+            continue;
+        }
+        if (copy->at < 0 && output->log[OFFSET_LOG_START] > 0) {
+            *doubt =
+                mem_print("%s[%" PRId32 "] has lost its copies", output->topic, output->partition);
+        } else if (it->outputs[o].at >= 0 && it->outputs[o].input != input &&
+                   output->info->compacted) {
+            *doubt =
+                mem_print("%s is compacted, and has newer records of other inputs", output->topic);
+        }
+    }
+    return true;
+}
+
+static bool prove_copies(struct last_search *it, struct err *err)
+{
+    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+    enum offset_kind end = it->survey->config->isolation == ISOLATION_READ_COMMITTED
+                               ? OFFSET_LAST_STABLE
+                               : OFFSET_LOG_END;
+
+    if (!survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(it->survey, SIDE_INPUTS, end, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_place *input = &inputs->items[i];
+        bool is_new = false;
+
+        if (input->to < 0 && input->input != NULL) {
+            input->to = input->input->next_offset;
+            is_new = input->to == input->input->first_offset;
+        }
+        if (!is_new) {
+            input->from =
+                input->to > input->log[OFFSET_LOG_START] ? input->to : input->log[OFFSET_LOG_START];
+            input->until = input->log[end];
+        }
+    }
+    return survey_read(it->survey, SIDE_INPUTS, CLIENT_INPUT, on_next, it, err);
+}
+
+/* Waits until no transaction is open in the outputs. An input's `to` stays −1 if nothing of it was
+ * copied and this process' ledger doesn't know it. */
+static bool find_last_copied(struct survey *survey, char **doubts, struct err *err)
+{
+    size_t inputs = survey->places[SIDE_INPUTS].count;
+    struct last_search it = {.survey = survey, .doubts = doubts};
+    bool ok;
+
+    for (size_t i = 0; survey->config->provenance != PROVENANCE_HEADERS && i < inputs; i++) {
+        doubts[i] = mem_text("records have no header (output.provenance)");
+    }
+    survey_keep(survey, SIDE_OUTPUTS, is_reached, survey);
+    it.outputs = mem_array(survey->places[SIDE_OUTPUTS].count, sizeof(*it.outputs));
+    it.copies = mem_array(survey->places[SIDE_OUTPUTS].count * inputs, sizeof(*it.copies));
+    ok = read_copies(&it, err) && prove_copies(&it, err);
+    free(it.outputs);
+    free(it.copies);
+    return ok;
+}
+
+/* ---- the group ---- */
+
 /* A process that has stopped or died stays in the group until its session ends. */
-static bool await_empty_group(struct cluster *cluster, struct err *err)
+static bool await_empty_group(const struct survey *survey, struct err *err)
 {
     struct err trouble;
     struct wait wait;
 
-    wait_init(&wait, &cluster->patience);
+    wait_init(&wait, &survey->patience);
     for (;;) {
         rd_kafka_event_t *members = NULL;
         size_t count;
 
-        if (!group_members_ask(cluster->admin[SIDE_INPUTS], cluster->config->group_id,
-                               &cluster->patience, &members, err)) {
+        if (!group_members_ask(survey->admin[SIDE_INPUTS], survey->config->group_id,
+                               &survey->patience, &members, err)) {
             return false;
         }
         count = group_members_count(members);
@@ -56,7 +273,7 @@ static bool await_empty_group(struct cluster *cluster, struct err *err)
         }
         err_set(&trouble, ERR_TEMPORARY, 0,
                 "%zu processes are in group '%s': stop them all, then try again", count,
-                cluster->config->group_id);
+                survey->config->group_id);
         if (!wait_pause(&wait, MEMBERS_PAUSE_MS, &trouble)) {
             *err = trouble;
             return false;
@@ -64,198 +281,184 @@ static bool await_empty_group(struct cluster *cluster, struct err *err)
     }
 }
 
-static bool end_transaction(struct cluster *cluster, const char *uuid, struct err *err)
+static bool end_transaction(const struct survey *survey, const char *uuid, struct err *err)
 {
-    const struct runtime runtime = {.config = cluster->config};
+    const struct runtime runtime = {.config = survey->config};
     char *id = runtime_member_id(&runtime, uuid);
-    bool ok = transaction_end_of(cluster->config, id, &cluster->patience, err);
+    bool ok = transaction_end_of(survey->config, id, &survey->patience, err);
 
     free(id);
     return ok;
 }
 
+static bool is_held_mark(const struct group_offset *mark)
+{
+    return mark->ours && mark->text.hold == MARK_HELD;
+}
+
 /* What a killed process has left open would have to be waited for, for transaction.timeout.ms. If
  * somebody has written over all its marks, and its ledger is elsewhere, it still is. */
-static bool end_transactions(struct cluster *cluster, const struct ledger *ledger,
-                             const struct offsets *offsets, struct err *err)
+static bool end_transactions(const struct survey *survey, struct err *err)
 {
-    const char *ours = ledger == NULL ? "" : ledger_identity(ledger)->uuid;
-    bool ok = ledger == NULL || end_transaction(cluster, ours, err);
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const char *ours = survey->ledger == NULL ? "" : ledger_identity(survey->ledger)->uuid;
+    bool ok = survey->ledger == NULL || end_transaction(survey, ours, err);
 
-    for (size_t i = 0; ok && i < offsets->count; i++) {
-        const struct group_offset *item = &offsets->items[i];
-        bool is_new =
-            item->ours && item->text.hold == MARK_HELD && strcmp(item->text.uuid, ours) != 0;
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct group_offset *mark = &inputs->items[i].mark;
+        bool is_new = is_held_mark(mark) && strcmp(mark->text.uuid, ours) != 0;
 
         for (size_t j = 0; is_new && j < i; j++) {
-            is_new = !offsets->items[j].ours || offsets->items[j].text.hold != MARK_HELD ||
-                     strcmp(offsets->items[j].text.uuid, item->text.uuid) != 0;
+            is_new = !is_held_mark(&inputs->items[j].mark) ||
+                     strcmp(inputs->items[j].mark.text.uuid, mark->text.uuid) != 0;
         }
-        ok = !is_new || end_transaction(cluster, item->text.uuid, err);
+        ok = !is_new || end_transaction(survey, mark->text.uuid, err);
     }
     return ok;
 }
 
-/* The inputs' offsets that have no mark; for --to-last-copied also those that aren't there. */
-static bool find_unmarked(struct cluster *cluster, const struct ledger *ledger, bool last_copied,
-                          struct offsets *offsets, struct err *err)
+/* ---- the command ---- */
+
+/* An offset without a mark; for --to-last-copied also one that isn't there. */
+static bool is_unmarked(const void *arg, const struct survey_place *place)
 {
-    const struct config_list *topics = &cluster->config->input_topics;
-    size_t unmarked = 0;
+    const struct survey *survey = arg;
 
-    for (size_t i = 0; i < topics->count; i++) {
-        int32_t partitions = cluster_partitions(cluster, SIDE_INPUTS, topics->items[i]);
-
-        offsets->items =
-            mem_grow(offsets->items, offsets->count + (size_t)partitions, sizeof(*offsets->items));
-        for (int32_t p = 0; p < partitions; p++) {
-            offsets->items[offsets->count++] =
-                (struct group_offset){.topic = topics->items[i], .partition = p};
-        }
-    }
-    if (!group_offsets_read(cluster->admin[SIDE_INPUTS], cluster->config->group_id,
-                            OFFSETS_AS_THEY_ARE, offsets->items, offsets->count, &cluster->patience,
-                            err) ||
-        (last_copied && !end_transactions(cluster, ledger, offsets, err))) {
-        return false;
-    }
-    for (size_t i = 0; i < offsets->count; i++) {
-        if (offsets->items[i].offset >= 0 ? !offsets->items[i].ours : last_copied) {
-            offsets->items[unmarked++] = offsets->items[i];
-        }
-    }
-    offsets->count = unmarked;
-    return true;
+    return place->mark.offset >= 0 ? !place->mark.ours : survey->line.to_last_copied;
 }
 
-static void tell(const struct group_offset *item, const struct last_copied *found,
-                 struct answer *answer)
+/* What becomes of the input. `untold`: why nothing tells where it was. */
+static void tell_input(const struct survey_place *place, const char *untold, struct answer *answer,
+                       bool last_copied)
 {
     char now[64] = "the group has no offset";
 
-    if (item->offset >= 0) {
-        snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64, item->offset);
+    if (place->mark.offset >= 0) {
+        snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64, place->mark.offset);
     }
-    if (found == NULL) {
-        answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", item->topic,
-                   item->partition, now);
-    } else if (found->doubt == NULL) {
+    if (!last_copied) {
+        answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", place->topic,
+                   place->partition, now);
+    } else if (untold == NULL) {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. The job has copied the records below %" PRId64
                    ", and goes on there.",
-                   item->topic, item->partition, now, found->next);
+                   place->topic, place->partition, now, place->to);
     } else {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. Nothing tells up to where it was copied: %s. It was at "
                    "least up to %" PRId64 ".",
-                   item->topic, item->partition, now, found->doubt,
-                   found->next < 0 ? 0 : found->next);
+                   place->topic, place->partition, now, untold, place->to < 0 ? 0 : place->to);
     }
 }
 
-/* Sets each offset to behind the last record that was copied. Those that nothing tells of are left
- * out and counted. */
-static bool take_last_copied(struct cluster *cluster, struct ledger *ledger,
-                             struct offsets *offsets, size_t *untold_out, struct answer *answer,
-                             struct err *err)
+/* Chooses where each input goes on. Those that nothing tells of are left out, and counted. */
+static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *untold_out,
+                           struct err *err)
 {
-    struct last_copied *found = mem_array(offsets->count, sizeof(*found));
-    size_t count = 0;
-    bool ok;
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    bool last_copied = survey->line.to_last_copied;
+    char **doubts = mem_array(inputs->count, sizeof(*doubts));
+    bool ok = !last_copied || inputs->count == 0 || find_last_copied(survey, doubts, err);
 
-    for (size_t i = 0; i < offsets->count; i++) {
-        found[i].topic = offsets->items[i].topic;
-        found[i].partition = offsets->items[i].partition;
-    }
-    ok = last_copied_find(cluster, ledger, found, offsets->count, err);
-    for (size_t i = 0; ok && i < offsets->count; i++) {
-        struct group_offset item = offsets->items[i];
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        struct survey_place *place = &inputs->items[i];
 
-        if (found[i].next < 0 && found[i].doubt == NULL) {
-            if (item.offset < 0) {
+        if (!last_copied) {
+            place->to = place->mark.offset;
+        } else if (place->to < 0 && doubts[i] == NULL) {
+            if (place->mark.offset < 0) {
                 continue; /* nobody has read it yet */
             }
-            found[i].doubt = mem_text("it wasn't, and there is no ledger that has its beginning");
+            doubts[i] = mem_text("it wasn't, and there is no ledger that has its beginning");
         }
-        tell(&item, &found[i], answer);
-        if (found[i].doubt == NULL) {
-            item.offset = found[i].next;
-            offsets->items[count++] = item;
+        tell_input(place, doubts[i], &survey->answer, last_copied);
+        survey->must_decide |= place->mark.offset >= 0; /* somebody may have wanted that */
+        if (doubts[i] == NULL) {
+            ++*count_out;
         } else {
             ++*untold_out;
+            place->to = -1;
         }
     }
-    for (size_t i = 0; i < offsets->count; i++) {
-        free(found[i].doubt);
+    for (size_t i = 0; i < inputs->count; i++) {
+        free(doubts[i]);
     }
-    offsets->count = count;
-    free(found);
+    free(doubts);
     return ok;
 }
 
 /* The mark of a partition that this machine's process has given up. */
-static bool write_marks(struct cluster *cluster, struct ledger *ledger,
-                        const struct offsets *offsets, struct err *err)
+static bool write_marks(struct survey *survey, size_t count, struct err *err)
 {
-    struct mark_text text = {.delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_FREE};
-    char words[MARK_TEXT_SIZE];
+    struct mark_text mark = {.delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_FREE};
 
-    memset(text.uuid, '0', UUID_SIZE - 1);
-    memset(text.incarnation, '0', INCARNATION_SIZE - 1);
-    if (ledger != NULL && ledger_identity(ledger)->incarnation[0] != '\0') {
-        const struct ledger_identity *identity = ledger_identity(ledger);
+    memset(mark.uuid, '0', UUID_SIZE - 1);
+    memset(mark.incarnation, '0', INCARNATION_SIZE - 1);
+    if (survey->ledger != NULL && ledger_identity(survey->ledger)->incarnation[0] != '\0') {
+        const struct ledger_identity *identity = ledger_identity(survey->ledger);
 
-        memcpy(text.uuid, identity->uuid, UUID_SIZE);
-        memcpy(text.incarnation, identity->incarnation, INCARNATION_SIZE);
-        text.batch = identity->settled;
+        memcpy(mark.uuid, identity->uuid, UUID_SIZE);
+        memcpy(mark.incarnation, identity->incarnation, INCARNATION_SIZE);
+        mark.batch = identity->settled;
     }
-    mark_text_format(&text, words);
-    return cluster_write_marks(cluster, offsets->items, offsets->count, words, err) &&
-           (ledger == NULL || ledger_event(ledger, EVENT_OPERATOR, 0, cluster_wall_ms(), err,
-                                           "the job goes on at %zu offsets of its group that "
-                                           "had no mark",
-                                           offsets->count));
+    return survey_write_marks(survey, &mark, err) &&
+           (survey->ledger == NULL ||
+            ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                         "the job goes on at %zu offsets of its group that had no mark", count));
 }
 
 /* Only when the others have their marks may reconcile take the offsets that a person sets now. */
-static bool refuse_untold(const struct cluster *cluster, size_t count, bool yes, struct err *err)
+static bool refuse_untold(const struct survey *survey, size_t untold, bool is_done, struct err *err)
 {
-    const struct config *config = cluster->config;
+    const struct config *config = survey->config;
 
     return err_set(err, ERR_DECISION, 0,
                    "nothing tells up to where %zu input partitions were copied (see above).%s Look "
                    "for the last record of each, set the offsets of group '%s' behind these "
                    "(kafka-consumer-groups --reset-offsets), then: oncesink-recover reconcile %s "
                    "--yes",
-                   count, yes ? "" : " First do the others: add --yes.", config->group_id,
+                   untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
                    config_path(config));
 }
 
-bool reconcile_shared(struct cluster *cluster, const struct command_line *line, struct err *err)
+/* A lost ledger loses nothing here. */
+static bool find_unmarked(struct survey *survey, struct err *err)
 {
-    struct offsets offsets = {0};
-    struct answer answer = {0};
-    struct ledger *ledger = NULL;
-    size_t untold = 0;
-    bool ok = open_ledger(cluster, &ledger, err) && cluster_ask_topics(cluster, NULL, NULL, err) &&
-              (!line->to_last_copied || await_empty_group(cluster, err)) &&
-              find_unmarked(cluster, ledger, line->to_last_copied, &offsets, err);
+    const char *path = survey->config->ledger_path;
 
-    if (ok && line->to_last_copied && offsets.count > 0) {
-        ok = take_last_copied(cluster, ledger, &offsets, &untold, &answer, err);
-    } else {
-        for (size_t i = 0; ok && i < offsets.count; i++) {
-            tell(&offsets.items[i], NULL, &answer);
-        }
+    survey->takes_others = true;
+    if (!command_line_finds(path, err) ||
+        (access(path, F_OK) == 0 && !survey_open_ledger(survey, err)) ||
+        !survey_ask_topics(survey, err) ||
+        (survey->line.to_last_copied && !await_empty_group(survey, err))) {
+        return false;
     }
-    ok = ok && (!line->yes || offsets.count == 0 || write_marks(cluster, ledger, &offsets, err));
-    if (ok) {
-        answer.next = untold > 0 ? "set the offsets of those that nothing tells of" : NULL;
-        answer_print(&answer, line, offsets.count == 0 && untold == 0);
-        ok = untold == 0 || refuse_untold(cluster, untold, line->yes || offsets.count == 0, err);
+    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
+        (survey->line.to_last_copied && !end_transactions(survey, err))) {
+        return false;
     }
-    free(answer.text);
-    free(offsets.items);
-    ledger_close(ledger);
-    return ok;
+    survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
+    return true;
+}
+
+bool reconcile_shared(struct survey *survey, struct err *err)
+{
+    size_t count = 0;
+    size_t untold = 0;
+
+    if (!find_unmarked(survey, err) || !choose_offsets(survey, &count, &untold, err) ||
+        (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
+        return false;
+    }
+    survey->nothing = count + untold == 0;
+    if (untold == 0) {
+        return true;
+    }
+    survey->answer.next = "set the offsets of those that nothing tells of";
+    if (!survey->is_quiet) {
+        answer_print(&survey->answer, &survey->line, false);
+    }
+    return refuse_untold(survey, untold, survey->line.yes || count == 0, err);
 }

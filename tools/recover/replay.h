@@ -4,34 +4,34 @@
 
 #include "ledger/ledger_repair.h"
 #include "recover/losses.h"
-#include "core/topics_definition.h"
 
 /* Records of one input partition that one lost output partition misses. */
 struct replay_gap {
     int64_t last; /* the highest input offset that the output still has, or has again; −1 = none */
-    int64_t
-        later; /* the lowest that the batch in doubt has written there since the loss; −1 = none */
+    /* the lowest that the batch in doubt has written there since the loss; −1 = none */
+    int64_t later;
     int64_t from, until; /* to be sent again; not above `from` = nothing */
 };
 
 struct replay {
+    struct survey *survey; /* with the lost outputs, and the inputs that the ledger knows */
     struct losses losses;
-    struct definition definition; /* by today's settings */
-    struct ledger_inputs inputs;
-    struct ledger_beginning *beginnings; /* of each input partition */
-    struct replay_gap *gaps;             /* for each input partition, one for each of the losses */
+    struct definition definition;        /* by today's settings */
+    struct ledger_beginning *beginnings; /* of each input */
+    struct replay_gap *gaps;             /* for each input, one for each output */
     struct answer unsendable;            /* a sentence for each thing that can't be sent again */
     int64_t left;                        /* input offsets to look through */
 };
 
-static inline struct replay_gap *replay_gap(const struct replay *replay, size_t input, size_t loss)
+/* The gap of the input with that index, in the output with that one. */
+static inline struct replay_gap *replay_gap(const struct replay *replay, size_t input,
+                                            size_t output)
 {
-    return &replay->gaps[input * replay->losses.count + loss];
+    return &replay->gaps[input * replay->survey->places[SIDE_OUTPUTS].count + output];
 }
 
-/* Reads what the lost outputs still have, and fills the gaps. What an earlier call has sent again
- * is there again, so its work isn't repeated. */
-MUST_CHECK bool replay_gaps_find(struct replay *replay, struct err *err);
+/* The offsets that the outputs together miss of the input; false: none. */
+bool replay_missing(const struct replay *replay, size_t input, struct range *range_out);
 
 struct replay_sender;
 

@@ -10,9 +10,9 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/relay.h"
-#include "core/transaction.h"
 #include "core/source.h"
-#include "parts/clusters/clusters.h"
+#include "core/transaction.h"
+#include "kafka/client_cluster.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -31,13 +31,14 @@ struct replay_sender {
     struct replay *replay;
     struct batch
         batch;      /* its ranges are the gaps' offsets; its number that of the last settled one */
-    size_t *inputs; /* the input partition of each range */
+    size_t *inputs; /* the survey's input of each range */
     struct outputs outputs;
     struct delivered delivered;
     struct producer *producer;
     struct transaction *transaction;
     struct relay *relay;
     struct source *source;
+    struct source_reading *readings; /* of the batch's ranges */
     int64_t sent, committed, looked;
     int64_t begun_ms, told_ms;
 };
@@ -45,7 +46,7 @@ struct replay_sender {
 bool replay_sender_open(struct replay *replay, struct replay_sender **sender_out, struct err *err)
 {
     struct replay_sender *sender = mem_zero(sizeof(*sender));
-    struct config *config = replay->losses.cluster.config;
+    struct config *config = replay->survey->config;
     const struct producer_options options = {
         .config = config, .outputs = &sender->outputs, .transactional = true};
     char *id = mem_print("%s.replay", config->transactional_id);
@@ -58,7 +59,7 @@ bool replay_sender_open(struct replay *replay, struct replay_sender **sender_out
         return false;
     }
     sender->transaction = transaction_new(sender->producer, config->group_id);
-    return transaction_init(sender->transaction, &replay->losses.cluster.patience, err);
+    return transaction_init(sender->transaction, &replay->survey->patience, err);
 }
 
 void replay_sender_close(struct replay_sender *sender)
@@ -69,6 +70,7 @@ void replay_sender_close(struct replay_sender *sender)
     transaction_free(sender->transaction);
     producer_free(sender->producer);
     source_free(sender->source);
+    free(sender->readings);
     relay_free(sender->relay);
     delivered_deinit(&sender->delivered);
     outputs_deinit(&sender->outputs);
@@ -78,29 +80,6 @@ void replay_sender_close(struct replay_sender *sender)
 }
 
 /* ---- what to read ---- */
-
-static void add_range(struct replay_sender *sender, size_t index)
-{
-    const struct replay *replay = sender->replay;
-    const struct ledger_input *input = &replay->inputs.items[index];
-    struct range range = {
-        .partition = input->partition, .from = INT64_MAX, .leader_epoch = -1, .end_epoch = -1};
-
-    for (size_t i = 0; i < replay->losses.count; i++) {
-        const struct replay_gap *gap = replay_gap(replay, index, i);
-
-        if (gap->from < gap->until) {
-            range.from = gap->from < range.from ? gap->from : range.from;
-            range.until = gap->until > range.until ? gap->until : range.until;
-        }
-    }
-    if (range.from < range.until) {
-        range.input = (uint32_t)definition_find_input(&replay->definition, input->topic);
-        range.end = range.until;
-        sender->inputs[sender->batch.range_count] = index;
-        sender->batch.ranges[sender->batch.range_count++] = range;
-    }
-}
 
 static void origin_of(void *arg, const void *cookie, struct record_origin *origin_out)
 {
@@ -117,26 +96,37 @@ static void release(void *arg, void *cookie)
 
 static void prepare(struct replay_sender *sender)
 {
-    struct replay *replay = sender->replay;
-    const struct ledger_identity *identity = ledger_identity(replay->losses.ledger);
+    const struct replay *replay = sender->replay;
+    const struct survey_places *inputs = &replay->survey->places[SIDE_INPUTS];
+    const struct ledger_identity *identity = ledger_identity(replay->survey->ledger);
     const struct producer_owner owner = {.origin = origin_of, .release = release, .arg = sender};
     char clusters[SIDES][CLUSTER_ID_SIZE];
 
     sender->batch.number = identity->settled;
     definition_copy(&replay->definition, &sender->batch.definition);
-    sender->batch.ranges = mem_array(replay->inputs.count, sizeof(*sender->batch.ranges));
-    sender->inputs = mem_array(replay->inputs.count, sizeof(*sender->inputs));
-    for (size_t i = 0; i < replay->inputs.count; i++) {
-        add_range(sender, i);
+    sender->batch.ranges = mem_array(inputs->count, sizeof(*sender->batch.ranges));
+    sender->inputs = mem_array(inputs->count, sizeof(*sender->inputs));
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct range range;
+
+        if (replay_missing(replay, i, &range)) {
+            range.input =
+                (uint32_t)definition_find_input(&replay->definition, inputs->items[i].topic);
+            range.partition = inputs->items[i].partition;
+            range.end = range.until;
+            range.leader_epoch = range.end_epoch = -1;
+            sender->inputs[sender->batch.range_count] = i;
+            sender->batch.ranges[sender->batch.range_count++] = range;
+        }
     }
     outputs_arrange(&sender->outputs, &replay->definition);
     outputs_begin(&sender->outputs, &sender->batch);
     delivered_init(&sender->delivered, sender->batch.range_count, sender->outputs.count);
     for (enum side side = 0; side < SIDES; side++) {
-        topics_clusters_ask(replay->losses.cluster.admin[side], clusters[side]);
+        client_cluster_ask(replay->survey->admin[side], clusters[side]);
     }
     sender->relay = relay_new(&sender->batch, &sender->outputs,
-                              &(struct relay_job){.job = replay->losses.cluster.job,
+                              &(struct relay_job){.job = replay->survey->job,
                                                   .uuid = identity->uuid,
                                                   .incarnation = identity->incarnation,
                                                   .clusters = {clusters[0], clusters[1]}});
@@ -149,19 +139,17 @@ static void prepare(struct replay_sender *sender)
 static bool is_missing(const struct replay_sender *sender, size_t range, size_t output,
                        int64_t offset)
 {
-    const struct replay *replay = sender->replay;
+    const struct survey *survey = sender->replay->survey;
     const struct output *to = &sender->outputs.items[output];
+    const struct survey_place *lost = survey_find(survey, SIDE_OUTPUTS, to->topic, to->partition);
+    const struct replay_gap *gap;
 
-    for (size_t i = 0; i < replay->losses.count; i++) {
-        const struct ledger_loss *loss = &replay->losses.items[i].loss;
-
-        if (loss->partition == to->partition && strcmp(loss->topic, to->topic) == 0) {
-            const struct replay_gap *gap = replay_gap(replay, sender->inputs[range], i);
-
-            return offset >= gap->from && offset < gap->until;
-        }
+    if (lost == NULL) {
+        return false;
     }
-    return false;
+    gap = replay_gap(sender->replay, sender->inputs[range],
+                     (size_t)(lost - survey->places[SIDE_OUTPUTS].items));
+    return offset >= gap->from && offset < gap->until;
 }
 
 /* Takes the message. */
@@ -179,7 +167,7 @@ static bool send_one(struct replay_sender *sender, size_t range, rd_kafka_messag
         rd_kafka_message_destroy(message);
         return true;
     }
-    if (!ledger_is_set_aside(sender->replay->losses.ledger, rd_kafka_topic_name(message->rkt),
+    if (!ledger_is_set_aside(sender->replay->survey->ledger, rd_kafka_topic_name(message->rkt),
                              message->partition, message->offset, &aside, err) ||
         aside) {
         rd_kafka_message_destroy(message);
@@ -202,7 +190,7 @@ static bool send_one(struct replay_sender *sender, size_t range, rd_kafka_messag
 
 static bool commit(struct replay_sender *sender, struct err *err)
 {
-    const struct patience *patience = &sender->replay->losses.cluster.patience;
+    const struct patience *patience = &sender->replay->survey->patience;
     const struct mark_text none = {.batch = 0};
 
     sender->committed = sender->sent;
@@ -230,13 +218,13 @@ static bool commit_now_and_then(struct replay_sender *sender, struct err *err)
     return commit(sender, err) && transaction_begin(sender->transaction, err);
 }
 
-/* Sends what has come of the range. *done_out: it is read to its end. */
-static bool send_some(struct replay_sender *sender, size_t range, bool *done_out, bool *moved_out,
-                      struct err *err)
+/* Sends what has come of the range. */
+static bool send_some(struct replay_sender *sender, size_t range, bool *moved_out, struct err *err)
 {
+    struct source_reading *reading = &sender->readings[range];
     rd_kafka_message_t *messages[TAKE_MAX];
     struct source_taken taken;
-    bool ok = source_take(sender->source, range, messages, TAKE_MAX, &taken, err);
+    bool ok = source_take(sender->source, reading, messages, TAKE_MAX, &taken, err);
 
     if (!ok) {
         return false;
@@ -250,42 +238,39 @@ static bool send_some(struct replay_sender *sender, size_t range, bool *done_out
     }
     if (ok && taken.trouble != SOURCE_FINE) {
         return err_set(err, ERR_DECISION, 0, "an input can't be read from offset %" PRId64 ": %s",
-                       taken.position, taken.text);
+                       reading->next, taken.text);
     }
-    *done_out = taken.done;
-    *moved_out |= taken.count > 0 || taken.done;
+    *moved_out |= taken.count > 0 || reading->done;
     return ok && commit_now_and_then(sender, err);
 }
 
 static bool send_all(struct replay_sender *sender, struct err *err)
 {
     size_t count = sender->batch.range_count;
-    bool *done = mem_array(count, sizeof(*done));
-    size_t left = count;
-    bool ok = true;
+    size_t done = 0;
 
-    while (ok && left > 0) {
+    while (done < count) {
         struct pollfd fd = {.fd = source_fd(sender->source), .events = POLLIN};
         bool moved = false;
 
-        for (size_t i = 0; ok && i < count; i++) {
-            if (!done[i]) {
-                ok = send_some(sender, i, &done[i], &moved, err);
-                left -= done[i] ? 1 : 0;
+        done = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (!sender->readings[i].done && !send_some(sender, i, &moved, err)) {
+                return false;
             }
+            done += sender->readings[i].done ? 1 : 0;
         }
         producer_poll(sender->producer, 0);
         if (!moved) {
             poll(&fd, 1, WAIT_SLICE_MS);
         }
     }
-    free(done);
-    return ok;
+    return true;
 }
 
 bool replay_send(struct replay_sender *sender, int64_t *sent_out, struct err *err)
 {
-    const struct config *config = sender->replay->losses.cluster.config;
+    const struct config *config = sender->replay->survey->config;
 
     prepare(sender);
     if (sender->batch.range_count == 0) {
@@ -293,8 +278,13 @@ bool replay_send(struct replay_sender *sender, int64_t *sent_out, struct err *er
         return true;
     }
     sender->begun_ms = sender->told_ms = wait_now_ms();
-    if (!source_new(config, (uint32_t)sender->batch.range_count, &sender->source, err) ||
-        !source_begin(sender->source, &sender->batch.definition, sender->batch.ranges,
+    sender->readings = mem_array(sender->batch.range_count, sizeof(*sender->readings));
+    for (size_t i = 0; i < sender->batch.range_count; i++) {
+        sender->readings[i].range = sender->batch.ranges[i];
+    }
+    if (!source_new(config, CLIENT_INPUT, (uint32_t)sender->batch.range_count, &sender->source,
+                    err) ||
+        !source_begin(sender->source, &sender->batch.definition, sender->readings,
                       sender->batch.range_count, err) ||
         !transaction_begin(sender->transaction, err) || !send_all(sender, err) ||
         !commit(sender, err)) {

@@ -2,9 +2,8 @@
 #ifndef TRANSLATE_H
 #define TRANSLATE_H
 
-#include "ledger/ledger.h"
 #include "protocol/translation.h"
-#include "recover/cluster.h"
+#include "recover/survey.h"
 
 enum translate_verdict {
     TRANSLATE_FOUND,
@@ -15,20 +14,26 @@ enum translate_verdict {
     TRANSLATE_DISORDERED, /* records that the group has read stand behind others */
 };
 
-/* An input partition that the group reads. */
+/* An input partition that the group reads. It is the `own` of both its places. */
 struct translate_place {
-    const char *topic; /* borrowed */
-    int32_t partition;
-    int64_t offset;     /* the group's */
-    const char *output; /* the topic with its copy; borrowed */
+    struct survey_place *input, *copy;
+    int64_t offset; /* the group's */
 
     enum translate_verdict verdict;
     int64_t to; /* with TRANSLATE_FOUND: where the group goes on in the copy */
     int64_t hitch;
+
+    /* the search's own: */
+    struct translation translation;
+    int64_t settled; /* up to where the job has copied; −1 = it hasn't read the partition */
+    int64_t began;   /* from where on */
+    bool disturbed;  /* the copy may be out of order */
+    bool answered;   /* there was a record in this turn */
 };
 
-/* Finds where the group goes on. The group's offsets must have been read before. */
-MUST_CHECK bool translate_search(struct cluster *cluster, struct ledger *ledger,
-                                 struct translate_place *places, size_t count, struct err *err);
+/* Finds where the group goes on. The survey has these places alone. The group's offsets must have
+ * been read before. */
+MUST_CHECK bool translate_search(struct survey *survey, struct translate_place *places,
+                                 size_t count, struct err *err);
 
 #endif

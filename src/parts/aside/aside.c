@@ -1,19 +1,22 @@
 /* A record that its output refuses for what it is.
  *
  * The order matters: the decision is durable, and the error partition's place with it, before the
- * record goes there and before any later record of its source goes anywhere (rule C1). */
+ * record goes there and before any later record of its source goes anywhere (C1).
+ *
+ * A topic's settings may change at any time. Before a record is set aside unsent, they are asked
+ * for again if they are older than SETTINGS_AGE_MS; without an answer the record is a suspect. A
+ * topic that takes less than before refuses a request, and then its new settings count. */
 #include "parts/aside/aside.h"
 
 #include "base/failpoint.h"
-#include "kafka/record_headers.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "core/delivery_producer.h"
-#include "kafka/list_offsets.h"
 #include "base/wait.h"
+#include "core/delivery_producer.h"
+#include "core/topics_outputs.h"
+#include "kafka/list_offsets.h"
+#include "kafka/record_headers.h"
 #include "parts/create/create.h"
 #include "parts/held/held.h"
-#include "core/topics_outputs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,14 +40,14 @@ static bool count_partitions(const struct delivery *delivery, const char *topic,
     struct topic_metadata *metadata =
         topic_metadata_new(delivery->runtime->admin[SIDE_OUTPUTS], &topic, 1);
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
-    bool is_short = topics_may_hold(delivery->topics) && !delivery->runtime->config->create_topics;
+    bool is_short = held_may_add(delivery->topics) && !delivery->runtime->config->create_topics;
     int wait_ms = is_short ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
     int64_t end = wait_now_ms() + wait_ms;
     const struct topic_info *info = topic_metadata_find(metadata, topic);
     bool ok = topic_metadata_refresh(metadata, &patience, err);
     struct err missing;
 
-    topics_create_refuse(delivery->runtime->config, &delivery->topics->metadata, topic, &missing);
+    create_refuse(delivery->runtime->config, &delivery->topics->metadata, topic, &missing);
     if (ok && info->partitions == 0 && !delivery->runtime->config->create_topics) {
         log_warning("%s; waiting for it for %d s", missing.text, wait_ms / 1000);
     }
@@ -54,7 +57,7 @@ static bool count_partitions(const struct delivery *delivery, const char *topic,
             ok = false;
         } else {
             wait_tell("%s", missing.text);
-            ok = topics_create(delivery->topics, topic, err);
+            ok = create_output(delivery->topics, topic, err);
             loop_wait(&delivery->runtime->loop, TOPIC_LOOK_MS);
             ok = ok && loop_turn(&delivery->runtime->loop, err) &&
                  topic_metadata_refresh(metadata, &patience, err);
@@ -85,7 +88,7 @@ static bool error_place(struct delivery *delivery, const char *topic, int32_t in
     output = &delivery->topics->outputs.items[*output_out];
     return output->reached || (list_offsets_get(delivery->runtime->admin[SIDE_OUTPUTS],
                                                 OFFSET_LOG_END, &last, 1, &patience, err) &&
-                               topics_losses_take_end(delivery->topics, output, last.offset, err));
+                               topics_outputs_take_end(delivery->topics, output, last.offset, err));
 }
 
 static bool set_aside_steps(void *arg, struct err *err)
@@ -112,7 +115,7 @@ static bool set_aside_steps(void *arg, struct err *err)
         .headers = headers,
         .headers_size = headers == NULL ? -1 : (int64_t)headers_size,
     };
-    bool ok = output->reached || topics_store_place(delivery->topics, output, err);
+    bool ok = output->reached || topics_outputs_store_one(delivery->topics, output, err);
 
     ok = ok && ledger_set_aside(ledger, number, &record, refused->reason->text, output->topic,
                                 output->partition, wall_ms, err);
@@ -199,14 +202,14 @@ static bool put_aside(struct refused *refused, const struct definition_input *in
                 input->topic, (int)message->partition, message->offset, output->topic,
                 (int)output->partition, refused->reason->text);
     note(refused);
-    if (active_batch_is_transactional(delivery->active)) {
+    if (delivery->transaction != NULL) {
         return producer_check(delivery->producer, err); /* the refusal ended the transaction */
     }
     return delivery_producer_renew(delivery, err);
 }
 
-bool dead_letter_refused(struct delivery *delivery, size_t range, rd_kafka_message_t *message,
-                         const struct err *refusal, struct err *err)
+static bool put_refused(struct delivery *delivery, size_t range, rd_kafka_message_t *message,
+                        const struct err *refusal, struct err *err)
 {
     const struct batch *batch = &delivery->active->plan;
     const struct definition_input *input = &batch->definition.inputs[batch->ranges[range].input];
@@ -229,4 +232,58 @@ bool dead_letter_refused(struct delivery *delivery, size_t range, rd_kafka_messa
     return (batch->definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE ||
             check_given_up(&refused, input, err)) &&
            put_aside(&refused, input, err);
+}
+
+/* ---- the next record of a plain copy ---- */
+
+bool aside_put(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_broker,
+               struct err *err)
+{
+    struct copying *copying = &delivery->copying;
+    rd_kafka_message_t *message = copying->messages[copying->at];
+    const struct err refusal = *err;
+
+    if (by_broker && err->cause == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
+        refusal_clock_note(&copying->clock, &copying->refusal, true, wait_now_ms());
+    }
+    if (by_broker) {
+        topics_ask_and_wait(delivery->topics); /* the settings may be new: for the next record */
+    }
+    delivery->is_made = false; /* it is made anew, for its error topic */
+    if (headers != NULL) {
+        rd_kafka_message_set_headers(message, headers);
+    }
+    return put_refused(delivery, copying->range, message, &refusal, err);
+}
+
+bool aside_is_sure(struct delivery *delivery)
+{
+    struct copying *copying = &delivery->copying;
+
+    if (!topics_settings_are_fresh(delivery->topics, copying->view.topic)) {
+        return false;
+    }
+    copying->view.wall_ms = clock_wall_ms(&delivery->runtime->clock);
+    refusal_foresee(&delivery->record, &copying->view, &copying->refusal);
+    return delivery->active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE &&
+           refusal_is_sure(&copying->refusal, &copying->clock, wait_now_ms());
+}
+
+bool aside_put_unsent(struct delivery *delivery, struct err *err)
+{
+    const struct output *output = &delivery->topics->outputs.items[delivery->record.output];
+    rd_kafka_headers_t *headers = delivery->record.headers;
+
+    if (!delivery_producer_sync(delivery, true, err)) {
+        return false;
+    }
+    err_set(err, ERR_CONTENT, 0, "'%s'[%d] can't take it: %s", output->topic,
+            (int)output->partition, delivery->copying.refusal.why);
+    delivery->record.headers = NULL;
+    return aside_put(delivery, headers, false, err);
+}
+
+void aside_note_taken(struct delivery *delivery)
+{
+    refusal_clock_note(&delivery->copying.clock, &delivery->copying.refusal, false, wait_now_ms());
 }

@@ -4,8 +4,8 @@
 #define REFUSAL_H
 
 #include "config/config.h"
-#include "kafka/topic_metadata.h"
 #include "core/record.h"
+#include "kafka/topic_metadata.h"
 
 enum refusal_certainty {
     REFUSAL_NONE,     /* no setting speaks against the record */

@@ -1,18 +1,33 @@
 #include "parts/held/held.h"
 
+#include "core/keeper.h"
+
 #include "base/log.h"
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/wait.h"
+#include "kafka/client.h"
+#include "parts/acls/acls.h"
 #include "parts/create/create.h"
-#include "core/topics_there.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAUSE_MS_FIRST = 30000, PAUSE_MS_MAX = 600000 };
+enum {
+    PAUSE_MS_FIRST = 30000,
+    PAUSE_MS_MAX = 600000,
+    LEADERLESS_MS = 30000, /* an election takes less */
+};
 
-static struct held_topic *find(const struct topics *topics, const char *input)
+struct held_topic {
+    char *topic; /* an input's; owned, as the next */
+    char *why;
+    int cause;        /* struct err's */
+    int64_t pause_ms; /* how long it stands still, */
+    int64_t again_ms; /* … and until when (job clock) */
+};
+
+static struct held_topic *held_find(const struct topics *topics, const char *input)
 {
     for (size_t i = 0; i < topics->held_count; i++) {
         if (strcmp(topics->held[i].topic, input) == 0) {
@@ -22,95 +37,60 @@ static struct held_topic *find(const struct topics *topics, const char *input)
     return NULL;
 }
 
-static int64_t now_ms(const struct topics *topics)
+bool held_has(const struct topics *topics, const char *input)
 {
-    return clock_now_ms(&topics->runtime->clock);
+    const struct held_topic *held = held_find(topics, input);
+
+    return held != NULL && clock_now_ms(&topics->runtime->clock) < held->again_ms;
 }
 
-bool topics_is_held(const struct topics *topics, const char *input)
+const char *held_why(const struct topics *topics, const char *input)
 {
-    const struct held_topic *held = topics->held_count == 0 ? NULL : find(topics, input);
-
-    return held != NULL && now_ms(topics) < held->again_ms;
-}
-
-const char *topics_held_why(const struct topics *topics, const char *input)
-{
-    const struct held_topic *held = find(topics, input);
+    const struct held_topic *held = held_find(topics, input);
 
     return held == NULL ? NULL : held->why;
 }
 
-struct config_list topics_held_list(const struct topics *topics)
-{
-    struct config_list list = {0};
-
-    for (size_t i = 0; i < topics->held_count; i++) {
-        if (topics_is_held(topics, topics->held[i].topic)) {
-            config_list_add(&list, mem_text(topics->held[i].topic));
-        }
-    }
-    return list;
-}
-
 /* ---- one more ---- */
 
-static bool has_to_do_with(const struct config *config, const char *input, const char *topic)
+/* The input is the topic, or its records go there. */
+static bool held_concerns(const struct config *config, const char *input, const char *topic)
 {
-    return strcmp(input, topic) == 0 || topics_create_feeds(config, input, topic);
+    return strcmp(input, topic) == 0 || create_feeds(config, input, topic);
 }
 
-bool topics_stood_still(const struct topics *topics, const char *topic)
+static bool held_can_add(const struct topics *topics, const char *topic)
 {
-    for (size_t i = 0; i < topics->held_count; i++) {
-        if (has_to_do_with(topics->runtime->config, topics->held[i].topic, topic)) {
-            return true;
-        }
-    }
-    return false;
-}
+    const struct config *config = topics->config;
+    bool can = false;
 
-static bool others_go_on(const struct topics *topics, const char *without)
-{
-    const struct config *config = topics->runtime->config;
-
-    for (size_t i = 0; i < config->input_topics.count; i++) {
+    for (size_t i = 0; !can && i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        if (!has_to_do_with(config, input, without) && !topics_is_held(topics, input) &&
-            topics_is_there(topics, input)) {
-            return true;
-        }
+        can = topics_is_there(topics, input) && !held_has(topics, input) &&
+              !held_concerns(config, input, topic);
     }
-    return false;
+    return can && topic[0] != '\0' && !topics->needs_all && !topics->keeper->shares_inputs;
 }
 
-/* The job would have stopped because of it, if it had no other input. */
-static void note_begin(const struct topics *topics, const char *input, const char *why)
+static void held_begin(struct topics *topics, const char *input, const struct err *why)
 {
+    struct held_topic *held = held_find(topics, input);
     struct err err;
-
-    if (!ledger_event(topics->runtime->ledger, EVENT_REFUSAL, 0,
-                      clock_wall_ms(&topics->runtime->clock), &err, "input '%s' stands still: %s",
-                      input, why)) {
-        log_warning("%s", err.text);
-    }
-}
-
-static void hold(struct topics *topics, const char *input, const struct err *why)
-{
-    struct held_topic *held = find(topics, input);
 
     if (held == NULL) {
         topics->held = mem_grow(topics->held, topics->held_count + 1, sizeof(*topics->held));
         held = &topics->held[topics->held_count++];
-        *held = (struct held_topic){.topic = mem_text(input)};
-        note_begin(topics, input, why->text);
+        *held = (struct held_topic){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
+        /* A refusal: without another input the job would have stopped. */
+        if (!ledger_event(topics->runtime->ledger, EVENT_REFUSAL, 0,
+                          clock_wall_ms(&topics->runtime->clock), &err,
+                          "input '%s' stands still: %s", input, why->text)) {
+            log_warning("%s", err.text);
+        }
     }
-    held->pause_ms = held->pause_ms == 0                 ? PAUSE_MS_FIRST
-                     : 2 * held->pause_ms < PAUSE_MS_MAX ? 2 * held->pause_ms
-                                                         : PAUSE_MS_MAX;
-    held->again_ms = now_ms(topics) + held->pause_ms;
+    held->pause_ms = 2 * held->pause_ms < PAUSE_MS_MAX ? 2 * held->pause_ms : PAUSE_MS_MAX;
+    held->again_ms = clock_now_ms(&topics->runtime->clock) + held->pause_ms;
     free(held->why);
     held->why = mem_text(why->text);
     held->cause = why->cause;
@@ -119,33 +99,27 @@ static void hold(struct topics *topics, const char *input, const struct err *why
               input, held->pause_ms / 1000, why->text);
 }
 
-bool topics_may_hold(const struct topics *topics)
+bool held_may_add(const struct topics *topics)
 {
     const struct definition *definition = topics_definition_in_force(topics);
 
-    return !topics->needs_all && !topics->shards.shared && definition->input_count > 1 &&
+    return !topics->needs_all && !topics->keeper->shares_inputs && definition->input_count > 1 &&
            !definition_is_sql(definition);
 }
 
-bool topics_can_hold(const struct topics *topics, const char *topic)
+bool held_add_one(struct topics *topics, const struct err *why)
 {
-    return topic[0] != '\0' && !topics->needs_all && !topics->shards.shared &&
-           others_go_on(topics, topic);
-}
-
-bool topics_hold(struct topics *topics, const struct err *why)
-{
-    const struct config *config = topics->runtime->config;
+    const struct config *config = topics->config;
     bool is_one_more = false; /* else leaving them out doesn't help */
 
-    if (err_action(why->kind) != ERR_STOP || !topics_can_hold(topics, why->topic)) {
+    if (err_action(why->kind) != ERR_STOP || !held_can_add(topics, why->topic)) {
         return false;
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        if (has_to_do_with(config, input, why->topic) && !topics_is_held(topics, input)) {
-            hold(topics, input, why);
+        if (held_concerns(config, input, why->topic) && !held_has(topics, input)) {
+            held_begin(topics, input, why);
             is_one_more = true;
         }
     }
@@ -154,15 +128,103 @@ bool topics_hold(struct topics *topics, const struct err *why)
     return is_one_more;
 }
 
+/* ---- what others suffer, too ---- */
+
+bool held_check_missing(const struct topics *topics, const char *input, int64_t missing_ms,
+                        struct err *err)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
+    int64_t known_ms = info == NULL ? 0 : info->counted_ms - info->counted_since_ms;
+
+    if (info != NULL && info->is_hidden) {
+        return topic_metadata_refuse_hidden(input, err);
+    }
+    if (info == NULL || info->partitions > 0 || known_ms < missing_ms) {
+        return true;
+    }
+    err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART,
+            "the input topic '%s' has been missing for %" PRId64 " s", input, known_ms / 1000);
+    return err_about(err, input);
+}
+
+bool held_add(struct topics *topics, const struct err *why)
+{
+    const struct definition *definition = topics_definition_in_force(topics);
+    struct patience patience = loop_patience(&topics->runtime->loop, METADATA_WAIT_MS);
+    /* Another reason, such as a record that is refused, is the topic's own. */
+    bool may_be_shared = why->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                         client_errors_is_missing((rd_kafka_resp_err_t)why->cause);
+    struct err err;
+
+    if (!held_add_one(topics, why)) {
+        return false;
+    }
+    if (!may_be_shared || !topic_sides_refresh(&topics->metadata, &patience, &err) ||
+        !topics_make_sure(topics, &err)) {
+        return true; /* the others show later */
+    }
+    acls_ask(topics);
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const char *input = definition->inputs[i].topic;
+
+        loop_alive(&topics->runtime->loop);
+        if (!held_has(topics, input) && (!held_check_missing(topics, input, TOPIC_GONE_MS, &err) ||
+                                         !acls_check_input(topics, i, &err))) {
+            held_add_one(topics, &err);
+        }
+    }
+    return true;
+}
+
+/* ---- partitions that no broker leads ---- */
+
+bool held_check_leader(const struct topics *topics, const char *input, struct err *err)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
+    int64_t since_ms = info == NULL ? 0 : info->leaderless_since_ms;
+
+    if (since_ms == 0 || wait_now_ms() - since_ms < LEADERLESS_MS || !held_can_add(topics, input)) {
+        return true;
+    }
+    err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE,
+            "no broker has led its partition %" PRId32 " for %" PRId64
+            " s: start the brokers that have its replicas",
+            info->leaderless, (wait_now_ms() - since_ms) / 1000);
+    return err_about(err, input);
+}
+
+void held_look(struct topics *topics)
+{
+    const struct config_list *inputs = &topics->config->input_topics;
+    struct err why;
+
+    for (size_t i = 0; i < topics->held_count; i++) {
+        struct held_topic *held = &topics->held[i];
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, held->topic);
+
+        if (held->cause == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE && info != NULL &&
+            info->leaderless_since_ms == 0) {
+            held->again_ms = 0;
+        }
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (!held_has(topics, inputs->items[i]) &&
+            !held_check_leader(topics, inputs->items[i], &why)) {
+            held_add_one(topics, &why);
+        }
+    }
+}
+
 /* ---- it is over ---- */
 
-static void release(struct held_topic *held)
+static void held_free(struct held_topic *held)
 {
     free(held->topic);
     free(held->why);
 }
 
-static bool has_records_of(const struct batch *batch, const char *input)
+static bool held_has_records(const struct batch *batch, const char *input)
 {
     for (size_t i = 0; i < batch->range_count; i++) {
         if (batch->ranges[i].until > batch->ranges[i].from &&
@@ -173,32 +235,32 @@ static bool has_records_of(const struct batch *batch, const char *input)
     return false;
 }
 
-void topics_held_settled(struct topics *topics, const struct batch *batch)
+void held_settled(struct topics *topics, const struct batch *batch)
 {
     for (size_t i = topics->held_count; i-- > 0;) {
         struct held_topic *held = &topics->held[i];
 
-        if (!topics_is_held(topics, held->topic) && has_records_of(batch, held->topic)) {
+        if (!held_has(topics, held->topic) && held_has_records(batch, held->topic)) {
             log_notice("input '%s' is read again", held->topic);
-            release(held);
+            held_free(held);
             *held = topics->held[--topics->held_count];
         }
     }
 }
 
-void topics_held_try_all(struct topics *topics)
+void held_try_all(struct topics *topics)
 {
     for (size_t i = 0; i < topics->held_count; i++) {
         topics->held[i].again_ms = 0;
-        topics->held[i].pause_ms = 0;
+        topics->held[i].pause_ms = PAUSE_MS_FIRST / 2;
     }
     topics_recheck_soon(topics);
 }
 
-void topics_held_close(struct topics *topics)
+void held_close(struct topics *topics)
 {
     for (size_t i = 0; i < topics->held_count; i++) {
-        release(&topics->held[i]);
+        held_free(&topics->held[i]);
     }
     free(topics->held);
     topics->held = NULL;

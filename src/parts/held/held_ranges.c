@@ -1,9 +1,10 @@
-#include "parts/held/held_ranges.h"
+#include "parts/held/held.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "core/copying.h"
+#include "core/delivery.h"
 #include "parts/positions/positions.h"
-#include "parts/held/held.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,7 +15,7 @@ static bool may_end_at(const struct delivery *delivery, size_t range, int64_t un
     const struct active_batch *active = delivery->active;
     const struct delivered_row *row = &active->delivered.rows[range];
 
-    if (active_batch_is_transactional(active)) {
+    if (delivery->transaction != NULL) {
         return true; /* transactions commit a range in its order */
     }
     if (positions_has_more(delivery->topics, &active->plan.ranges[range])) {
@@ -42,14 +43,14 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     struct range *range = &delivery->active->plan.ranges[r];
     const char *topic = delivery->active->plan.definition.inputs[range->input].topic;
 
-    if (until >= range->until || !topics_is_held(delivery->topics, topic)) {
+    if (until >= range->until || !held_has(delivery->topics, topic)) {
         return true;
     }
     if (!may_end_at(delivery, r, until)) {
         return err_set(err, ERR_DECISION, 0,
                        "%s. The others can't go on without it: later records of '%s'[%" PRId32
                        "] are delivered already",
-                       topics_held_why(delivery->topics, topic), topic, range->partition);
+                       held_why(delivery->topics, topic), topic, range->partition);
     }
     log_debug("batch %" PRId64 ": '%s'[%" PRId32 "] ends at offset %" PRId64 " instead of %" PRId64,
               delivery->active->plan.number, topic, range->partition, until, range->until);
@@ -59,17 +60,17 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     return true;
 }
 
-bool held_ranges_leave_out(struct delivery *delivery, struct err *err)
+bool held_shorten(struct delivery *delivery, struct err *err)
 {
     const struct batch *batch = &delivery->active->plan;
     int64_t *missing_from;
     bool is_cut = false;
     bool ok = true;
 
-    if (delivery->topics->held_count == 0 || definition_is_sql(&batch->definition)) {
+    if (definition_is_sql(&batch->definition)) {
         return true;
     }
-    missing_from = delivery_missing_from(delivery);
+    missing_from = copying_missing_from(delivery);
     for (size_t r = 0; ok && r < batch->range_count; r++) {
         ok = cut(delivery, r, missing_from[r], &is_cut, err);
     }

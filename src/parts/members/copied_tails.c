@@ -2,10 +2,10 @@
 #include "parts/members/copied_tails.h"
 
 #include "base/mem.h"
-#include "kafka/list_offsets.h"
-#include "kafka/record_headers.h"
 #include "core/output_scan.h"
 #include "core/topics_inputs.h"
+#include "kafka/list_offsets.h"
+#include "kafka/record_headers.h"
 
 #include <stdlib.h>
 #include <string.h>

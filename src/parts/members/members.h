@@ -1,14 +1,57 @@
-/* Several processes share the job: which of them has which input partition, and how far each is, as
- * the brokers tell. The same on every machine. Main thread. */
+/* Several processes share the job: this one's part in it. Main thread. */
 #ifndef MEMBERS_H
 #define MEMBERS_H
 
-#include "base/err.h"
 #include "config/config.h"
+#include "kafka/group_offsets.h"
 
 #include <stdio.h>
 
-/* Prints a table. Asks the brokers, and waits for some seconds. */
+struct job;
+struct recovery;
+
+/* Joins the group. */
+MUST_CHECK bool members_open(struct job *job, struct err *err);
+
+/* Between two batches: does what the group asks for, and takes over what it has given. *idle_out:
+ * there is nothing to read for this process now. */
+MUST_CHECK bool members_step(struct job *job, bool *idle_out, struct err *err);
+
+/* The group hasn't let this process in for some time. */
+bool members_are_without_us(const struct job *job);
+
+/* At an orderly end, and before the group is left: the marks say that nothing is open. At the end
+ * the partitions stay ours for session.timeout.ms, so that a restart moves nothing. */
+void members_release(struct job *job);
+
+/* After that, with group.leave.on.stop: others get the partitions at once. */
+void members_leave(struct job *job);
+
+/* ── who knows what has arrived: KEEPER_MEMBERS ──────────────────────────────────────────────── */
+
+/* ERR_DECISION: a batch that a process has begun alone is in doubt. */
+MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err);
+
+/* Takes over what is SHARD_GIVEN. Our producer must be there, so that nothing of an earlier one of
+ * ours is open. Partitions that the group won't let us have stay SHARD_GIVEN, and a change of the
+ * group tells more.
+ *
+ * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours
+ * any more: they are empty then. In doubt before, it is READ afterwards.
+ *
+ * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
+MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
+
+/* `items`: what the group has. This ledger's last process was a member, for whom the group leads
+ * (G7), and this one isn't: ends what that process may have open, reads the items again, and lets
+ * the ledger learn what it hasn't heard of. */
+MUST_CHECK bool members_follow_group(struct recovery *recovery, struct group_offset *items,
+                                     size_t count, struct err *err);
+
+/* ── for people ──────────────────────────────────────────────────────────────────────────────── */
+
+/* Which of them has which input partition, and how far each is, as the brokers tell: the same on
+ * every machine. Prints a table. Asks the brokers, and waits for some seconds. */
 MUST_CHECK bool members_print(const struct config *config, FILE *out, struct err *err);
 
 #endif

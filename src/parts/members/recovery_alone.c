@@ -10,12 +10,13 @@
  * So we make a producer with its transactional.id, read the stable offsets, and commit them with
  * our mark in a transaction of that producer. If the other has made a new one meanwhile, this is
  * refused, and tried again. If it makes one later, it finds our mark, and stops. */
+#include "parts/members/members.h"
 #include "parts/members/recovery_alone.h"
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "ledger/ledger_repair.h"
 #include "core/topics_inputs.h"
+#include "ledger/ledger_repair.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -59,11 +60,8 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
 {
     const struct runtime *runtime = recovery->runtime;
     struct patience patience = loop_patience(&recovery->runtime->loop, -1);
-    struct mark_text mark = {.delivery = DELIVERY_TRANSACTIONAL,
-                             .batch = runtime->identity->settled,
-                             .slice = 1,
-                             .slices = 1,
-                             .hold = MARK_FREE};
+    struct mark_text mark = {
+        .batch = runtime->identity->settled, .slice = 1, .slices = 1, .hold = MARK_FREE};
     struct group_offset *freed = mem_array(count, sizeof(*freed));
     size_t freed_count = 0;
     bool ok;
@@ -191,8 +189,8 @@ static bool follow(void *arg, struct err *err)
     return ok;
 }
 
-bool alone_follow_group(struct recovery *recovery, struct group_offset *items, size_t count,
-                        struct err *err)
+bool members_follow_group(struct recovery *recovery, struct group_offset *items, size_t count,
+                          struct err *err)
 {
     struct following following = {.recovery = recovery, .items = items, .count = count};
 

@@ -14,12 +14,6 @@ MUST_CHECK bool alone_end(struct recovery *recovery, struct group_offset *items,
 /* The last reader of a partition, where the ledger hasn't heard of its last batch. */
 #define ALONE_NOT_NOTED "this process, and not noted"
 
-/* `items`: what the group has. This ledger's last process was a member, for whom the group leads
- * (G7), and this one isn't: ends what that process may have open, reads the items again, and lets
- * the ledger learn what it hasn't heard of. */
-MUST_CHECK bool alone_follow_group(struct recovery *recovery, struct group_offset *items,
-                                   size_t count, struct err *err);
-
 /* Ends what the member with this ledger may have open: it would hold up whoever reads after it
  * until it expires. */
 MUST_CHECK bool alone_end_member(struct recovery *recovery, const char *uuid, struct err *err);

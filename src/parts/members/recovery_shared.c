@@ -7,16 +7,17 @@
  *              unclear:   the group is joined anew, so that a late copy is refused (G5)
  *
  * All new partitions go through this together, so a takeover takes the time of one. */
+#include "parts/members/members.h"
 #include "parts/members/recovery_shared.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "protocol/takeover.h"
+#include "core/topics_inputs.h"
 #include "parts/members/copied_tails.h"
 #include "parts/members/recovery_alone.h"
 #include "parts/members/shared_group.h"
-#include "core/topics_inputs.h"
+#include "protocol/takeover.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -57,7 +58,7 @@ static void list_given(struct taking *taking)
     }
 }
 
-static void taking_deinit(struct taking *taking)
+static void resume_deinit(struct taking *taking)
 {
     for (size_t i = 0; i < taking->owner_count; i++) {
         free(taking->owners[i]);
@@ -107,7 +108,7 @@ static bool find_owners(struct taking *taking, struct err *err)
         case TAKEOVER_END_MEMBER:
             add_owner(taking, item->text.uuid);
             break;
-        case TAKEOVER_MOVED:
+        case TAKEOVER_MOVED_ONE:
         case TAKEOVER_IDEMPOTENT:
             ok = shared_refuse(taking->recovery, next, item, err);
             break;
@@ -418,7 +419,7 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
     return !*ours_out || note(taking, err);
 }
 
-bool shared_take_over(struct recovery *recovery, struct err *err)
+bool members_take_over(struct recovery *recovery, struct err *err)
 {
     struct taking taking = {.recovery = recovery};
     bool ours = false;
@@ -429,7 +430,7 @@ bool shared_take_over(struct recovery *recovery, struct err *err)
     if (ok && recovery->active->phase != PHASE_IDLE) {
         adopt(&taking, ours);
     }
-    taking_deinit(&taking);
+    resume_deinit(&taking);
     return ok;
 }
 

@@ -1,9 +1,10 @@
 /* What the job's group says: the offsets of all inputs, and who has which partition. */
+#include "parts/members/members.h"
 #include "parts/members/shared_group.h"
 
 #include "base/mem.h"
-#include "kafka/group_members.h"
 #include "core/topics_inputs.h"
+#include "kafka/group_members.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -136,6 +137,16 @@ bool shared_check_modes(struct recovery *recovery, struct err *err)
         idempotent == NULL || refuse_idempotent(recovery, idempotent, members, err);
     free(items);
     return recovery->modes_checked;
+}
+
+/* Its rest belongs to whoever has its partitions, and the group can't say which that is. */
+bool members_refuse_batch(struct recovery *recovery, struct err *err)
+{
+    return recovery->active->phase != PHASE_IN_DOUBT ||
+           err_set(err, ERR_DECISION, 0,
+                   "batch %" PRId64 " was begun without group.share, and isn't settled: finish it "
+                   "first: oncesinkd --until-end --set group.share=false %s",
+                   recovery->active->plan.number, config_path(recovery->runtime->config));
 }
 
 /* ---- who has which partition ---- */

@@ -2,9 +2,9 @@
 #ifndef SHARED_GROUP_H
 #define SHARED_GROUP_H
 
+#include "core/recovery.h"
 #include "kafka/group_offsets.h"
 #include "protocol/takeover.h"
-#include "core/recovery.h"
 
 /* What the group has for all inputs of the job, in the order of the topics' inputs. The caller
  * frees it; NULL: it can't be read. */

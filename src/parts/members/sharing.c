@@ -3,14 +3,16 @@
  *     given       ─► accepted ─► taken over (recovery_shared.c) ─► read
  *     asked back  ─► the batch ends with its slice ─► goodbye (G8) ─► accepted
  *     lost        ─► dropped; their next owner has ended our transaction (G2) */
-#include "parts/members/sharing.h"
+#include "parts/members/members.h"
+
+#include "core/job_internal.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
-#include "parts/members/recovery_shared.h"
 #include "core/keeper_group.h"
+#include "parts/members/recovery_shared.h"
 #include "parts/members/shared_group.h"
 
 #include <inttypes.h>
@@ -42,7 +44,7 @@ static void watch_membership(struct job *job)
     if (job->outside_ms == 0) {
         job->outside_ms = now_ms;
     }
-    if (sharing_is_outside(job) && now_ms - job->outside_told_ms >= OUTSIDE_TOLD_MS) {
+    if (members_are_without_us(job) && now_ms - job->outside_told_ms >= OUTSIDE_TOLD_MS) {
         job->outside_told_ms = now_ms;
         log_warning(
             "the group '%s' hasn't taken this process in; trying again. Brokers refuse a "
@@ -55,7 +57,7 @@ static void watch_membership(struct job *job)
     }
 }
 
-bool sharing_is_outside(const struct job *job)
+bool members_are_without_us(const struct job *job)
 {
     return job->outside_ms > 0 && wait_now_ms() - job->outside_ms >= OUTSIDE_MS;
 }
@@ -100,7 +102,7 @@ static void look_in(struct job *job, int64_t pause_ms)
     job->look_ms = clock_now_ms(&job->runtime.clock) + pause_ms + 4 * strtoll(digits, NULL, 16);
 }
 
-bool sharing_open(struct job *job, struct err *err)
+bool members_open(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     struct loop_task task = {.name = "members",
@@ -109,9 +111,8 @@ bool sharing_open(struct job *job, struct err *err)
                              .fd = fd_members,
                              .arg = job};
 
-    if (!runtime->config->group_share) {
-        return true;
-    }
+    job->topics.shards.shared = true;
+    runtime->transactional_id = runtime_member_id(runtime, runtime->identity->uuid);
     if (!membership_new(runtime->config, runtime->identity->uuid, &job->delivery.membership, err)) {
         return false;
     }
@@ -191,7 +192,7 @@ static bool leave_for_orphans(struct job *job, const struct shared_look *look, s
     }
     job->leave_pause_ms = job->leave_pause_ms == 0 ? LOOK_MS : 2 * job->leave_pause_ms;
     job->leave_ms = now_ms + job->leave_pause_ms;
-    sharing_end(job); /* else whoever has them next shuts our producer out */
+    members_release(job); /* else whoever has them next shuts our producer out */
     shards_deinit(&job->topics.shards);
     return membership_leave(job->delivery.membership, err);
 }
@@ -226,7 +227,7 @@ static bool look_at_group(struct job *job, struct err *err)
            leave_for_orphans(job, &look, err);
 }
 
-bool sharing_step(struct job *job, bool *idle_out, struct err *err)
+bool members_step(struct job *job, bool *idle_out, struct err *err)
 {
     struct shards *shards = &job->topics.shards;
 
@@ -235,8 +236,8 @@ bool sharing_step(struct job *job, bool *idle_out, struct err *err)
         return true;
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
-    if (!transactional_producer_ready(&job->recovery, err) || !serve(job, err) ||
-        (shards_any(shards, SHARD_GIVEN) && !shared_take_over(&job->recovery, err)) ||
+    if (!keeper_group_ready(&job->recovery, err) || !serve(job, err) ||
+        (shards_any(shards, SHARD_GIVEN) && !members_take_over(&job->recovery, err)) ||
         !look_at_group(job, err)) {
         return false;
     }
@@ -244,7 +245,7 @@ bool sharing_step(struct job *job, bool *idle_out, struct err *err)
     return true;
 }
 
-void sharing_end(struct job *job)
+void members_release(struct job *job)
 {
     const struct shards *shards = &job->topics.shards;
     struct membership_partition *partitions;
@@ -267,7 +268,7 @@ void sharing_end(struct job *job)
     free(partitions);
 }
 
-void sharing_leave(struct job *job)
+void members_leave(struct job *job)
 {
     if (job->delivery.membership != NULL && job->runtime.config->group_leave) {
         membership_step_aside(job->delivery.membership);

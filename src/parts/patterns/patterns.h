@@ -1,8 +1,8 @@
 /* Topics that the regular expressions of input.topics find. The rest of the program knows a list of
  * topics, config->input_topics, and no patterns. Between batches this list may change. Main
  * thread. */
-#ifndef TOPICS_PATTERNS_H
-#define TOPICS_PATTERNS_H
+#ifndef PATTERNS_H
+#define PATTERNS_H
 
 #include "core/topics.h"
 
@@ -11,21 +11,19 @@
  * they are on another cluster; NULL = there is no ledger. Warns of those whose outputs would have
  * names that are too long, and leaves them out. Does nothing without a pattern.
  * ERR_DECISION: they are too many. */
-MUST_CHECK bool topics_patterns_find(struct config *config, rd_kafka_t *admin,
-                                     struct ledger *ledger, const struct patience *patience,
-                                     struct err *err);
+MUST_CHECK bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
+                              const struct patience *patience, struct err *err);
 
 /* It is time to look: at the start, and then now and then between two batches. With --until-end
  * the first look is the only one. */
-bool topics_patterns_are_due(const struct topics *topics);
+bool patterns_are_due(const struct topics *topics);
 
 /* The same for a job, if that is due. Tells of topics that are new or gone. Waits as long as there
  * is no input at all; with --until-end for TOPIC_MISSING_MS at most: ERR_DECISION. */
-MUST_CHECK bool topics_patterns_look(struct topics *topics, struct err *err);
+MUST_CHECK bool patterns_look(struct topics *topics, struct err *err);
 
-/* Topics were found before, or looked for in vain: one that is found from now on is read from its
- * beginning. */
-MUST_CHECK bool topics_patterns_have_looked(const struct topics *topics, bool *have_out,
-                                            struct err *err);
+/* A job without inputs has looked for topics before, in vain: one that is found from now on is read
+ * from its beginning. */
+MUST_CHECK bool patterns_have_looked(const struct topics *topics, bool *have_out, struct err *err);
 
 #endif

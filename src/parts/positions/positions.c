@@ -1,6 +1,7 @@
 #include "parts/positions/positions.h"
 
 #include "config/config_tools.h"
+#include "core/topics_outputs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,7 +44,7 @@ bool positions_check_topics(const struct topics *topics, struct err *err)
         if (input == NULL) {
             continue;
         }
-        if (!topics_fills_alone(topics, definition, output->topic)) {
+        if (!topics_outputs_keep_apart(topics, definition, output->topic)) {
             return refuse_partitions(topics, output, input, err);
         }
         if (input->configured && input->compacted) {

@@ -29,7 +29,7 @@ enum {
     SMALL_SHARE = 100, /* it only looks whether a record comes: a 100th of the memory will do */
 };
 
-struct source_probe {
+struct slow_probe {
     rd_kafka_t *client;
     char *topic; /* owned: the reader that needed the probe may be freed first */
     int32_t partition;
@@ -40,15 +40,14 @@ struct source_probe {
     int64_t event_position;
 };
 
-struct source_probe *source_probe_new(const struct config *config, enum client_purpose purpose,
-                                      const char *topic, int32_t partition, int64_t from,
-                                      int64_t until)
+struct slow_probe *slow_probe_new(const struct config *config, enum client_purpose purpose,
+                                  const char *topic, int32_t partition, int64_t from, int64_t until)
 {
     struct client_options options = {
         .purpose = client_conf_side(purpose) == SIDE_INPUTS ? CLIENT_INPUT_LOG : CLIENT_OUTPUT,
         .partitions = SMALL_SHARE,
         .spare = true};
-    struct source_probe *probe = mem_zero(sizeof(*probe));
+    struct slow_probe *probe = mem_zero(sizeof(*probe));
     rd_kafka_topic_partition_list_t *list;
     struct err err;
 
@@ -69,7 +68,7 @@ struct source_probe *source_probe_new(const struct config *config, enum client_p
     return probe;
 }
 
-void source_probe_free(struct source_probe *probe)
+void slow_probe_free(struct slow_probe *probe)
 {
     if (probe == NULL) {
         return;
@@ -79,7 +78,7 @@ void source_probe_free(struct source_probe *probe)
     free(probe);
 }
 
-static enum source_probe_answer judge(struct source_probe *probe, const rd_kafka_message_t *message)
+static enum slow_probe_answer judge(struct slow_probe *probe, const rd_kafka_message_t *message)
 {
     if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         return message->offset >= probe->until ? PROBE_EMPTY : PROBE_RECORDS;
@@ -94,7 +93,7 @@ static enum source_probe_answer judge(struct source_probe *probe, const rd_kafka
 }
 
 /* Negative as long as no record was taken. */
-static int64_t position_of(const struct source_probe *probe)
+static int64_t position_of(const struct slow_probe *probe)
 {
     rd_kafka_topic_partition_list_t *list;
     int64_t position;
@@ -107,7 +106,7 @@ static int64_t position_of(const struct source_probe *probe)
     return position == probe->event_position ? -1 : position;
 }
 
-enum source_probe_answer source_probe_step(struct source_probe *probe)
+enum slow_probe_answer slow_probe_step(struct slow_probe *probe)
 {
     int64_t low = -1;
     int64_t high = -1;
@@ -115,7 +114,7 @@ enum source_probe_answer source_probe_step(struct source_probe *probe)
 
     for (int i = 0; i < EVENTS_MAX; i++) {
         rd_kafka_message_t *message = rd_kafka_consumer_poll(probe->client, 0);
-        enum source_probe_answer answer;
+        enum slow_probe_answer answer;
 
         if (message == NULL) {
             break;

@@ -15,7 +15,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "config/config_inputs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #include "parts/sql/batch_load.h"
 
 #include "kafka/record_headers.h"
-#include "parts/slow/reader_retry.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -49,11 +48,10 @@ static void note_size(struct load *load)
     load->is_full = load->bytes_max > 0 && records_size(load->records) >= load->bytes_max;
 }
 
-static bool take(struct load *load, size_t part, bool *moved, struct err *err)
+static bool take(struct load *load, size_t range, bool *moved, struct err *err)
 {
-    size_t range = load->reader->range_of[part];
     size_t count = 0;
-    bool ok = reader_take(load->reader, part, load->messages, TAKE_MAX, &count, moved, err);
+    bool ok = reader_take(load->reader, range, load->messages, TAKE_MAX, &count, moved, err);
 
     for (size_t i = 0; i < count; i++) {
         if (ok) {
@@ -71,20 +69,19 @@ static bool take(struct load *load, size_t part, bool *moved, struct err *err)
 static bool pass(struct load *load, bool *moved, bool *done_out, struct err *err)
 {
     struct reader *reader = load->reader;
-    size_t first =
-        reader->part_count == 0 ? 0 : (size_t)reader->active->plan.number % reader->part_count;
+    size_t first = reader->count == 0 ? 0 : (size_t)reader->active->plan.number % reader->count;
     size_t done = 0;
 
-    for (size_t i = 0; i < reader->part_count && !load->is_full; i++) {
-        size_t part = (first + i) % reader->part_count;
+    for (size_t i = 0; i < reader->count && !load->is_full; i++) {
+        size_t range = (first + i) % reader->count;
 
-        if (reader->done[part]) {
+        if (reader->readings[range].done) {
             done++;
-        } else if (!take(load, part, moved, err)) {
+        } else if (!take(load, range, moved, err)) {
             return false;
         }
     }
-    *done_out = done == reader->part_count;
+    *done_out = done == reader->count;
     return true;
 }
 
@@ -99,7 +96,7 @@ static bool read_all(struct load *load, struct err *err)
 
         /* Every message is destroyed, so replaced consumers can always end. */
         if (!pass(load, &moved, &done, err) || !loop_turn(loop, err) ||
-            !reader_retry_step(load->reader, true, &ended, err)) {
+            !reader_step(load->reader, true, &ended, err)) {
             return false;
         }
         if (done || load->is_full) {
@@ -116,13 +113,10 @@ static void note_positions(const struct reader *reader, int64_t *until_out, int3
     const struct batch *batch = &reader->active->plan;
 
     for (size_t i = 0; i < batch->range_count; i++) {
-        until_out[i] = batch->ranges[i].until;
-        epochs[i] = reader->epochs[i];
-    }
-    for (size_t part = 0; part < reader->part_count; part++) {
-        if (!reader->done[part]) {
-            until_out[reader->range_of[part]] = source_position(reader->source, part);
-        }
+        const struct source_reading *reading = &reader->readings[i];
+
+        until_out[i] = reading->next;
+        epochs[i] = reading->epoch;
     }
 }
 

@@ -2,9 +2,9 @@
 #ifndef BATCH_LOAD_H
 #define BATCH_LOAD_H
 
+#include "core/reader.h"
 #include "parts/sql/translator.h"
 #include "protocol/records.h"
-#include "core/reader.h"
 
 /* Reads of each range of the batch under way what lies at or above from[range], until that is all,
  * or bytes_max is reached (0 = never). `records` has what was read of it before, and is sorted

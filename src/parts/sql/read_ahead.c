@@ -13,10 +13,7 @@ enum { TAKE_MAX = 500 };
 
 void read_ahead_drop(struct read_ahead *ahead)
 {
-    definition_deinit(&ahead->definition);
-    free(ahead->ranges);
-    free(ahead->left);
-    free(ahead->is_done);
+    free(ahead->readings);
     records_deinit(&ahead->records);
     *ahead = (struct read_ahead){0};
 }
@@ -24,22 +21,20 @@ void read_ahead_drop(struct read_ahead *ahead)
 void read_ahead_begin(struct read_ahead *ahead, struct source *source,
                       struct translator *translator, const struct batch *batch, size_t bytes_max)
 {
-    size_t count = batch->range_count;
     struct read_ahead before = *ahead;
     struct err met_again;
 
     *ahead = (struct read_ahead){
         .translator = translator,
         .bytes_max = bytes_max,
-        .ranges = mem_array(count, sizeof(*ahead->ranges)),
-        .range_count = count,
-        .left = mem_array(count, sizeof(*ahead->left)),
-        .is_done = mem_array(count, sizeof(*ahead->is_done)),
+        .readings = mem_array(batch->range_count, sizeof(*ahead->readings)),
+        .count = batch->range_count,
     };
-    definition_copy(&batch->definition, &ahead->definition);
-    memcpy(ahead->ranges, batch->ranges, count * sizeof(*ahead->ranges));
-    memcpy(ahead->left, batch->ranges, count * sizeof(*ahead->left));
-    if (source_begin(source, &ahead->definition, ahead->ranges, count, &met_again)) {
+    for (size_t i = 0; i < ahead->count; i++) {
+        ahead->readings[i].range = batch->ranges[i];
+        ahead->done += batch->ranges[i].from >= batch->ranges[i].until ? 1 : 0;
+    }
+    if (source_begin(source, &batch->definition, ahead->readings, ahead->count, &met_again)) {
         ahead->source = source;
     }
     read_ahead_drop(&before);
@@ -48,11 +43,13 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source,
 /* False: the range can't be read on. */
 static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
 {
+    struct source_reading *reading = &ahead->readings[range];
+    int32_t epoch = reading->epoch;
     rd_kafka_message_t *messages[TAKE_MAX];
     struct source_taken taken;
     struct err met_again;
 
-    if (!source_take(ahead->source, range, messages, TAKE_MAX, &taken, &met_again)) {
+    if (!source_take(ahead->source, reading, messages, TAKE_MAX, &taken, &met_again)) {
         return false;
     }
     for (size_t i = 0; i < taken.count; i++) {
@@ -62,15 +59,12 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
         rd_kafka_message_destroy(messages[i]);
     }
     *count_out = taken.count;
-    ahead->left[range].from = taken.position;
-    if (!taken.stalled) {
-        ahead->left[range].leader_epoch = source_leader_epoch(ahead->source, range);
+    ahead->done += reading->done ? 1 : 0;
+    if (taken.empty_from >= 0) {
+        reading->next = taken.empty_from;
+        reading->epoch = epoch;
     }
-    if (taken.done) {
-        ahead->is_done[range] = true;
-        ahead->done++;
-    }
-    return taken.trouble == SOURCE_FINE && !taken.stalled && !ahead->lacks_schema;
+    return taken.trouble == SOURCE_FINE && taken.empty_from < 0 && !ahead->lacks_schema;
 }
 
 static bool is_full(const struct read_ahead *ahead)
@@ -80,16 +74,16 @@ static bool is_full(const struct read_ahead *ahead)
 
 bool read_ahead_is_enough(const struct read_ahead *ahead)
 {
-    return ahead->source != NULL && (is_full(ahead) || ahead->done == ahead->range_count);
+    return ahead->source != NULL && (is_full(ahead) || ahead->done == ahead->count);
 }
 
 bool read_ahead_step(struct read_ahead *ahead)
 {
-    for (size_t i = 0; ahead->source != NULL && i < ahead->range_count && !is_full(ahead); i++) {
-        size_t range = ahead->turn++ % ahead->range_count;
+    for (size_t i = 0; ahead->source != NULL && i < ahead->count && !is_full(ahead); i++) {
+        size_t range = ahead->turn++ % ahead->count;
         size_t count = 0;
 
-        if (!ahead->is_done[range] && !take(ahead, range, &count)) {
+        if (!ahead->readings[range].done && !take(ahead, range, &count)) {
             ahead->source = NULL;
         }
         if (count > 0) {
@@ -102,9 +96,9 @@ bool read_ahead_step(struct read_ahead *ahead)
 void read_ahead_take(struct read_ahead *ahead, int64_t *from, int32_t *epochs,
                      struct records *records_out)
 {
-    for (size_t i = 0; i < ahead->range_count; i++) {
-        from[i] = ahead->left[i].from;
-        epochs[i] = ahead->left[i].leader_epoch;
+    for (size_t i = 0; i < ahead->count; i++) {
+        from[i] = ahead->readings[i].next;
+        epochs[i] = ahead->readings[i].epoch;
     }
     *records_out = ahead->records;
     ahead->records = (struct records){0};

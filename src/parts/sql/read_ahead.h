@@ -6,10 +6,10 @@
 #ifndef READ_AHEAD_H
 #define READ_AHEAD_H
 
+#include "core/source.h"
 #include "parts/sql/translator.h"
 #include "protocol/batch.h"
 #include "protocol/records.h"
-#include "core/source.h"
 
 /* Zero at first. */
 struct read_ahead {
@@ -17,13 +17,10 @@ struct read_ahead {
     struct translator *translator; /* NULL = records stay as they are */
     size_t bytes_max;
     bool lacks_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
-    struct definition definition; /* this and `ranges` are the batch's; the source borrows them */
-    struct range *ranges;
-    size_t range_count;
-    struct range *left;     /* beside them: what wasn't read yet */
-    size_t done;            /* so many ranges are read */
-    bool *is_done;          /* beside them */
-    size_t turn;            /* the range that is asked next */
+    struct source_reading *readings; /* of the batch's ranges */
+    size_t count;
+    size_t done;            /* so many of them are */
+    size_t turn;            /* the one that is asked next */
     struct records records; /* not sorted */
 };
 

@@ -41,7 +41,7 @@ struct patience staging_patience(struct job *job)
     return (struct patience){.timeout_ms = -1, .stopped = is_stopped, .arg = &job->runtime.loop};
 }
 
-bool stage_open(struct job *job, struct err *err)
+bool sql_open(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     struct patience patience = staging_patience(job);
@@ -345,7 +345,7 @@ void staging_finish(struct staging *staging)
     staging_free(staging);
 }
 
-bool stage_batch(struct job *job, struct err *err)
+bool sql_stage(struct job *job, struct err *err)
 {
     if (job->staging == NULL) {
         job->staging = staging_new(job, &job->active);
@@ -358,7 +358,7 @@ bool stage_batch(struct job *job, struct err *err)
     return true;
 }
 
-void stage_close(struct job *job)
+void sql_close(struct job *job)
 {
     if (job->runtime.ledger != NULL) {
         ledger_rollback(job->runtime.ledger);

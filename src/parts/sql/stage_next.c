@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
-#include "kafka/client.h"
 #include "core/plan_limits.h"
+#include "kafka/client.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -32,7 +32,7 @@ static bool is_ahead(const struct job *job)
     return job->staging != NULL && job->staging->active == &job->next;
 }
 
-void stage_next_drop(struct job *job)
+void sql_drop_next(struct job *job)
 {
     if (is_ahead(job)) {
         ledger_rollback(job->runtime.ledger);
@@ -45,7 +45,7 @@ void stage_next_drop(struct job *job)
 
 /* ── plan and input ──────────────────────────────────────────────────────────────────────────── */
 
-void stage_next_plan(struct job *job)
+void sql_plan_next(struct job *job)
 {
     struct planner *planner = &job->planner;
     bool at_once = plan_limits_next_at_once(&job->runtime, job->active.plan.limited_by);
@@ -112,7 +112,7 @@ static void run(struct staging *staging)
     staging->ran_ms = wait_now_ms();
 }
 
-void stage_next_make_room(struct job *job)
+void sql_make_room(struct job *job)
 {
     if (is_ahead(job) && wait_now_ms() - job->staging->ran_ms >= OPEN_MS_MAX &&
         ledger_take_open(job->runtime.ledger)) {
@@ -129,7 +129,7 @@ static int wait_longer(struct staging *staging)
     return wait_ms;
 }
 
-int stage_next_step(struct job *job)
+int sql_work_ahead(struct job *job)
 {
     if (!is_ahead(job) || job->staging->is_tried || stop_requested(&job->runtime.loop.stop)) {
         return REST_MS;
@@ -139,7 +139,7 @@ int stage_next_step(struct job *job)
         return 0;
     }
     if (job->ahead.lacks_schema) {
-        stage_next_drop(job);
+        sql_drop_next(job);
         return REST_MS;
     }
     if (!read_ahead_is_enough(&job->ahead) || !client_can_hold_sending() ||
@@ -152,7 +152,7 @@ int stage_next_step(struct job *job)
 
 /* ── the batch before is settled ─────────────────────────────────────────────────────────────── */
 
-bool stage_next_joins(struct job *job)
+bool sql_joins(struct job *job)
 {
     return is_ahead(job) && !stop_requested(&job->runtime.loop.stop) &&
            ledger_take_open(job->runtime.ledger);
@@ -169,19 +169,19 @@ static void begin_now(struct job *job)
     }
 }
 
-bool stage_next_store(struct job *job, struct err *err)
+bool sql_store_next(struct job *job, struct err *err)
 {
     begin_now(job);
     return staging_store(job->staging, err);
 }
 
-void stage_next_begin(struct job *job, bool joined)
+void sql_begin_next(struct job *job, bool joined)
 {
     if (!is_ahead(job)) {
         return;
     }
     if (!joined && stop_requested(&job->runtime.loop.stop)) {
-        stage_next_drop(job);
+        sql_drop_next(job);
         return;
     }
     begin_now(job);

@@ -8,8 +8,9 @@
 #include "base/mem.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
+#include "core/topics_outputs.h"
 #include "kafka/route.h"
-#include "parts/held/topics_stuck.h"
+#include "parts/held/held.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -101,7 +102,7 @@ static bool put_unlooked(void *arg, struct err *err)
         struct output output = topics->outputs.items[i];
 
         output.place = 0; /* nothing is known of it */
-        ok = output.looked || output.stored >= 0 || topics_store_place(topics, &output, err);
+        ok = output.looked || output.stored >= 0 || topics_outputs_store_one(topics, &output, err);
     }
     return ok;
 }
@@ -127,7 +128,7 @@ bool staging_learn_topics(struct staging *staging, struct err *err)
     topics_name_outputs(&job->topics, &staging->unknown);
     config_list_deinit(&staging->unknown);
     while (!start_refresh(job, err)) {
-        if (!topics_hold_stuck(&job->topics, err)) {
+        if (!held_add(&job->topics, err)) {
             return refuse_topic(job, err);
         }
     }

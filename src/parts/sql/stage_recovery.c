@@ -9,14 +9,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "parts/sql/batch_load.h"
 #include "core/topics_inputs.h"
+#include "parts/sql/batch_load.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-bool stage_load_outbox(struct job *job, struct err *err)
+bool sql_load_outbox(struct job *job, struct err *err)
 {
     struct active_batch *active = &job->active;
     void *blob = NULL;
@@ -114,7 +114,7 @@ static int32_t *list_epochs(const struct job *job)
     return epochs;
 }
 
-bool stage_refill(struct job *job, struct err *err)
+bool sql_refill(struct job *job, struct err *err)
 {
     struct active_batch *active = &job->active;
     size_t count = active->plan.range_count;
@@ -128,7 +128,7 @@ bool stage_refill(struct job *job, struct err *err)
     if (active->records.count > 0 || active->complete) {
         return true;
     }
-    stage_next_drop(job); /* the source goes back */
+    sql_drop_next(job); /* the source goes back */
     for (size_t i = 0; i < active->outbox.count; i++) {
         struct outbox_record *record = &active->outbox.items[i];
 

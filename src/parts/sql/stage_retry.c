@@ -134,7 +134,7 @@ static bool translate(struct job *job, struct records *records, struct err *err)
     return ok;
 }
 
-bool stage_retry(struct job *job, struct err *err)
+bool sql_plan_retry(struct job *job, struct err *err)
 {
     struct retry *retry = mem_zero(sizeof(*retry));
     struct records records = {0};

@@ -2,10 +2,11 @@
 
 #include "base/log.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { EVERY_MS = 60000, RATE_TEXT_SIZE = 48, SQL_TEXT_SIZE = 160 };
+enum { EVERY_MS = 60000, BUSY_MS_MIN = 1000, RATE_TEXT_SIZE = 48, SQL_TEXT_SIZE = 160 };
 
 static void say_batch(enum log_level level, const struct active_batch *active,
                       const struct ledger_settlement *row)
@@ -79,4 +80,34 @@ void batch_log_end(struct batch_log *log, int64_t now_ms)
     if (log->first > 0) {
         say_sum(log, now_ms);
     }
+}
+
+/* Records and time of busy batches are added up until they span a session, judged, and begun
+ * anew. */
+bool session_pace_add(struct session_pace *pace, int64_t records, int64_t processing_ms,
+                      int64_t most, int64_t session_ms, double *rate_out)
+{
+    double rate;
+
+    assert(records >= 0 && most > 0 && session_ms > 0);
+    if (pace->told || records == 0) { /* none: only aborted or compacted ones were there */
+        return false;
+    }
+    if (processing_ms < BUSY_MS_MIN) {
+        pace->records = pace->ms = 0;
+        return false;
+    }
+    pace->records += records;
+    pace->ms += processing_ms;
+    if (pace->ms < session_ms) {
+        return false;
+    }
+    rate = (double)pace->records * 1000 / (double)pace->ms;
+    pace->records = pace->ms = 0;
+    if (rate * (double)session_ms > (double)most * 1000) {
+        return false;
+    }
+    pace->told = true;
+    *rate_out = rate;
+    return true;
 }

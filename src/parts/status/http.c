@@ -9,9 +9,10 @@
 #include "config/config_address.h"
 #include "http_page.h"
 #include "ledger/ledger_status.h"
-#include "parts/status/http_library.h"
 
+#include <dlfcn.h>
 #include <errno.h>
+#include <microhttpd.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <signal.h>
@@ -29,6 +30,46 @@ enum {
     ALIVE_MS_MAX = 60000, /* as WatchdogSec of the systemd unit */
     STATE_SIZE = 1024,
 };
+
+/* ---- the library ---- */
+
+/* What we call of libmicrohttpd. */
+struct http_library {
+    __typeof__(&MHD_start_daemon) start_daemon;
+    __typeof__(&MHD_stop_daemon) stop_daemon;
+    __typeof__(&MHD_create_response_from_buffer) create_response_from_buffer;
+    __typeof__(&MHD_add_response_header) add_response_header;
+    __typeof__(&MHD_queue_response) queue_response;
+    __typeof__(&MHD_destroy_response) destroy_response;
+};
+
+/* `function_out` points to a pointer to a function. */
+static bool http_library_find(void *file, const char *name, void *function_out)
+{
+    void *found = dlsym(file, name);
+
+    memcpy(function_out, &found, sizeof(found));
+    return found != NULL;
+}
+
+/* Loaded only when http.listen is set: it brings GnuTLS and seven other libraries into the process,
+ * 2.8 MiB that nobody else shall pay. It stays until the process ends. */
+static bool http_library_load(struct http_library *library, struct err *err)
+{
+    void *file = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL);
+
+    return (file != NULL && http_library_find(file, "MHD_start_daemon", &library->start_daemon) &&
+            http_library_find(file, "MHD_stop_daemon", &library->stop_daemon) &&
+            http_library_find(file, "MHD_create_response_from_buffer",
+                              &library->create_response_from_buffer) &&
+            http_library_find(file, "MHD_add_response_header", &library->add_response_header) &&
+            http_library_find(file, "MHD_queue_response", &library->queue_response) &&
+            http_library_find(file, "MHD_destroy_response", &library->destroy_response)) ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "http.listen needs libmicrohttpd: install the Debian package "
+                   "libmicrohttpd12, or remove the setting (%s)",
+                   dlerror());
+}
 
 struct http {
     pthread_mutex_t lock;
@@ -179,9 +220,9 @@ static enum MHD_Result refuse_method(const struct http *http, struct MHD_Connect
 
 /* The library calls it when it has a request's headers. An answer at that moment ends the
  * connection, and a body isn't read. */
-static enum MHD_Result serve(void *arg, struct MHD_Connection *connection, const char *path,
-                             const char *method, const char *version, const char *body,
-                             size_t *body_size, void **request)
+static enum MHD_Result http_serve(void *arg, struct MHD_Connection *connection, const char *path,
+                                  const char *method, const char *version, const char *body,
+                                  size_t *body_size, void **request)
 {
     struct http *http = arg;
 
@@ -228,7 +269,7 @@ static bool listen_at(const char *text, int *fd_out, struct err *err)
 }
 
 /* The thread blocks all signals: they are for the main thread. */
-static struct MHD_Daemon *start(struct http *http, int fd)
+static struct MHD_Daemon *http_start(struct http *http, int fd)
 {
     struct MHD_Daemon *server;
     sigset_t all;
@@ -237,8 +278,8 @@ static struct MHD_Daemon *start(struct http *http, int fd)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     server = http->library.start_daemon(
-        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_AUTO | MHD_USE_ITC, 0, NULL, NULL, serve, http,
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX,
+        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_AUTO | MHD_USE_ITC, 0, NULL, NULL, http_serve,
+        http, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)TIMEOUT_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)CONNECTION_BYTES, MHD_OPTION_THREAD_STACK_SIZE, (size_t)STACK_BYTES,
         MHD_OPTION_END);
@@ -278,7 +319,7 @@ bool http_open(const char *address, const char *ledger, struct http **http_out, 
         err_wrap(err, "http.listen = %s: no thread for the server", address);
         goto failed;
     }
-    http->server = start(http, fd);
+    http->server = http_start(http, fd);
     if (http->server == NULL) {
         err_set(err, ERR_FAILED, errno, "http.listen = %s: no server could be started", address);
         goto failed;

@@ -1,4 +1,4 @@
-/* How far the job is behind, also while it makes no plan.
+/* How far the job is behind, also while it makes no plan, and which records it can't read yet.
  *
  * A plan asks where its inputs end, and that is mostly enough. It isn't
  *   - while something keeps the job from planning: outputs that are away, a full disk, long SQL;
@@ -6,13 +6,21 @@
  *   - with isolation.level=read_committed: a plan asks for the last stable offset, and records may
  *     wait behind it for the end of a transaction.
  *
- * What goes wrong here is of no consequence: the job meets it itself, and tells. */
+ * What goes wrong here is of no consequence: the job meets it itself, and tells.
+ *
+ * With isolation.level=read_committed an input ends, for the job, where its oldest open transaction
+ * begins. So a transaction that never ends looks as if nothing came any more. What was in the log a
+ * minute ago and still can't be read waits for such a transaction. */
 #include "parts/status/input_lag.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "config/config_list.h"
-#include "core/topics_there.h"
+#include "config/config_tools.h"
+#include "core/plan_ends.h"
+#include "core/topics.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,27 +28,29 @@ enum {
     LOOK_MS = 10000,        /* so old may the ends be while no plan asks for them, */
     LOOK_STABLE_MS = 60000, /* … and while plans ask for the last stable offsets */
     NOTE_MS = 10000,        /* the ledger gets them so often */
+    WAITING_MS = 60000,     /* records that have waited so long are told of */
 };
 
-static bool is_due(const struct planner *planner, int64_t now_ms)
+static bool lag_is_due(const struct input_lag *lag, const struct planner *planner, int64_t now_ms)
 {
-    bool left_out = planner->topics->missing.count > 0; /* plans say nothing of these */
-    int64_t age_ms = left_out || now_ms - planner->ends_ms >= LOOK_MS ? LOOK_MS : LOOK_STABLE_MS;
+    bool left_out = planner->topics->left_out.count > 0; /* plans say nothing of these */
+    int64_t age_ms =
+        left_out || now_ms - planner->ends.asked_ms >= LOOK_MS ? LOOK_MS : LOOK_STABLE_MS;
 
     return now_ms - planner->runtime->clock_began_ms >= age_ms &&
-           now_ms - planner->lag.asked_ms >= age_ms &&
+           now_ms - lag->asked_ms >= age_ms &&
            (left_out || now_ms - planner->log_ends_ms >= age_ms);
 }
 
 /* Every partition that is ours, of the topics in the settings. The names are copies: the topics'
  * list may be made anew before the answer comes. */
-static void list_partitions(const struct topics *topics, struct lag_look *look)
+static void list_partitions(const struct topics *topics, struct input_lag *lag)
 {
     bool is_open = topics->metadata.known[SIDE_INPUTS] != NULL; /* a start may wait before that */
     const char *topic = "";
     char *name = NULL; /* NULL = the settings don't have the topic any more */
 
-    look->items = mem_array(topics->inputs.count, sizeof(*look->items));
+    lag->items = mem_array(topics->inputs.count, sizeof(*lag->items));
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
@@ -48,63 +58,47 @@ static void list_partitions(const struct topics *topics, struct lag_look *look)
             topic = input->topic;
             name = config_list_has(&topics->config->input_topics, topic) ? mem_text(topic) : NULL;
             if (name != NULL) {
-                config_list_add(&look->names, name);
+                config_list_add(&lag->names, name);
             }
         }
-        if (name != NULL && (!is_open || !topics_is_gone(topics, input)) &&
+        if (name != NULL && (!is_open || topics_has_input(topics, input)) &&
             shards_state(&topics->shards, topic, input->partition) == SHARD_OURS) {
-            look->items[look->count++] =
+            lag->items[lag->count++] =
                 (struct listed_offset){.topic = name, .partition = input->partition};
         }
     }
 }
 
-void input_lag_forget(struct planner *planner)
+static void lag_forget_question(struct input_lag *lag)
 {
-    struct lag_look *look = &planner->lag;
-
-    list_offsets_free(look->question);
-    look->question = NULL;
-    free(look->items);
-    look->items = NULL;
-    look->count = 0;
-    config_list_deinit(&look->names);
+    list_offsets_free(lag->question);
+    lag->question = NULL;
+    free(lag->items);
+    lag->items = NULL;
+    lag->count = 0;
+    config_list_deinit(&lag->names);
 }
 
-static void ask(struct planner *planner, int64_t now_ms)
-{
-    struct lag_look *look = &planner->lag;
-
-    look->asked_ms = now_ms;
-    list_partitions(planner->topics, look);
-    look->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS], OFFSET_LOG_END,
-                                      look->items, look->count);
-}
-
-static void take_answer(struct planner *planner)
+static void lag_take_answer(struct input_lag *lag, struct planner *planner)
 {
     struct ledger_inputs *inputs = &planner->topics->inputs;
-    struct lag_look *look = &planner->lag;
     bool done = false;
-    struct err ignored;
+    struct err ignored; /* brokers are away */
+    bool ok = list_offsets_wait(lag->question, 0, &done, &ignored);
 
-    if (!list_offsets_wait(look->question, 0, &done, &ignored)) {
-        input_lag_forget(planner); /* brokers are away */
+    if (ok && !done) {
         return;
     }
-    if (!done) {
-        return;
-    }
-    for (size_t i = 0; i < look->count; i++) {
-        const struct listed_offset *end = &look->items[i];
+    for (size_t i = 0; ok && i < lag->count; i++) {
+        const struct listed_offset *end = &lag->items[i];
         int64_t input = ledger_inputs_find(inputs, end->topic, end->partition);
 
         if (input >= 0 && end->error == RD_KAFKA_RESP_ERR_NO_ERROR) {
             inputs->items[input].end_offset = end->offset;
-            planner->log_ends_ms = look->asked_ms;
+            planner->log_ends_ms = lag->asked_ms;
         }
     }
-    input_lag_forget(planner);
+    lag_forget_question(lag);
 }
 
 static bool is_behind(const struct ledger_inputs *inputs)
@@ -117,19 +111,111 @@ static bool is_behind(const struct ledger_inputs *inputs)
     return false;
 }
 
-void input_lag_turn(struct planner *planner)
+void input_lag_turn(struct input_lag *lag, struct planner *planner)
 {
     const struct runtime *runtime = planner->runtime;
+    struct ledger_inputs *inputs = &planner->topics->inputs;
     int64_t now_ms = clock_now_ms(&runtime->clock);
 
-    if (planner->lag.question != NULL) {
-        take_answer(planner);
-    } else if (is_due(planner, now_ms)) {
-        ask(planner, now_ms);
+    if (lag->question != NULL) {
+        lag_take_answer(lag, planner);
+    } else if (lag_is_due(lag, planner, now_ms)) {
+        lag->asked_ms = now_ms;
+        list_partitions(planner->topics, lag);
+        lag->question =
+            list_offsets_ask(runtime->admin[SIDE_INPUTS], OFFSET_LOG_END, lag->items, lag->count);
     }
-    if (planner->log_ends_ms > planner->lag.noted_ms && now_ms - planner->lag.noted_ms >= NOTE_MS &&
-        (!is_behind(&planner->topics->inputs) ||
-         ledger_note_ends(runtime->ledger, &planner->topics->inputs, now_ms))) {
-        planner->lag.noted_ms = now_ms;
+    if (planner->log_ends_ms > lag->noted_ms && now_ms - lag->noted_ms >= NOTE_MS &&
+        (!is_behind(inputs) || ledger_note_ends(runtime->ledger, inputs, now_ms))) {
+        lag->noted_ms = now_ms;
     }
+}
+
+void input_lag_deinit(struct input_lag *lag)
+{
+    lag_forget_question(lag);
+    free(lag->written);
+    *lag = (struct input_lag){0};
+}
+
+/* ---- open transactions ---- */
+
+/* Have both ends been asked since the last look? Only then they can be compared with it. */
+static bool waiting_is_due(const struct input_lag *lag, const struct planner *planner,
+                           int64_t now_ms)
+{
+    return planner->runtime->config->isolation == ISOLATION_READ_COMMITTED &&
+           now_ms - lag->looked_ms >= WAITING_MS && planner->ends.asked_ms > lag->looked_ms &&
+           planner->log_ends_ms > lag->looked_ms && plan_ends_known(planner);
+}
+
+/* True: records have begun to wait. `stable`: the last stable offset. */
+static bool has_begun_to_wait(int64_t stable, struct written *written, int64_t log_end)
+{
+    bool waits = stable < written->until;
+    bool is_new = waits && !written->told;
+
+    if (!waits) {
+        written->until = log_end;
+    }
+    written->told = waits;
+    return is_new;
+}
+
+static void warn_of_waiting(const struct config *config, const struct ledger_input *input,
+                            int64_t stable, size_t others)
+{
+    char *advice =
+        config_tools_transaction(config, SIDE_INPUTS, input->topic, input->partition, stable);
+    char *more = others > 0 ? mem_print(", as in %zu other input partitions", others) : NULL;
+
+    log_warning("input '%s'[%" PRId32 "]: a transaction is open at offset %" PRId64 ", and %" PRId64
+                " offsets wait for its end (isolation.level=read_committed)%s; %s",
+                input->topic, input->partition, stable, input->end_offset - stable,
+                more != NULL ? more : "", advice);
+    free(more);
+    free(advice);
+}
+
+void input_lag_warn(struct input_lag *lag, const struct planner *planner)
+{
+    const struct topics *topics = planner->topics;
+    int64_t now_ms = clock_now_ms(&planner->runtime->clock);
+    const struct ledger_input *first = NULL;
+    int64_t first_stable = 0;
+    size_t waiting = 0;
+    size_t at = 0;
+
+    if (!waiting_is_due(lag, planner, now_ms)) {
+        return;
+    }
+    lag->looked_ms = now_ms;
+    if (lag->written_count != topics->inputs.count) {
+        free(lag->written);
+        lag->written_count = topics->inputs.count;
+        lag->written = mem_array(lag->written_count, sizeof(*lag->written));
+    }
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+        int64_t stable = planner->ends.items[at++].offset;
+
+        if (has_begun_to_wait(stable, &lag->written[i], input->end_offset) && waiting++ == 0) {
+            first = input;
+            first_stable = stable;
+        }
+    }
+    if (first != NULL) {
+        warn_of_waiting(planner->runtime->config, first, first_stable, waiting - 1);
+    }
+}
+
+size_t input_lag_waiting(const struct input_lag *lag, const struct topics *topics)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < lag->written_count; i++) {
+        count += lag->written[i].told &&
+                 topics_reads_input(topics, &topics->definition, &topics->inputs.items[i]);
+    }
+    return count;
 }

@@ -1,15 +1,18 @@
 /* What a running job tells others.
  *
  * A sign of life is given by whatever looks around: every turn of the loop, and every wait for a
- * broker or a lock in it. Metrics are written after each batch (a burst of small ones shares a
- * file), and every few seconds, so that an old file means a process that is gone or hangs. */
+ * broker or a lock in it. Metrics are written after each batch; a burst of small ones shares a
+ * file. They are also written every few seconds: so an old file means a process that is gone or
+ * hangs. */
 #include "parts/status/status.h"
 
-#include "kafka/client.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "parts/status/metrics.h"
 #include "base/wait.h"
+#include "core/keeper.h"
+#include "core/topics.h"
+#include "parts/status/metrics.h"
+#include "parts/status/status_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,106 +27,129 @@ enum {
     WORK_SIZE = 200,
 };
 
+/* Records of the batch under way, with what recovery found. */
+static int64_t acknowledged(const struct job *job)
+{
+    return job->active.phase != PHASE_DELIVERING
+               ? 0
+               : job->active.found_delivered +
+                     (int64_t)(job->delivery.sent - producer_in_flight(job->delivery.producer));
+}
+
+/* The last batch whose mark is in the group, 0 = none. */
+static int64_t marked(const struct job *job)
+{
+    return job->mark.writer == NULL ? 0 : group_offsets_written(job->mark.writer);
+}
+
+static int64_t wal_bytes(const struct job *job)
+{
+    return job->runtime.ledger == NULL ? 0 : ledger_wal_bytes(job->runtime.ledger);
+}
+
+/* What was last seen of a partition that another process reads now would look like a backlog. */
+static void forget_ends_of_others(struct topics *topics)
+{
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        struct ledger_input *input = &topics->inputs.items[i];
+
+        if (shards_state(&topics->shards, input->topic, input->partition) != SHARD_OURS) {
+            input->end_offset = -1;
+        }
+    }
+}
+
 /* ---- one line for people ---- */
 
 /* How many offsets are left to be settled, as far as is known. */
-static int64_t behind(const struct status_snapshot *snapshot)
+static int64_t behind(const struct ledger_inputs *inputs)
 {
     int64_t sum = 0;
 
-    for (size_t i = 0; i < snapshot->input_count; i++) {
-        const struct ledger_input *input = &snapshot->inputs[i];
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct ledger_input *input = &inputs->items[i];
 
         sum += input->end_offset > input->next_offset ? input->end_offset - input->next_offset : 0;
     }
     return sum;
 }
 
-static void describe_batch(const struct status *status, const struct status_snapshot *snapshot,
-                           char *text, size_t size)
+static void describe_batch(const struct job *job, char *text, size_t size)
 {
-    const struct active_batch *active = status->active;
+    const struct active_batch *active = &job->active;
     int used =
         snprintf(text, size, "batch %" PRId64 " (%" PRId64 " offsets) is %s", active->plan.number,
                  batch_planned(&active->plan), active_batch_phase_name(active->phase));
 
     if (active->phase == PHASE_DELIVERING) {
         snprintf(text + used, size - (size_t)used, ", %" PRId64 " records acknowledged",
-                 snapshot->acknowledged);
+                 acknowledged(job));
     }
 }
 
-static void describe_idle(const struct status *status, const struct status_snapshot *snapshot,
-                          char *text, size_t size)
+static void describe_idle(const struct job *job, char *text, size_t size)
 {
-    int used =
-        snprintf(text, size, "settled up to batch %" PRId64, status->runtime->identity->settled);
+    int64_t settled = job->runtime.identity->settled;
+    int64_t records = behind(&job->topics.inputs);
 
-    if (snapshot->ends_known) {
-        const int64_t records = behind(snapshot);
-
-        snprintf(text + used, size - (size_t)used, ", %" PRId64 " record%s behind", records,
-                 records == 1 ? "" : "s");
+    if (job->planner.ends.asked_ms > 0 || job->planner.log_ends_ms > 0) {
+        snprintf(text, size, "settled up to batch %" PRId64 ", %" PRId64 " record%s behind",
+                 settled, records, records == 1 ? "" : "s");
     } else {
-        snprintf(text + used, size - (size_t)used, ", how far behind isn't known yet");
+        snprintf(text, size, "settled up to batch %" PRId64 ", how far behind isn't known yet",
+                 settled);
     }
 }
 
-static void describe(const struct status *status, const struct status_snapshot *snapshot,
-                     char text[SD_NOTIFY_STATUS_SIZE])
+static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SIZE])
 {
-    const char *mood = stop_requested(&status->runtime->loop.stop) ? "stopping; "
-                       : status->started                           ? ""
-                                                                   : "starting; ";
+    const char *trouble = job->status->trouble.text;
+    const char *mood = stop_requested(&job->runtime.loop.stop) ? "stopping; "
+                       : job->status->started                  ? ""
+                                                               : "starting; ";
     char work[WORK_SIZE];
 
-    if (status->active->phase == PHASE_IDLE) {
-        describe_idle(status, snapshot, work, sizeof(work));
+    if (job->active.phase == PHASE_IDLE) {
+        describe_idle(job, work, sizeof(work));
     } else {
-        describe_batch(status, snapshot, work, sizeof(work));
+        describe_batch(job, work, sizeof(work));
     }
-    snprintf(text, SD_NOTIFY_STATUS_SIZE, "%s%s%s%s", mood, work,
-             snapshot->trouble[0] != '\0' ? "; " : "", snapshot->trouble);
+    snprintf(text, SD_NOTIFY_STATUS_SIZE, "%s%s%s%s", mood, work, trouble[0] != '\0' ? "; " : "",
+             trouble);
     text[err_fit(text, SD_NOTIFY_STATUS_SIZE)] = '\0';
 }
 
-/* To whoever shows the state: the service manager, http.listen, and readers of the ledger. */
-static void tell(struct status *status)
+static void look_at_job(struct job *job)
 {
-    const struct runtime *runtime = status->runtime;
-    struct status_snapshot snapshot;
+    forget_ends_of_others(&job->topics);
+    trouble_watch(job);
+    trouble_find(job, &job->status->trouble);
+}
+
+/* To whoever shows the state: the service manager, http.listen, and readers of the ledger. */
+static void tell_state(struct job *job)
+{
+    struct status *status = job->status;
+    const struct runtime *runtime = &job->runtime;
+    const struct trouble *trouble = &status->trouble;
     char text[SD_NOTIFY_STATUS_SIZE];
 
     status->told_ms = wait_now_ms();
-    status->fill(status->arg, &snapshot);
-    describe(status, &snapshot, text);
+    look_at_job(job);
+    status_describe(job, text);
     sd_notify_status(&status->notify, text);
     if (status->http != NULL) {
-        http_state(status->http, status->started && !snapshot.held_up, text);
+        http_state(status->http, status->started && !trouble->held_up, text);
     }
-    status->held_up = snapshot.held_up;
-    if (snapshot.held_up) {
-        memcpy(status->held_by, snapshot.trouble, sizeof(status->held_by));
+    if (trouble->held_up) {
+        memcpy(status->held_by, trouble->text, sizeof(status->held_by));
         status->held_wall_ms =
             status->held_wall_ms > 0 ? status->held_wall_ms : clock_wall_ms(&runtime->clock);
     }
-    if (runtime->ledger != NULL && strcmp(status->trouble, snapshot.trouble) != 0) {
-        memcpy(status->trouble, snapshot.trouble, sizeof(status->trouble));
-        ledger_tell_trouble(runtime->ledger, status->trouble);
+    if (runtime->ledger != NULL && strcmp(status->in_lock, trouble->text) != 0) {
+        memcpy(status->in_lock, trouble->text, sizeof(status->in_lock));
+        ledger_tell_trouble(runtime->ledger, trouble->text);
     }
-}
-
-static void step_state(struct status *status)
-{
-    struct sd_notify *notify = &status->notify;
-
-    if (wait_now_ms() - status->told_ms >= TELL_MS) {
-        tell(status);
-    }
-    if (stop_requested(&status->runtime->loop.stop) && notify->phase != SD_NOTIFY_STOPPING) {
-        sd_notify_stopping(notify, wait_now_ms());
-    }
-    sd_notify_step(notify, wait_now_ms());
 }
 
 /* ---- metrics ---- */
@@ -136,15 +162,16 @@ static void complain(struct status *status, const struct err *err)
     }
 }
 
-static void write_metrics(struct status *status, bool up, int exit_code)
+static void write_metrics(struct job *job, bool up, int exit_code)
 {
-    const struct runtime *runtime = status->runtime;
-    struct status_snapshot snapshot;
+    struct status *status = job->status;
+    const struct runtime *runtime = &job->runtime;
+    bool idle = job->active.phase == PHASE_IDLE;
     struct metrics metrics;
     struct err err;
     char *text;
 
-    status->fill(status->arg, &snapshot);
+    look_at_job(job);
     metrics = (struct metrics){
         .job = runtime->config->job_name,
         .version = ONCESINK_VERSION,
@@ -154,18 +181,21 @@ static void write_metrics(struct status *status, bool up, int exit_code)
         .start_wall_ms = status->start_wall_ms,
         .up = up,
         .exit_code = exit_code,
-        .in_doubt = status->active->phase != PHASE_IDLE,
-        .planned = status->active->phase == PHASE_IDLE ? 0 : batch_planned(&status->active->plan),
-        .acknowledged = snapshot.acknowledged,
-        .in_flight = (int64_t)snapshot.in_flight,
+        .in_doubt = !idle,
+        .planned = idle ? 0 : batch_planned(&job->active.plan),
+        .acknowledged = acknowledged(job),
+        .in_flight = (int64_t)producer_in_flight(job->delivery.producer),
         .settled = runtime->identity->settled,
-        .mark = snapshot.marked,
-        .wal_bytes = runtime->ledger == NULL ? 0 : ledger_wal_bytes(runtime->ledger),
-        .missing_inputs = (int64_t)snapshot.missing_inputs,
-        .held_up = snapshot.held_up,
+        /* A transaction brings its mark with it. */
+        .mark = job->topics.keeper == NULL || job->topics.keeper->marks_later
+                    ? marked(job)
+                    : runtime->identity->settled,
+        .wal_bytes = wal_bytes(job),
+        .missing_inputs = (int64_t)job->topics.left_out.count,
+        .held_up = status->trouble.held_up,
         .figures = status->figures,
-        .inputs = snapshot.inputs,
-        .input_count = snapshot.input_count,
+        .inputs = job->topics.inputs.items,
+        .input_count = job->topics.inputs.count,
     };
     text = metrics_text(&metrics);
     if (status->http != NULL) {
@@ -183,31 +213,14 @@ static void write_metrics(struct status *status, bool up, int exit_code)
     status->due = false;
 }
 
-/* What held the job up is over: an event keeps it, with the time when it began. */
-static void note_hold(struct status *status)
-{
-    const struct runtime *runtime = status->runtime;
-    int64_t held_ms = clock_wall_ms(&runtime->clock) - status->held_wall_ms;
-    struct err err;
-
-    if (status->held_up || status->held_wall_ms == 0) {
-        return;
-    }
-    if (held_ms >= HELD_MS_MIN &&
-        !ledger_event(runtime->ledger, EVENT_HELD_UP, 0, status->held_wall_ms, &err,
-                      "for %" PRId64 " s: %s", held_ms / 1000, status->held_by)) {
-        complain(status, &err);
-    }
-    status->held_wall_ms = 0;
-}
-
-static void count(struct status *status)
+static void count_and_write(struct job *job, bool up, int exit_code)
 {
     struct err err;
 
-    if (!ledger_figures(status->runtime->ledger, &status->figures, &err)) {
-        complain(status, &err);
+    if (!ledger_figures(job->runtime.ledger, &job->status->figures, &err)) {
+        complain(job->status, &err);
     }
+    write_metrics(job, up, exit_code);
 }
 
 static bool wants_metrics(const struct status *status, int64_t age_ms)
@@ -216,73 +229,168 @@ static bool wants_metrics(const struct status *status, int64_t age_ms)
            wait_now_ms() - status->written_ms >= age_ms;
 }
 
+/* ---- events and the log ---- */
+
+/* What held the job up is over: an event keeps it, with the time when it began. */
+static void note_hold(struct job *job)
+{
+    struct status *status = job->status;
+    int64_t held_ms = clock_wall_ms(&job->runtime.clock) - status->held_wall_ms;
+    struct err err;
+
+    if (status->trouble.held_up || status->held_wall_ms == 0) {
+        return;
+    }
+    if (held_ms >= HELD_MS_MIN &&
+        !ledger_event(job->runtime.ledger, EVENT_HELD_UP, 0, status->held_wall_ms, &err,
+                      "for %" PRId64 " s: %s", held_ms / 1000, status->held_by)) {
+        complain(status, &err);
+    }
+    status->held_wall_ms = 0;
+}
+
+/* One relation of the time settings shows only while the job runs. */
+static void warn_of_pace(struct job *job, const struct ledger_settlement *row)
+{
+    const struct config *config = job->runtime.config;
+    double rate;
+
+    if (!config->warn_of_pace || row->recovered ||
+        !session_pace_add(&job->status->pace, row->records, row->processing_ms,
+                          config->fetch_max_records, config->session_timeout_ms, &rate)) {
+        return;
+    }
+    log_warning("fetch.max.records = %" PRId64 " records take %.0f ms at the %.0f records/s of the "
+                "last batches, which should be below session.timeout.ms = %" PRId64 "; going on",
+                config->fetch_max_records, (double)config->fetch_max_records * 1000 / rate, rate,
+                config->session_timeout_ms);
+}
+
+void status_log(const struct job *job)
+{
+    const struct ledger_identity *identity = job->runtime.identity;
+
+    log_notice("state: %s, batch %" PRId64 ", settled %" PRId64 ", in flight %" PRIu64
+               ", acknowledged %" PRId64 ", mark %" PRId64 ", WAL %" PRId64 " bytes",
+               active_batch_phase_name(job->active.phase), identity->batch, identity->settled,
+               producer_in_flight(job->delivery.producer), acknowledged(job), marked(job),
+               wal_bytes(job));
+}
+
 /* ---- a process's life ---- */
 
-void status_open(struct status *status)
+void status_open(struct job *job)
 {
-    const char *path = status->runtime->config->metrics_file;
+    const char *path = job->runtime.config->metrics_file;
+    struct status *status = mem_zero(sizeof(*status));
 
+    job->status = status;
     status->metrics_path = path != NULL && path[0] != '\0' ? path : NULL;
-    status->start_wall_ms = clock_wall_ms(&status->runtime->clock);
+    status->start_wall_ms = clock_wall_ms(&job->runtime.clock);
     sd_notify_open(&status->notify);
 }
 
-bool status_listen(struct status *status, struct err *err)
+bool status_listen(struct job *job, struct err *err)
 {
-    const struct config *config = status->runtime->config;
+    const struct config *config = job->runtime.config;
 
     return config->http_listen == NULL ||
-           http_open(config->http_listen, config->ledger_path, &status->http, err);
+           http_open(config->http_listen, config->ledger_path, &job->status->http, err);
 }
 
-void status_ready(struct status *status)
+void status_ready(struct job *job)
 {
-    tell(status);
+    struct status *status = job->status;
+
+    if (status->ready) {
+        return;
+    }
+    status->ready = true;
+    tell_state(job);
     if (status->notify.phase == SD_NOTIFY_STARTING) { /* a stop may have come first */
         sd_notify_ready(&status->notify, wait_now_ms());
     }
     if (wants_metrics(status, 0)) {
-        count(status);
-        write_metrics(status, true, 0);
+        count_and_write(job, true, 0);
     }
 }
 
-void status_started(struct status *status)
+void status_started(struct job *job)
 {
-    status->started = true;
-    status->turned_ms = wait_now_ms();
-    tell(status);
+    job->status->started = true;
+    job->status->turned_ms = wait_now_ms();
+    tell_state(job);
 }
 
-void status_alive(struct status *status)
+/* What needs neither the ledger nor the loop's turn. */
+static void step_state(struct job *job)
 {
-    step_state(status);
-    if (status->written_ms > 0 && wants_metrics(status, METRICS_MS)) {
-        write_metrics(status, true, 0); /* the figures are those of before */
+    struct status *status = job->status;
+
+    if (job->runtime.admin[SIDE_INPUTS] != NULL) {
+        input_lag_turn(&status->lag, &job->planner);
+    }
+    if (wait_now_ms() - status->told_ms >= TELL_MS) {
+        tell_state(job);
+    }
+    if (stop_requested(&job->runtime.loop.stop) && status->notify.phase != SD_NOTIFY_STOPPING) {
+        sd_notify_stopping(&status->notify, wait_now_ms());
+    }
+    sd_notify_step(&status->notify, wait_now_ms());
+}
+
+void status_alive(struct job *job)
+{
+    if (job->status == NULL) {
+        return; /* the job's parts end */
+    }
+    step_state(job);
+    if (job->status->written_ms > 0 && wants_metrics(job->status, METRICS_MS)) {
+        write_metrics(job, true, 0); /* the figures are those of before */
     }
 }
 
-void status_turn(struct status *status)
+void status_turn(struct job *job)
 {
+    struct status *status = job->status;
+
+    if (status == NULL) {
+        return; /* the job's parts end */
+    }
     status->turned_ms = wait_now_ms();
-    step_state(status);
-    note_hold(status);
+    step_state(job);
+    trouble_log(job);
+    note_hold(job);
     if (wants_metrics(status, status->due ? METRICS_MS_MIN : METRICS_MS)) {
-        count(status);
-        write_metrics(status, true, 0);
+        count_and_write(job, true, 0);
     }
+    batch_log_turn(&status->log, &job->active, acknowledged(job),
+                   clock_now_ms(&job->runtime.clock));
 }
 
-void status_settled(struct status *status)
+void status_idle(struct job *job)
 {
-    status->due = true;
-    status_turn(status);
+    input_lag_warn(&job->status->lag, &job->planner);
 }
 
-void status_ended(struct status *status, bool ok, const struct err *err)
+void status_settled(struct job *job, const struct ledger_settlement *row)
 {
+    batch_log_settled(&job->status->log, &job->active, row, clock_now_ms(&job->runtime.clock));
+    warn_of_pace(job, row);
+    job->status->due = true;
+    status_turn(job);
+}
+
+void status_ended(struct job *job, bool ok, const struct err *err)
+{
+    struct status *status = job->status;
     struct sd_notify *notify = &status->notify;
 
+    batch_log_end(&status->log, clock_now_ms(&job->runtime.clock));
+    if (ok) {
+        log_notice("stopped: everything is settled up to batch %" PRId64,
+                   job->runtime.identity->settled);
+    }
     sd_notify_status(notify, ok ? "stopped: everything is settled" : err->text);
     if (notify->phase != SD_NOTIFY_STOPPING) {
         sd_notify_stopping(notify, wait_now_ms());
@@ -290,14 +398,16 @@ void status_ended(struct status *status, bool ok, const struct err *err)
     sd_notify_close(notify);
     http_close(status->http);
     status->http = NULL;
-    status->told_ms = INT64_MAX; /* never again: the job's parts end now */
-    if (status->metrics_path == NULL || status->written_ms == 0) {
-        return; /* a file that is there may be the ledger's owner's */
+    /* A file that was there before is that of the ledger's owner. That of a process that ends in
+     * order is removed: nobody is to be called because of it. */
+    if (status->metrics_path != NULL && status->written_ms > 0) {
+        if (ok) {
+            metrics_remove(status->metrics_path);
+        } else {
+            count_and_write(job, false, err_exit_code(err->kind));
+        }
     }
-    if (ok) {
-        metrics_remove(status->metrics_path);
-    } else {
-        count(status);
-        write_metrics(status, false, err_exit_code(err->kind));
-    }
+    input_lag_deinit(&status->lag);
+    free(status);
+    job->status = NULL;
 }

@@ -1,71 +1,48 @@
-/* Tells others how the job is: the service manager (sd_notify.h), metrics.file (metrics.h),
- * http.listen (http.h) and, through the ledger's lock, oncesink-recover status. Nothing here waits,
- * and only status_listen fails: what can't be written is a warning. Main thread. */
+/* Tells others how the job is: the service manager, metrics.file, http.listen, the log, and through
+ * the ledger oncesink-recover status.
+ *
+ *     status_open → status_listen → status_ready → status_started →
+ *     (status_turn | status_idle | status_settled)… → status_ended
+ *
+ * The job says when something happens; everything else is looked up in struct job. Only
+ * status_listen fails: what can't be written is a warning. Main thread. */
 #ifndef STATUS_H
 #define STATUS_H
 
-#include "runtime/runtime.h"
-#include "parts/status/http.h"
-#include "parts/status/sd_notify.h"
+#include "base/err.h"
 
-/* What only the rooms above know. The job fills it; nothing here looks back. */
-struct status_snapshot {
-    /* What keeps the job from its work now, or slows it down; "" = nothing. Whoever shows a
-     * reason takes it from here. */
-    char trouble[LEDGER_TROUBLE_SIZE];
-    bool held_up; /* it can't go on before that is over */
+struct job;
+struct ledger_settlement;
 
-    int64_t marked;                    /* the last batch whose mark is in the group, 0 = none */
-    uint64_t in_flight;                /* records sent and not acknowledged */
-    int64_t acknowledged;              /* records of the batch under way that are delivered */
-    size_t missing_inputs;             /* topics that the job goes on without */
-    bool ends_known;                   /* this process has asked where the inputs end */
-    const struct ledger_input *inputs; /* borrowed during the call */
-    size_t input_count;
-};
-typedef void (*status_fill)(void *arg, struct status_snapshot *snapshot_out);
-
-struct status {
-    const struct runtime *runtime;
-    const struct active_batch *active;
-    status_fill fill;
-    void *arg;
-
-    struct sd_notify notify;
-    struct http *http;                 /* NULL = not wanted */
-    int64_t told_ms;                   /* CLOCK_MONOTONIC: when the state was last told */
-    char trouble[LEDGER_TROUBLE_SIZE]; /* as the ledger's lock has it */
-    bool held_up;
-    int64_t held_wall_ms;              /* since when something has held the job up; 0 = nothing */
-    char held_by[LEDGER_TROUBLE_SIZE]; /* the last reason */
-    const char *metrics_path;          /* NULL = no file is wanted */
-    struct ledger_figures figures;
-    int64_t start_wall_ms;
-    bool started;       /* brokers and outputs are there, nothing was refused */
-    int64_t turned_ms;  /* CLOCK_MONOTONIC: the main loop's last turn */
-    int64_t written_ms; /* CLOCK_MONOTONIC: when metrics were last written; 0 = never */
-    bool due;           /* a batch was settled since then */
-    int complained;     /* errno of the last failure that was logged; 0 = it works */
-};
-
-/* In the order of a process's life. The job's clock must run. */
-void status_open(struct status *status);
+/* Before anything waits. The job's clock must run. */
+void status_open(struct job *job);
 
 /* Opens http.listen, if it is set. Only the ledger's owner does that: an ERR_LOCKED comes first. */
-MUST_CHECK bool status_listen(struct status *status, struct err *err);
+MUST_CHECK bool status_listen(struct job *job, struct err *err);
 
-void status_ready(struct status *status);   /* settings and ledger are good */
-void status_started(struct status *status); /* so are brokers and topics: batches begin */
+/* Settings and ledger are good. Only the first call counts. */
+void status_ready(struct job *job);
 
-/* A turn of the main loop, or of a wait in it. status_alive may be called while the ledger is busy;
- * status_turn only outside of a transaction. */
-void status_alive(struct status *status);
-void status_turn(struct status *status);
+/* So are brokers and topics: batches begin. */
+void status_started(struct job *job);
 
-void status_settled(struct status *status);
+/* A turn of the main loop. Never inside a ledger transaction. */
+void status_turn(struct job *job);
 
-/* The end, as it will be told to the caller: `err` is looked at when not ok. The metrics of a
- * process that ends in order are removed: nobody is to be called because of it. */
-void status_ended(struct status *status, bool ok, const struct err *err);
+/* A sign of life, also while a call waits or the ledger is busy. */
+void status_alive(struct job *job);
+
+/* Nothing is under way, and the job waits for its next batch. */
+void status_idle(struct job *job);
+
+/* The last batch was settled, with this outcome. */
+void status_settled(struct job *job, const struct ledger_settlement *row);
+
+/* Somebody wants the state in the log (SIGUSR1). */
+void status_log(const struct job *job);
+
+/* The end, as it will be told to the caller: `err` is looked at when not ok. Nothing is told of how
+ * the job's parts end after that. */
+void status_ended(struct job *job, bool ok, const struct err *err);
 
 #endif

@@ -1,33 +1,40 @@
 /* What keeps the job from its work now, or slows it down. The service manager, http.listen and the
- * ledger's status all show what job_trouble_find says. The log tells it when it begins.
+ * ledger's status all show what trouble_find says. The log tells it when it begins.
  *
  * What the main thread waits for in a call is told by wait_tell (base/wait.h). The rest shows in
  * the state of the parts. Nothing is remembered here: what is over isn't shown any longer. */
-#include "core/job_internal.h"
-#include "parts/members/sharing.h"
+#include "parts/status/status_internal.h"
 
 #include "base/log.h"
 #include "base/wait.h"
+#include "core/topics.h"
 #include "kafka/client.h"
 #include "kafka/client_quota.h"
-#include "core/open_transactions.h"
-#include "parts/slow/reader_retry.h"
 #include "parts/held/held.h"
-#include "core/topics_replicas.h"
-#include "core/topics_there.h"
+#include "parts/members/members.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-/* A reason is told within ten seconds. */
-enum { STILL_MS = 8000 };
+enum {
+    STILL_MS = 8000, /* so a reason is told within ten seconds */
+    REPLICAS_ANSWER_MS = 500,
+};
 
-/* Changes with each record that is sent or acknowledged. */
-static uint64_t progress(const struct job *job)
+void trouble_watch(const struct job *job)
 {
-    return producer_in_flight(job->delivery.producer) + job->delivery.sent;
+    struct standstill *still = &job->status->still;
+    uint64_t seen = producer_in_flight(job->delivery.producer) + job->delivery.sent;
+    bool delivers = job->active.phase == PHASE_DELIVERING;
+
+    if (!delivers || !still->delivers || still->seen != seen) {
+        still->since_ms = wait_now_ms();
+        still->replicas[0] = '\0';
+    }
+    still->delivers = delivers;
+    still->seen = seen;
 }
 
 /* Why brokers make the job wait; "" = nobody knows. Too few replicas in sync come first: the
@@ -35,8 +42,8 @@ static uint64_t progress(const struct job *job)
 static void describe_cause(const struct job *job, char text[TROUBLE_TEXT_SIZE])
 {
     client_recent_trouble(text, TROUBLE_TEXT_SIZE);
-    if (job->replicas[0] != '\0') {
-        snprintf(text, TROUBLE_TEXT_SIZE, "%s", job->replicas);
+    if (job->status->still.replicas[0] != '\0') {
+        snprintf(text, TROUBLE_TEXT_SIZE, "%s", job->status->still.replicas);
     }
 }
 
@@ -44,16 +51,16 @@ static void describe_cause(const struct job *job, char text[TROUBLE_TEXT_SIZE])
 static bool stands_still(const struct job *job)
 {
     return job->active.phase == PHASE_DELIVERING && job->delivery.producer != NULL &&
-           job->progress_seen == progress(job) && wait_now_ms() - job->progress_ms >= STILL_MS;
+           wait_now_ms() - job->status->still.since_ms >= STILL_MS;
 }
 
 /* They give or take nothing, or a call that asks them hasn't let the loop turn for long. While a
  * batch is PLANNED, its SQL may be what takes so long. */
 static bool waits_for_brokers(const struct job *job)
 {
-    return stands_still(job) || reader_retry_silent(&job->reader) > 0 ||
-           (job->status.started && job->active.phase != PHASE_PLANNED &&
-            wait_now_ms() - job->status.turned_ms >= STILL_MS);
+    return stands_still(job) || job->reader.silent_count > 0 ||
+           (job->status->started && job->active.phase != PHASE_PLANNED &&
+            wait_now_ms() - job->status->turned_ms >= STILL_MS);
 }
 
 /* Of a quota client_quota.c tells. */
@@ -65,118 +72,126 @@ static bool is_slow(const struct job *job)
 }
 
 /* Adds to what is there already. */
-__attribute__((format(printf, 2, 3))) static void add_trouble(struct status_snapshot *snapshot,
+__attribute__((format(printf, 2, 3))) static void trouble_add(struct trouble *trouble,
                                                               const char *format, ...)
 {
-    size_t used = strlen(snapshot->trouble);
+    size_t used = strlen(trouble->text);
     va_list args;
 
     if (used > 0) {
-        snprintf(snapshot->trouble + used, sizeof(snapshot->trouble) - used, "; ");
-        used = strlen(snapshot->trouble);
+        snprintf(trouble->text + used, sizeof(trouble->text) - used, "; ");
+        used = strlen(trouble->text);
     }
     va_start(args, format);
-    vsnprintf(snapshot->trouble + used, sizeof(snapshot->trouble) - used, format, args);
+    vsnprintf(trouble->text + used, sizeof(trouble->text) - used, format, args);
     va_end(args);
 }
 
-void job_trouble_find(const struct job *job, struct status_snapshot *snapshot)
+void trouble_find(const struct job *job, struct trouble *trouble)
 {
     bool is_told = wait_reason()[0] != '\0';
     const char *reason = is_told                  ? wait_reason()
                          : waits_for_brokers(job) ? "waiting for brokers"
                                                   : NULL;
+    size_t waiting = input_lag_waiting(&job->status->lag, &job->topics);
     char cause[TROUBLE_TEXT_SIZE];
 
-    snapshot->held_up = reason != NULL;
-    if (snapshot->held_up) {
+    *trouble = (struct trouble){.held_up = reason != NULL};
+    if (reason != NULL) {
         describe_cause(job, cause);
-        add_trouble(snapshot, "held up: %s", reason);
+        trouble_add(trouble, "held up: %s", reason);
         if ((!is_told || wait_is_for_brokers()) && strstr(reason, cause) == NULL) {
-            add_trouble(snapshot, "%s", cause);
+            trouble_add(trouble, "%s", cause);
         }
     }
-    if (sharing_is_outside(job)) {
-        snapshot->held_up = true;
-        add_trouble(snapshot, "the group '%s' hasn't taken this process in",
+    if (job->delivery.membership != NULL && members_are_without_us(job)) {
+        trouble->held_up = true;
+        trouble_add(trouble, "the group '%s' hasn't taken this process in",
                     job->runtime.config->group_id);
     }
     if (client_quota_is_exceeded()) {
-        add_trouble(snapshot, "a quota of the brokers makes this job wait");
+        trouble_add(trouble, "a quota of the brokers makes this job wait");
     }
     if (is_slow(job)) {
-        add_trouble(snapshot, "the outputs take records slowly");
+        trouble_add(trouble, "the outputs take records slowly");
     }
     if (job->mark.writer != NULL && group_offsets_occupied(job->mark.writer)) {
-        add_trouble(snapshot, "consumers use the group '%s', which gets no offsets until they end",
+        trouble_add(trouble, "consumers use the group '%s', which gets no offsets until they end",
                     job->runtime.config->group_id);
     }
     if (job->taken > 0) {
-        add_trouble(snapshot, "consumers use the group '%s', and have %zu input partitions",
+        trouble_add(trouble, "consumers use the group '%s', and have %zu input partitions",
                     job->runtime.config->group_id, job->taken);
     }
-    for (size_t i = 0; i < job->topics.missing.count; i++) {
-        const char *topic = job->topics.missing.items[i];
-        const char *why = topics_held_why(&job->topics, topic);
+    for (size_t i = 0; i < job->topics.left_out.count; i++) {
+        const char *topic = job->topics.left_out.items[i];
+        const char *why = held_why(&job->topics, topic);
 
         if (why != NULL) {
-            add_trouble(snapshot, "input '%s' stands still: %s", topic, why);
+            trouble_add(trouble, "input '%s' stands still: %s", topic, why);
         } else {
-            add_trouble(snapshot, "input '%s' %s", topic,
+            trouble_add(trouble, "input '%s' %s", topic,
                         topics_is_there(&job->topics, topic) ? "has no output yet" : "isn't there");
         }
     }
-    if (open_transactions_count(&job->planner) > 0) {
-        add_trouble(snapshot, "%zu input partitions wait for the end of an open transaction",
-                    open_transactions_count(&job->planner));
+    if (waiting > 0) {
+        trouble_add(trouble, "%zu input partitions wait for the end of an open transaction",
+                    waiting);
     }
     if (log_is_unread()) {
-        add_trouble(snapshot, "nobody reads the log: its lines are lost");
+        trouble_add(trouble, "nobody reads the log: its lines are lost");
     }
 }
 
 /* ---- the log ---- */
 
-static void log_still(struct job *job)
+/* Outputs that take no records because too few of their replicas are in sync: the brokers refuse
+ * each request then (NOT_ENOUGH_REPLICAS). librdkafka tries again, and tells nobody why. `text`
+ * names the first such output, and is empty when there is none, or when that can't be known. */
+static void describe_replicas(struct topics *topics, char text[TROUBLE_TEXT_SIZE])
 {
-    char cause[TROUBLE_TEXT_SIZE];
+    const struct definition *definition = topics_definition_in_force(topics);
+    struct patience patience = loop_patience(&topics->runtime->loop, REPLICAS_ANSWER_MS);
+    struct err trouble;
 
-    topics_replicas_describe(&job->topics, job->replicas, sizeof(job->replicas));
-    describe_cause(job, cause);
-    log_warning("batch %" PRId64 ": waiting for brokers (%" PRIu64 " records on their way)%s%s",
-                job->active.plan.number, producer_in_flight(job->delivery.producer),
-                cause[0] != '\0' ? ": " : "", cause);
-}
-
-/* Said once: a line stays as it is for long. */
-static void log_slowness(struct job *job)
-{
-    if (job->slowness_said || !is_slow(job)) {
+    text[0] = '\0';
+    topics_ask_and_wait(topics); /* min.insync.replicas */
+    if (!topic_sides_refresh(&topics->metadata, &patience, &trouble)) {
         return;
     }
-    job->slowness_said = true;
-    log_warning("the outputs take records slowly, because of the line to the brokers or of the "
-                "brokers themselves; the copy goes on at their pace. With "
-                "producer.compression.type = zstd there is less to send");
-}
+    for (size_t i = 0; i < definition->output_count && text[0] == '\0'; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, definition->outputs[i].topic);
 
-static void look_for_progress(struct job *job)
-{
-    if (stands_still(job)) {
-        if (wait_now_ms() - job->still_told_ms >= STILL_MS) {
-            job->still_told_ms = wait_now_ms();
-            log_still(job);
-            source_fetch_slowly(job->reader.source); /* while outputs take nothing */
+        /* Brokers want no more than there are. */
+        if (info != NULL && info->in_sync < info->min_in_sync && info->in_sync < info->replicas) {
+            snprintf(text, TROUBLE_TEXT_SIZE,
+                     "output '%s'[%" PRId32 "] has %" PRId32
+                     " of its replicas in sync, and its min.insync.replicas is %" PRId32
+                     ": start the brokers that are away",
+                     info->topic, info->fewest, info->in_sync, info->min_in_sync);
         }
-    } else if (job->active.phase != PHASE_DELIVERING || job->progress_seen != progress(job)) {
-        job->progress_seen = progress(job);
-        job->progress_ms = wait_now_ms();
-        job->replicas[0] = '\0';
     }
 }
 
-void job_trouble_step(struct job *job)
+void trouble_log(struct job *job)
 {
-    look_for_progress(job);
-    log_slowness(job);
+    struct standstill *still = &job->status->still;
+    char cause[TROUBLE_TEXT_SIZE];
+
+    if (stands_still(job) && wait_now_ms() - still->told_ms >= STILL_MS) {
+        still->told_ms = wait_now_ms();
+        describe_replicas(&job->topics, still->replicas);
+        describe_cause(job, cause);
+        log_warning("batch %" PRId64 ": waiting for brokers (%" PRIu64 " records on their way)%s%s",
+                    job->active.plan.number, producer_in_flight(job->delivery.producer),
+                    cause[0] != '\0' ? ": " : "", cause);
+        source_fetch_slowly(job->reader.source); /* while outputs take nothing */
+    }
+    if (!still->slowness_told && is_slow(job)) { /* once: a line stays as it is for long */
+        still->slowness_told = true;
+        log_warning("the outputs take records slowly, because of the line to the brokers or of the "
+                    "brokers themselves; the copy goes on at their pace. With "
+                    "producer.compression.type = zstd there is less to send");
+    }
 }

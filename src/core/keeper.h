@@ -1,0 +1,56 @@
+/* Who knows what of the job has arrived. Chosen at the start and when a batch in doubt is finished;
+ * nobody else asks for the delivery mode, or whether the job is shared.
+ *
+ *     keeper          for                               after a crash or a broken producer
+ *     KEEPER_LEDGER   delivery.mode=idempotent          reads the outputs back
+ *     KEEPER_GROUP    delivery.mode=transactional       reads the group's offsets
+ *     KEEPER_MEMBERS  the same with group.share=true    the same; the ledger is only a diary
+ *
+ * Main thread. */
+#ifndef KEEPER_H
+#define KEEPER_H
+
+#include "base/err.h"
+
+struct recovery;
+
+struct keeper {
+    const char *mode; /* the setting's word */
+    const char *asks; /* what is read after trouble, for the log */
+
+    /* The plan is in the ledger before its batch's first record goes out (R0). Otherwise it comes
+     * there with its outcome. */
+    bool stores_plans;
+    bool shares_inputs; /* other processes have some of them */
+    bool reads_outputs; /* the outputs tell what has arrived */
+    bool marks_later;   /* the group gets its mark when a batch is settled, and not with it */
+
+    /* The start begins: topics aren't known yet. ERR_DECISION: it can't go on from here. */
+    bool (*start)(struct recovery *recovery, struct err *err);
+
+    /* They are known, and nothing was changed. ERR_DECISION: by the group's marks this isn't the
+     * job's ledger, or an old one. */
+    bool (*check)(struct recovery *recovery, struct err *err);
+
+    /* The first batch of this keeper will be planned. */
+    bool (*begin)(struct recovery *recovery, struct err *err);
+
+    /* Before a batch is planned, and before its records go out: what it is sent with can be relied
+     * upon. Where the group tells, it is known then what of the batch under way has arrived. The
+     * outputs are read by recovery_look, which start.c calls next. */
+    bool (*ready)(struct recovery *recovery, struct err *err);
+
+    /* Phase BROKEN: the same after the producer has failed. Phase READ. */
+    bool (*replace)(struct recovery *recovery, struct err *err);
+
+    /* Nothing is under way: the group keeps its mark. */
+    bool (*idle)(struct recovery *recovery, struct err *err);
+};
+
+extern const struct keeper KEEPER_LEDGER; /* keeper_ledger.c */
+extern const struct keeper KEEPER_GROUP, KEEPER_MEMBERS;
+
+/* For keepers that have nothing to do at that moment. */
+bool keeper_nothing(struct recovery *recovery, struct err *err);
+
+#endif

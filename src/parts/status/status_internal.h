@@ -1,0 +1,67 @@
+/* What the status remembers, for its own files. Main thread. */
+#ifndef STATUS_INTERNAL_H
+#define STATUS_INTERNAL_H
+
+#include "core/job_internal.h"
+#include "parts/status/batch_log.h"
+#include "parts/status/http.h"
+#include "parts/status/input_lag.h"
+#include "parts/status/sd_notify.h"
+
+enum { TROUBLE_TEXT_SIZE = 512 };
+
+/* What keeps the job from its work now, or slows it down. */
+struct trouble {
+    char text[LEDGER_TROUBLE_SIZE]; /* "" = nothing */
+    bool held_up;                   /* the job can't go on before that is over */
+};
+
+/* Whether the outputs take records. Times are of CLOCK_MONOTONIC. */
+struct standstill {
+    bool delivers;                    /* a batch was being delivered at the last look */
+    uint64_t seen;                    /* changes with each record that is sent or acknowledged */
+    int64_t since_ms;                 /* when that last changed */
+    int64_t told_ms;                  /* when the log last said that it doesn't */
+    char replicas[TROUBLE_TEXT_SIZE]; /* what is wrong with the outputs' */
+    bool slowness_told;               /* the log says that the outputs are slow */
+};
+
+struct status {
+    bool ready;   /* settings and ledger are good */
+    bool started; /* so are brokers and topics */
+    struct sd_notify notify;
+    struct http *http; /* NULL = not wanted */
+    struct batch_log log;
+    struct session_pace pace;
+    struct input_lag lag;
+    struct standstill still;
+
+    /* CLOCK_MONOTONIC */
+    int64_t turned_ms; /* the main loop's last turn */
+    int64_t told_ms;   /* when the state was last told */
+
+    struct trouble trouble;            /* as it was last told, */
+    char in_lock[LEDGER_TROUBLE_SIZE]; /* … and as the ledger's lock has it */
+    int64_t held_wall_ms;              /* since when something has held the job up; 0 = nothing */
+    char held_by[LEDGER_TROUBLE_SIZE]; /* the last reason */
+
+    const char *metrics_path; /* NULL = no file is wanted */
+    struct ledger_figures figures;
+    int64_t start_wall_ms;
+    int64_t written_ms; /* CLOCK_MONOTONIC: when metrics were last written; 0 = never */
+    bool due;           /* a batch was settled since then */
+    int complained;     /* errno of the last failure that was logged; 0 = it works */
+};
+
+/* ── trouble.c: what keeps the job from its work ─────────────────────────────────────────────── */
+
+/* Whoever shows a reason takes it from here. */
+void trouble_find(const struct job *job, struct trouble *trouble_out);
+
+/* Looks whether records still go out. Call it before trouble_find. */
+void trouble_watch(const struct job *job);
+
+/* Logs that brokers take nothing, or little. Call it in each turn of the loop. */
+void trouble_log(struct job *job);
+
+#endif

@@ -1,0 +1,360 @@
+/* oncesink-recover mend CONF: finds out what is wrong, and which of the other commands is meant.
+ *
+ * It runs them on one survey, so the service can't start meanwhile. Each may rely on what those
+ * before it have judged:
+ *
+ *     is the ledger there, and sound?    rebuild
+ *     were inputs created again?         forget
+ *     is the ledger the newest?          reconcile; resolve before it, if only the group could tell
+ *     are records lost?                  accept-loss, replay; rewind --to-cut
+ *     can't a batch in doubt be told?    resolve
+ *     what else has stopped the job?     its last message
+ *
+ * Each command first only looks. With --yes it does what can't lose or double a record. The rest is
+ * for a person, who gets the command. */
+#include "recover/reconstruct.h"
+
+#include "base/mem.h"
+#include "ledger/ledger_repair.h"
+#include "ledger/ledger_verify.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct command_line_usage USAGE = {
+    .doc = "Finds out what is wrong with a job. Prints a line for each thing, and the command for "
+           "each that a person must decide. With --yes it does all that can't lose or double a "
+           "record. FILE is the job's settings. The service must not run.\v"
+           "Without --yes nothing is changed. Exit: 0 nothing is wrong, or all is mended; 75 the "
+           "service runs, or no broker answers; 77 something is left to decide; 65, 78 ledger or "
+           "settings can't be used.",
+    .takes = TAKES_YES,
+};
+
+/* One of the other commands, and what a person may do with it. */
+struct mend_step {
+    bool (*run)(struct survey *survey, struct err *err);
+    struct {
+        const char *effect;
+        const char *command;
+        const char *options; /* behind the file of the settings */
+    } choices[2];
+};
+
+static const struct mend_step FORGET = {run_forget, {{"to go on so", "forget", " --input "}}};
+static const struct mend_step RECONCILE = {run_reconcile, {{"to go on so", "reconcile", ""}}};
+static const struct mend_step RECONCILE_SHARED = {
+    run_reconcile,
+    {{"to go on so", "reconcile", " --to-last-copied"},
+     {"to go on at the offsets that are set now", "reconcile", ""}}};
+static const struct mend_step ACCEPT_LOSS = {run_accept_loss, {{"to go on so", "accept-loss", ""}}};
+static const struct mend_step REPLAY = {
+    run_accept_loss,
+    {{"to go on so", "accept-loss", ""}, {"to send again what outputs have lost", "replay", ""}}};
+static const struct mend_step REWIND = {run_rewind, {{"to go on so", "rewind", " --to-cut"}}};
+static const struct mend_step RESOLVE = {
+    run_resolve,
+    {{"if these records had arrived", "resolve", " --assume delivered"},
+     {"if they hadn't", "resolve", " --assume missing"}}};
+
+struct mending {
+    struct survey *survey;
+    bool yes;
+    struct answer answer;
+    FILE *findings; /* for --json */
+    size_t found;   /* things that are wrong; of these: */
+    size_t mended;
+    size_t offered; /* --yes would mend them */
+};
+
+static size_t count_left(const struct mending *it)
+{
+    return it->found - it->mended;
+}
+
+/* ---- a step ---- */
+
+/* Something is wrong. `step`: a person decides with its commands; NULL = there are none. */
+static void add_finding(struct mending *it, const char *state, const char *text,
+                        const struct mend_step *step)
+{
+    for (const char *line = text; *line != '\0'; line += line[0] == '\n' ? 1 : 0) {
+        int size = (int)strcspn(line, "\n");
+
+        answer_add(&it->answer, "%s: %.*s", state, size, line);
+        line += size;
+    }
+    fprintf(it->findings, "%s{\"state\":\"%s\",\"text\":", it->found++ == 0 ? "" : ",", state);
+    command_line_print_json_text(it->findings, text);
+    fputs(",\"commands\":[", it->findings);
+    for (size_t i = 0; step != NULL && i < 2 && step->choices[i].effect != NULL; i++) {
+        const char *input = it->survey->line.input;
+        char *command = mem_print("oncesink-recover %s %s%s%s", step->choices[i].command,
+                                  config_path(it->survey->config), step->choices[i].options,
+                                  input == NULL ? "" : input);
+
+        answer_add(&it->answer, "    %s: %s", step->choices[i].effect, command);
+        fputs(i == 0 ? "" : ",", it->findings);
+        command_line_print_json_text(it->findings, command);
+        free(command);
+    }
+    fputs("]}", it->findings);
+}
+
+/* Runs the command; what it says is the survey's answer then. ERR_DECISION isn't a failure here: it
+ * becomes a finding, as its message has the way out. */
+static bool run_step(struct mending *it, const struct mend_step *step, bool yes, bool *refused_out,
+                     struct err *err)
+{
+    struct survey *survey = it->survey;
+    bool ok;
+
+    answer_reset(&survey->answer);
+    survey->nothing = survey->must_decide = survey->takes_others = false;
+    survey->line.yes = yes;
+    ok = step->run(survey, err);
+    survey->line.yes = it->yes;
+    *refused_out = !ok && err->kind == ERR_DECISION && !survey->nothing;
+    if (*refused_out) {
+        answer_add(&survey->answer, "%s", err->text);
+        add_finding(it, "to decide", survey->answer.text, NULL);
+    }
+    return ok || err->kind == ERR_DECISION;
+}
+
+static bool try_step(struct mending *it, const struct mend_step *step, struct err *err)
+{
+    const struct survey *survey = it->survey;
+    bool refused;
+
+    if (!run_step(it, step, false, &refused, err)) {
+        return false;
+    }
+    if (refused || survey->nothing) {
+        return true;
+    }
+    if (step == &REPLAY && survey->places[SIDE_OUTPUTS].count == 0) {
+        step = &ACCEPT_LOSS; /* only inputs have lost records */
+    }
+    if (survey->must_decide) {
+        add_finding(it, "to decide", survey->answer.text, step);
+    } else if (!it->yes) {
+        add_finding(it, "would do", survey->answer.text, NULL);
+        it->offered++;
+    } else {
+        if (!run_step(it, step, true, &refused, err)) {
+            return false;
+        }
+        if (!refused) {
+            add_finding(it, "done", survey->answer.text, NULL);
+            it->mended++;
+        }
+    }
+    return true;
+}
+
+/* ---- the ledger's file ---- */
+
+static bool move_away(const char *path, struct err *err)
+{
+    static const char *const ENDS[] = {"", "-wal", "-shm"};
+    const char *name = strrchr(path, '/') == NULL ? path : strrchr(path, '/') + 1;
+    char *folder = reconstruct_folder(path);
+    bool ok = mkdtemp(folder) != NULL;
+
+    for (size_t i = 0; ok && i < sizeof(ENDS) / sizeof(ENDS[0]); i++) {
+        char *from = mem_print("%s%s", path, ENDS[i]);
+        char *to = mem_print("%s/%s%s", folder, name, ENDS[i]);
+
+        ok = rename(from, to) == 0 || errno == ENOENT;
+        free(from);
+        free(to);
+    }
+    if (!ok) {
+        err_set(err, ERR_LEDGER, errno, "%s: moving it into %s: %s", path, folder, strerror(errno));
+    }
+    free(folder);
+    return ok;
+}
+
+/* There is no ledger, or one that can't be used any more. */
+static bool rebuild_file(struct survey *survey, struct err *err)
+{
+    const char *path = survey->config->ledger_path;
+    bool is_there = access(path, F_OK) == 0;
+    char *what = is_there ? reconstruct_away(path) : command_line_absolute(path);
+
+    answer_add(&survey->answer,
+               is_there ? "The ledger is damaged. To move it away: %s" : "There is no ledger %s",
+               what);
+    free(what);
+    if (!survey->is_sql) {
+        answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
+                                    "one, put it there, and call this again");
+    }
+    return (!is_there || !survey->line.yes || move_away(path, err)) && run_rebuild(survey, err);
+}
+
+static void on_fault(void *arg, const char *check, const char *finding, const char *json)
+{
+    (void)arg;
+    (void)check;
+    (void)finding;
+    (void)json;
+}
+
+/* Opens the ledger, or makes it anew. If there is none, survey->ledger stays NULL. */
+static bool mend_file(struct mending *it, struct err *err)
+{
+    static const struct mend_step REBUILD = {.run = rebuild_file};
+    struct survey *survey = it->survey;
+    int64_t faults = 0;
+
+    if (access(survey->config->ledger_path, F_OK) != 0 && errno == ENOENT) {
+        return survey->config->group_share || try_step(it, &REBUILD, err);
+    }
+    if (survey_open_ledger(survey, err) &&
+        ledger_verify(survey->ledger, on_fault, NULL, &faults, err) && faults == 0) {
+        return true;
+    }
+    if (faults == 0 && !ledger_is_damaged(err)) {
+        return false;
+    }
+    survey_close_ledger(survey);
+    return try_step(it, &REBUILD, err);
+}
+
+/* ---- all of it ---- */
+
+static bool mend_topics(struct mending *it, struct err *err)
+{
+    struct survey *survey = it->survey;
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    struct config_list others = {0};
+    bool ok = true;
+
+    if (!survey_ask_topics(survey, err)) {
+        add_finding(it, "to decide", err->text, NULL); /* such as another cluster */
+        return err->kind == ERR_DECISION;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (inputs->items[i].is_named && inputs->items[i].is_other &&
+            !config_list_has(&others, inputs->items[i].topic)) {
+            config_list_add(&others, mem_text(inputs->items[i].topic));
+        }
+    }
+    for (size_t i = 0; ok && i < others.count; i++) {
+        survey->line.input = others.items[i];
+        ok = try_step(it, &FORGET, err);
+    }
+    survey->line.input = NULL;
+    config_list_deinit(&others);
+    return ok;
+}
+
+static bool mend_records(struct mending *it, struct err *err)
+{
+    const struct survey *survey = it->survey;
+    bool can_replay = !survey->is_sql && survey->config->provenance == PROVENANCE_HEADERS;
+
+    return try_step(it, can_replay ? &REPLAY : &ACCEPT_LOSS, err) &&
+           (survey->config->group_share || survey->batch.is_staged || try_step(it, &REWIND, err));
+}
+
+/* Is the ledger the newest, and are the group's offsets the job's? Without headers in the outputs,
+ * and for a transactional batch, only the group could tell what was delivered: so a person may have
+ * to decide that first. */
+static bool mend_offsets(struct mending *it, struct err *err)
+{
+    const struct survey *survey = it->survey;
+
+    if (survey->in_doubt && survey->batch.definition.delivery == DELIVERY_TRANSACTIONAL &&
+        !try_step(it, &RESOLVE, err)) {
+        return false;
+    }
+    return count_left(it) > 0 ||
+           try_step(it, survey->config->group_share ? &RECONCILE_SHARED : &RECONCILE, err);
+}
+
+/* The message with which the service has stopped, unless a person has done something since. */
+static bool mend_rest(struct mending *it, struct err *err)
+{
+    char *text = NULL;
+
+    if (!ledger_last_refusal(it->survey->ledger, &text, err)) {
+        return false;
+    }
+    if (text != NULL) {
+        answer_reset(&it->survey->answer);
+        answer_add(&it->survey->answer, "%s", text);
+        add_finding(it, "to decide", it->survey->answer.text, NULL);
+        free(text);
+    }
+    return true;
+}
+
+/* An old ledger misses what the newest one knows. So losses can only be judged when it is up to
+ * date, and a batch in doubt when nothing is lost. */
+static bool mend_job(struct mending *it, struct err *err)
+{
+    struct survey *survey = it->survey;
+
+    if (!mend_file(it, err)) {
+        return false;
+    }
+    if (survey->ledger == NULL && !survey->config->group_share) {
+        return true;
+    }
+    if (!mend_topics(it, err)) {
+        return false;
+    }
+    if (count_left(it) == 0) {
+        if (!mend_offsets(it, err)) {
+            return false;
+        }
+        if (count_left(it) > 0) {
+            return true;
+        }
+    }
+    return survey->ledger == NULL ||
+           (mend_records(it, err) && (count_left(it) > 0 || try_step(it, &RESOLVE, err)) &&
+            (it->found > 0 || mend_rest(it, err)));
+}
+
+static bool run_mend(struct survey *survey, struct err *err)
+{
+    struct mending it = {.survey = survey, .yes = survey->line.yes};
+    char *findings = NULL;
+    size_t size = 0;
+    bool ok;
+
+    it.findings = open_memstream(&findings, &size);
+    if (it.findings == NULL) {
+        return err_set(err, ERR_FAILED, errno, "no memory for an answer");
+    }
+    survey->is_quiet = true;
+    survey->line.to_last_copied = survey->config->group_share;
+    ok = mend_job(&it, err);
+    fclose(it.findings);
+    answer_reset(&survey->answer);
+    survey->answer = it.answer;
+    survey->answer.members =
+        mem_print(",\"left\":%zu,\"findings\":[%s]", count_left(&it), findings);
+    survey->answer.shown = it.offered > 0 ? NULL : "decide, then call this again";
+    survey->answer.next = count_left(&it) > 0 ? "decide the rest, then call this again" : NULL;
+    survey->nothing = it.found == 0;
+    survey->is_told = false;
+    survey->line.yes = it.mended > 0;
+    survey->code = count_left(&it) > 0 ? err_exit_code(ERR_DECISION) : 0;
+    free(findings);
+    return ok;
+}
+
+int cmd_mend(int argc, char **argv)
+{
+    return survey_run(argc, argv, &USAGE, run_mend);
+}

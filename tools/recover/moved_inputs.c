@@ -1,0 +1,129 @@
+/* A record that was written after the last one that the job has read has a higher leader epoch. So
+ * below the job's next offset, such records are others than the job has read. They end the log. */
+#include "recover/moved_inputs.h"
+
+#include "base/mem.h"
+#include "ledger/ledger_repair.h"
+
+#include <stdlib.h>
+
+/* ---- where a log was cut ---- */
+
+struct cut_search {
+    const struct survey_place *places;
+    bool *found_own; /* beside them: a record that the job has read */
+};
+
+static bool on_input(void *arg, struct survey_place *place, const rd_kafka_message_t *message,
+                     struct err *err)
+{
+    const struct cut_search *search = arg;
+
+    (void)err;
+    if (rd_kafka_message_leader_epoch(message) <= place->input->leader_epoch) {
+        search->found_own[place - search->places] = true;
+    } else if (message->offset < place->to) {
+        place->to = message->offset;
+    }
+    return true;
+}
+
+static bool is_cut_found(void *arg, const struct survey_place *place)
+{
+    const struct cut_search *search = arg;
+
+    return place->input->leader_epoch < 0 || search->found_own[place - search->places];
+}
+
+bool moved_inputs_find_cut(struct survey *survey, struct err *err)
+{
+    struct survey_places *places = &survey->places[SIDE_INPUTS];
+    struct cut_search search = {.places = places->items,
+                                .found_own = mem_array(places->count, sizeof(bool))};
+    bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
+              survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
+
+    for (size_t i = 0; i < places->count; i++) {
+        struct survey_place *place = &places->items[i];
+        int64_t next = place->input->next_offset;
+
+        place->from = place->log[OFFSET_LOG_START];
+        place->to = place->log[OFFSET_LOG_END] < next ? place->log[OFFSET_LOG_END] : next;
+        place->until = place->to;
+    }
+    ok = ok && survey_read_back(survey, SIDE_INPUTS, CLIENT_INPUT_LOG, on_input, is_cut_found,
+                                &search, err);
+    free(search.found_own);
+    return ok;
+}
+
+/* ---- the batch in doubt ---- */
+
+/* Nothing is left to deliver. */
+static bool settle_batch(const struct survey *survey, const struct ledger_input *inputs,
+                         struct err *err)
+{
+    const struct batch *batch = &survey->batch;
+    int64_t *records = mem_array(batch->range_count, sizeof(*records));
+    const struct ledger_settlement settlement = {
+        .batch = batch->number,
+        .ended_ms = batch->started_ms,
+        .settled_wall_ms = survey_wall_ms(),
+        .recovered = true,
+        .inputs = inputs,
+        .input_records = records,
+        .input_count = batch->range_count,
+    };
+    bool ok = ledger_settle(survey->ledger, &settlement, err);
+
+    free(records);
+    return ok;
+}
+
+static bool drop_ranges(const struct survey *survey, struct err *err)
+{
+    const struct batch *batch = &survey->batch;
+    struct ledger_input *gone = mem_array(batch->range_count, sizeof(*gone));
+    size_t count = 0;
+    bool ok = true;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+        char *topic = batch->definition.inputs[range->input].topic;
+
+        if (survey_find(survey, SIDE_INPUTS, topic, range->partition) != NULL) {
+            gone[count++] = (struct ledger_input){.topic = topic,
+                                                  .partition = range->partition,
+                                                  .next_offset = range->until,
+                                                  .leader_epoch = -1};
+        }
+    }
+    if (count > 0 && count == batch->range_count) {
+        ok = settle_batch(survey, gone, err);
+    } else {
+        /* The way back is a jump then, too, by which replay tells two topics apart. */
+        for (size_t i = 0; ok && i < count; i++) {
+            ok = ledger_forget_range(survey->ledger, gone[i].topic, gone[i].partition, err) &&
+                 ledger_input_put(survey->ledger, &gone[i], err);
+        }
+    }
+    free(gone);
+    return ok;
+}
+
+/* Records that are read again are told from those of another topic that has the name now. */
+bool moved_inputs_put(const struct survey *survey, struct err *err)
+{
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    bool ok = drop_ranges(survey, err);
+
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct survey_place *place = &inputs->items[i];
+        const struct ledger_input input = survey_input(place);
+
+        ok = place->input != NULL && !place->is_other && place->to < place->input->next_offset
+                 ? ledger_rewind(survey->ledger, &input, err)
+                 : ledger_input_put(survey->ledger, &input, err);
+    }
+    return ok;
+}

@@ -1,0 +1,17 @@
+/* Input partitions that go on at another offset than the ledger says: a person wants that, or their
+ * records are others now. Both calls are about all inputs that the survey has kept. */
+#ifndef MOVED_INPUTS_H
+#define MOVED_INPUTS_H
+
+#include "recover/survey.h"
+
+/* An unclean leader election may have cut their logs. Sets each `to` to the first offset where the
+ * log has another record than the job has read there; to the job's next offset if there is none.
+ * The ledger knows all of them. */
+MUST_CHECK bool moved_inputs_find_cut(struct survey *survey, struct err *err);
+
+/* [txn] The job goes on with them at `to`. The batch in doubt doesn't read them any more: what it
+ * has delivered of them stays, and isn't counted. A batch that read nothing else is settled. */
+MUST_CHECK bool moved_inputs_put(const struct survey *survey, struct err *err);
+
+#endif

@@ -1,0 +1,212 @@
+/* What the commands of oncesink-recover look at before they judge and act: the job's settings,
+ * ledger, topics, offsets and records. Each call finds one thing, in this order; a command stops
+ * asking where it knows enough:
+ *
+ *     survey_run          the settings, and clients for both sides, which ask nothing yet
+ *     survey_open_ledger  the ledger as its owner, with the batch in doubt
+ *     survey_ask_topics   a place for each partition that the ledger or the settings name
+ *     survey_keep         only the places that the command is about; the calls below ask for these
+ *     survey_ask_log      where their logs begin, end, or were at a time
+ *     survey_ask_marks    what the job's group has committed for them
+ *     survey_read         their records, forwards or backwards
+ *
+ * Calls wait for brokers for a minute at most (ERR_TEMPORARY, exit 75). Main thread. */
+#ifndef SURVEY_H
+#define SURVEY_H
+
+#include "config/config_list.h"
+#include "kafka/client.h"
+#include "kafka/group_offsets.h"
+#include "kafka/list_offsets.h"
+#include "kafka/topic_sides.h"
+#include "ledger/ledger.h"
+#include "protocol/provenance.h"
+#include "recover/command_line.h"
+
+/* A partition of an input, an output or an error topic. */
+struct survey_place {
+    const char *topic; /* borrowed from the survey */
+    int32_t partition;
+    const struct topic_info *info;      /* NULL = brokers weren't asked about the topic */
+    const struct ledger_input *input;   /* the ledger's row of an input, */
+    const struct ledger_output *output; /* … or of an output; NULL = it has none */
+    bool is_there;
+    bool is_other; /* another topic has this name than the one that the ledger knows */
+    bool is_named; /* by the settings */
+    bool is_error; /* it is an error topic's */
+
+    int64_t log[OFFSET_AT_TIME + 1]; /* survey_ask_log */
+    struct group_offset mark;        /* survey_ask_marks */
+    int64_t from, until;             /* the records to read: survey_read */
+    int64_t to; /* the next offset that the command gives to the input; −1 = none */
+    void *own;  /* the command's; NULL at first */
+};
+
+struct survey_places {
+    struct survey_place *items; /* by topic, partition */
+    size_t count;
+};
+
+struct survey {
+    struct command_line line;
+    struct config *config;
+    rd_kafka_t *admin[SIDES]; /* ask each side's brokers; neither read nor write records */
+    struct patience patience;
+    char job[PROVENANCE_JOB_SIZE]; /* job.name, as headers have it */
+    struct topic_sides metadata;
+    struct config_list names[SIDES]; /* of the topics that brokers are asked about */
+    struct config_list errors;       /* those of them that are error topics */
+    const char *also;                /* an output to ask about, too; NULL = none */
+    int64_t time_ms;                 /* for OFFSET_AT_TIME */
+    bool takes_others;               /* the command is for a job that is on other clusters now */
+
+    struct ledger *ledger; /* NULL = not opened */
+    bool is_sql;           /* a SQL pipeline's tables belong to the ledger's offsets */
+    bool in_doubt;
+    struct batch batch; /* the one in doubt; zero if there is none */
+    struct ledger_inputs inputs;
+    struct ledger_outputs outputs;
+
+    struct survey_places places[SIDES];
+    struct output_reader *reader;
+    enum client_purpose reader_purpose;
+
+    /* What the command says. survey_run prints it. */
+    struct answer answer;
+    bool nothing;     /* there was nothing to do; also beside an error that only says so */
+    bool must_decide; /* what it does can lose or double records */
+    bool is_told;     /* the command has printed its answer itself */
+    bool is_quiet;    /* another command runs this one: nothing is printed */
+    int code;         /* the exit code of a command that has succeeded; 0 at first */
+};
+
+/* Runs a command from its command line to its exit code: it gets the settings and the clients. */
+int survey_run(int argc, char **argv, const struct command_line_usage *usage,
+               bool (*command)(struct survey *survey, struct err *err));
+
+/* What survey_run does around a command. survey->line is filled, all else zero. */
+MUST_CHECK bool survey_open(struct survey *survey, struct err *err);
+void survey_close(struct survey *survey);
+
+/* ERR_DECISION: several processes share the job, so its group says where it goes on. */
+MUST_CHECK bool survey_refuse_shared(const struct survey *survey, struct err *err);
+
+/* ---- the ledger ---- */
+
+/* Opens it as its owner, or reads again what may have changed in it. Without --yes it can only be
+ * read. ERR_LOCKED: the service runs; the text names the process. */
+MUST_CHECK bool survey_open_ledger(struct survey *survey, struct err *err);
+
+/* Forgets all that it has told. */
+void survey_close_ledger(struct survey *survey);
+
+/* Opens it to read only, also while the service runs. Doesn't look for a batch in doubt. */
+MUST_CHECK bool survey_read_ledger(struct survey *survey, struct err *err);
+
+/* Runs `change` in a transaction of the ledger. */
+MUST_CHECK bool survey_change(struct survey *survey, bool (*change)(void *arg, struct err *err),
+                              void *arg, struct err *err);
+
+/* [txn] Keeps each line of the answer as an event. */
+MUST_CHECK bool survey_note_answer(const struct survey *survey, struct err *err);
+
+int64_t survey_wall_ms(void);
+
+/* ---- topics and clusters ---- */
+
+/* Asks for partitions, ids, replicas and configs of all topics in the settings, in the ledger's
+ * outputs and in the batch in doubt, and makes the places. ERR_DECISION: an address leads to
+ * another cluster than the ledger's, and the command doesn't take others. */
+MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
+
+/* Drops the other places of that side. */
+void survey_keep(struct survey *survey, enum side side,
+                 bool (*is_wanted)(const void *arg, const struct survey_place *place),
+                 const void *arg);
+
+/* For survey_keep: the job reads this input now, and it is there. */
+bool survey_is_read(const void *unused, const struct survey_place *place);
+
+/* NULL = there is no such place. Valid until the next survey_keep. */
+struct survey_place *survey_find(const struct survey *survey, enum side side, const char *topic,
+                                 int32_t partition);
+
+/* How many partitions the topic has; 0 = it doesn't exist. */
+int32_t survey_partitions(const struct survey *survey, enum side side, const char *topic);
+
+/* The topic's id; "" = unknown. */
+const char *survey_topic_id(const struct survey_place *place);
+
+/* The ledger's row for today's topic: an input goes on at `to`, an output's place is `next`. */
+struct ledger_input survey_input(const struct survey_place *place);
+struct ledger_output survey_output(const struct survey_place *place, int64_t next);
+
+/* The definition of the next plan by today's settings. A SQL pipeline's outputs are those that the
+ * ledger knows. */
+MUST_CHECK bool survey_define(const struct survey *survey, struct definition *definition_out,
+                              struct err *err);
+
+/* The input partition's records can go to that output partition, but for those that are set
+ * aside. */
+bool survey_reaches(const struct definition *definition, const char *topic, int32_t partition,
+                    const char *output, int32_t output_partition);
+
+/* ERR_DECISION: the input has fewer partitions than before. Returns false. */
+bool survey_refuse_partitions(const struct survey *survey, const char *topic, int32_t before,
+                              struct err *err);
+
+/* *other_out: that side is on another cluster than the ledger's. False if either is unknown. */
+MUST_CHECK bool survey_has_moved(const struct survey *survey, enum side side, bool *moved_out,
+                                 struct err *err);
+
+/* [txn] That side is on the cluster of today from now on. */
+MUST_CHECK bool survey_take_cluster(const struct survey *survey, enum side side, struct err *err);
+
+/* The settle wait: a request of a process that has just died may still take effect for so long
+ * (R3). */
+void survey_settle(const struct survey *survey);
+
+/* ---- logs and records ---- */
+
+/* Fills log[kind] of each place that is there. */
+MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind,
+                               struct err *err);
+
+/* Fills where the outputs' logs begin and end, and returns when no transaction is open below these
+ * ends: so all committed records can be read. */
+MUST_CHECK bool survey_ask_stable(struct survey *survey, struct err *err);
+
+/* A record was found. It may set the place's `until` behind the record: then its reading ends. */
+typedef bool (*survey_found)(void *arg, struct survey_place *place,
+                             const rd_kafka_message_t *message, struct err *err);
+
+/* Reads the records [from, until) of each place, and moves `from` on. */
+MUST_CHECK bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
+                            survey_found found, void *arg, struct err *err);
+
+/* Reads from `until` back to `from`, in windows that grow; a window's own records come in order. A
+ * place is left out as soon as it has `enough`. Then its `from` is where reading has come to. */
+MUST_CHECK bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
+                                 survey_found found,
+                                 bool (*enough)(void *arg, const struct survey_place *place),
+                                 void *arg, struct err *err);
+
+/* This ledger has written the record. */
+bool survey_is_ours(const struct survey *survey, const rd_kafka_message_t *message,
+                    struct provenance *provenance_out);
+
+/* ---- the group ---- */
+
+/* Fills the marks of the inputs that are there. */
+MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
+                                 struct err *err);
+
+/* The mark of the ledger's last settled batch. */
+struct mark_text survey_mark(const struct survey *survey);
+
+/* Commits `to` of each input that has one to the job's group, with this mark. Unlike the service,
+ * it doesn't look at the old marks, which may be wrong. */
+MUST_CHECK bool survey_write_marks(struct survey *survey, const struct mark_text *mark,
+                                   struct err *err);
+
+#endif

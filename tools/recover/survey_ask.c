@@ -1,0 +1,254 @@
+/* What the survey asks about the places that a command has kept. */
+#include "recover/survey.h"
+
+#include "base/mem.h"
+#include "base/wait.h"
+#include "core/output_reader.h"
+#include "kafka/record_headers.h"
+#include "recover/consumer_group.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    STABLE_PAUSE_MS = 200,
+    FIRST_WINDOW = 1000, /* records */
+    WIDER = 8,
+};
+
+/* ---- logs ---- */
+
+bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
+{
+    struct survey_places *places = &survey->places[side];
+    struct listed_offset *items = mem_array(places->count, sizeof(*items));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < places->count; i++) {
+        if (places->items[i].is_there) {
+            items[count++] = (struct listed_offset){.topic = places->items[i].topic,
+                                                    .partition = places->items[i].partition,
+                                                    .time_ms = survey->time_ms};
+        }
+    }
+    ok = list_offsets_get(survey->admin[side], kind, items, count, &survey->patience, err);
+    for (size_t i = places->count; ok && i-- > 0;) {
+        if (places->items[i].is_there) {
+            places->items[i].log[kind] = items[--count].offset;
+        }
+    }
+    free(items);
+    return ok;
+}
+
+bool survey_ask_stable(struct survey *survey, struct err *err)
+{
+    const struct survey_places *places = &survey->places[SIDE_OUTPUTS];
+    struct wait wait;
+
+    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    wait_init(&wait, &survey->patience);
+    for (;;) {
+        struct err trouble = {.kind = ERR_NONE};
+
+        if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LAST_STABLE, err)) {
+            return false;
+        }
+        for (size_t i = 0; i < places->count && trouble.kind == ERR_NONE; i++) {
+            const struct survey_place *place = &places->items[i];
+
+            if (place->log[OFFSET_LAST_STABLE] < place->log[OFFSET_LOG_END]) {
+                err_set(&trouble, ERR_TEMPORARY, 0,
+                        "'%s'[%" PRId32 "]: a transaction is open at offset %" PRId64, place->topic,
+                        place->partition, place->log[OFFSET_LAST_STABLE]);
+            }
+        }
+        if (trouble.kind == ERR_NONE) {
+            return true;
+        }
+        if (!wait_pause(&wait, STABLE_PAUSE_MS, &trouble)) {
+            *err = trouble;
+            return false;
+        }
+    }
+}
+
+/* ---- records ---- */
+
+struct reading {
+    struct survey_place *places;
+    struct output_span *spans; /* beside them */
+    survey_found found;
+    void *arg;
+};
+
+static bool on_record(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+{
+    struct reading *reading = arg;
+    struct survey_place *place = &reading->places[span];
+
+    if (!reading->found(reading->arg, place, message, err)) {
+        return false;
+    }
+    reading->spans[span].until = place->until;
+    return true;
+}
+
+/* The reader stays for the next call: making one takes longer than a short reading. */
+static bool take_reader(struct survey *survey, enum client_purpose purpose, struct err *err)
+{
+    if (survey->reader != NULL && survey->reader_purpose != purpose) {
+        output_reader_free(survey->reader);
+        survey->reader = NULL;
+    }
+    survey->reader_purpose = purpose;
+    return survey->reader != NULL ||
+           output_reader_new(survey->config, purpose, &survey->reader, err);
+}
+
+bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
+                 survey_found found, void *arg, struct err *err)
+{
+    struct survey_places *places = &survey->places[side];
+    struct output_span *spans = mem_array(places->count, sizeof(*spans));
+    struct reading reading = {.places = places->items, .spans = spans, .found = found, .arg = arg};
+    bool any = false;
+    bool ok;
+
+    for (size_t i = 0; i < places->count; i++) {
+        const struct survey_place *place = &places->items[i];
+
+        spans[i] = (struct output_span){.topic = place->topic,
+                                        .partition = place->partition,
+                                        .from = place->from,
+                                        .until = place->until};
+        any |= place->from < place->until;
+    }
+    ok = !any || (take_reader(survey, purpose, err) &&
+                  output_reader_read(survey->reader, spans, places->count, on_record, &reading,
+                                     &survey->patience, err));
+    for (size_t i = 0; i < places->count; i++) {
+        places->items[i].from = spans[i].from;
+    }
+    free(spans);
+    return ok;
+}
+
+bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
+                      survey_found found,
+                      bool (*enough)(void *arg, const struct survey_place *place), void *arg,
+                      struct err *err)
+{
+    struct survey_places *places = &survey->places[side];
+    int64_t *lowest = mem_array(places->count, sizeof(*lowest));
+    int64_t *reached = mem_array(places->count, sizeof(*reached));
+    int64_t window = FIRST_WINDOW;
+    bool more = true;
+    bool ok = true;
+
+    for (size_t i = 0; i < places->count; i++) {
+        lowest[i] = places->items[i].from;
+        reached[i] = places->items[i].until;
+    }
+    while (ok && more) {
+        more = false;
+        for (size_t i = 0; i < places->count; i++) {
+            struct survey_place *place = &places->items[i];
+
+            place->from = place->until = reached[i];
+            if (reached[i] > lowest[i] && !enough(arg, place)) {
+                more = true;
+                reached[i] = reached[i] - window > lowest[i] ? reached[i] - window : lowest[i];
+                place->from = reached[i];
+            }
+        }
+        ok = survey_read(survey, side, purpose, found, arg, err);
+        window = window < INT64_MAX / WIDER ? window * WIDER : window;
+    }
+    for (size_t i = 0; i < places->count; i++) {
+        places->items[i].from = reached[i];
+    }
+    free(lowest);
+    free(reached);
+    return ok;
+}
+
+bool survey_is_ours(const struct survey *survey, const rd_kafka_message_t *message,
+                    struct provenance *provenance_out)
+{
+    return record_headers_provenance(message, provenance_out) &&
+           strncmp(provenance_out->ledger, ledger_identity(survey->ledger)->uuid,
+                   PROVENANCE_LEDGER_SIZE - 1) == 0;
+}
+
+/* ---- the group ---- */
+
+bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading, struct err *err)
+{
+    struct survey_places *places = &survey->places[SIDE_INPUTS];
+    struct group_offset *marks = mem_array(places->count, sizeof(*marks));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < places->count; i++) {
+        places->items[i].mark = (struct group_offset){
+            .topic = places->items[i].topic, .partition = places->items[i].partition, .offset = -1};
+        if (places->items[i].is_there) {
+            marks[count++] = places->items[i].mark;
+        }
+    }
+    ok = group_offsets_read(survey->admin[SIDE_INPUTS], survey->config->group_id, reading, marks,
+                            count, &survey->patience, err);
+    for (size_t i = places->count; ok && i-- > 0;) {
+        if (places->items[i].is_there) {
+            places->items[i].mark = marks[--count];
+        }
+    }
+    free(marks);
+    return ok;
+}
+
+struct mark_text survey_mark(const struct survey *survey)
+{
+    const struct ledger_identity *identity = ledger_identity(survey->ledger);
+    struct mark_text mark = {.delivery = identity->batch_by_mark ? DELIVERY_TRANSACTIONAL
+                                                                 : DELIVERY_IDEMPOTENT,
+                             .batch = identity->settled,
+                             .slice = 1,
+                             .slices = 1};
+
+    memcpy(mark.uuid, identity->uuid, UUID_SIZE);
+    memcpy(mark.incarnation, identity->incarnation, INCARNATION_SIZE);
+    return mark;
+}
+
+bool survey_write_marks(struct survey *survey, const struct mark_text *mark, struct err *err)
+{
+    const struct survey_places *places = &survey->places[SIDE_INPUTS];
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)places->count);
+    char text[MARK_TEXT_SIZE];
+    bool ok;
+
+    mark_text_format(mark, text);
+    for (size_t i = 0; i < places->count; i++) {
+        const struct survey_place *place = &places->items[i];
+        rd_kafka_topic_partition_t *to;
+
+        if (place->to >= 0) {
+            to = rd_kafka_topic_partition_list_add(list, place->topic, place->partition);
+            to->offset = place->to;
+            to->metadata = mem_text(text); /* freed with the list */
+            to->metadata_size = strlen(text);
+        }
+    }
+    ok = list->cnt == 0 ||
+         consumer_group_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
+                               &survey->patience, list, err);
+    rd_kafka_topic_partition_list_destroy(list);
+    return ok;
+}
