@@ -10,8 +10,7 @@
  *                  term    prints the wall time on stderr, sends itself SIGTERM and goes on
  *                  hang    never returns
  *                  pause   waits 200 ms and goes on, at the NTH pass and at each one after it
- *                  error   failpoint() returns true, and the caller acts as if its call had failed;
- *                          only where the caller looks at the result
+ *                  error   failpoint() fails, like any other call
  *     ONCESINK_RECORD_DELAY_US=N    Each record takes N µs longer.
  *     ONCESINK_CLOCK_SPEED=N        The job clock (clock.h), and no other, runs N times as fast.
  *     ONCESINK_CLOCK_JUMP=FILE      The job clock, and no other, is ahead by as many ms as the file
@@ -28,12 +27,16 @@
 #ifndef FAILPOINT_H
 #define FAILPOINT_H
 
-#include <stdbool.h>
+#include "base/err.h"
+
 #include <stdint.h>
 
 #ifdef ONCESINK_FAILPOINTS
-/* The process passes the place `name`. True: act as if the call here had failed. */
-bool failpoint(const char *name);
+/* The process passes the place `name`. ERR_FAILED: the test wants an error here. */
+MUST_CHECK bool failpoint(const char *name, struct err *err);
+
+/* The same at a place that can't fail. */
+void failpoint_pass(const char *name);
 
 /* One record is sent: sleeps as ONCESINK_RECORD_DELAY_US says. */
 void failpoint_delay_record(void);
@@ -48,10 +51,15 @@ int64_t failpoint_deadline(int64_t most_ms); /* `most_ms`, or less if the test s
 const char *failpoint_root(void);            /* of the files of control groups; "" = the real one */
 void failpoint_list(void);                   /* prints the names, one a line, on stdout */
 #else
-static inline bool failpoint(const char *name)
+static inline bool failpoint(const char *name, struct err *err)
 {
     (void)name;
-    return false;
+    (void)err;
+    return true;
+}
+static inline void failpoint_pass(const char *name)
+{
+    (void)name;
 }
 static inline bool failpoint_without(const char *rule)
 {

@@ -50,11 +50,9 @@ static bool save_steps(void *arg, struct err *err)
         checkpoint_progress(&delivery->active->delivered, outputs, &progress_count);
     bool ok = ledger_save_progress(delivery->runtime->ledger, &delivery->active->plan, progress,
                                    progress_count, err) &&
-              topics_outputs_store(delivery->topics, err);
+              topics_outputs_store(delivery->topics, err) &&
+              failpoint("checkpoint-before-commit", err);
 
-    if (ok && failpoint("checkpoint-before-commit")) {
-        ok = err_set(err, ERR_FAILED, 0, "failpoint");
-    }
     free(progress);
     return ok;
 }
@@ -68,7 +66,7 @@ bool checkpoint_save(struct delivery *delivery, struct err *err)
         return false;
     }
     topics_outputs_stored(delivery->topics);
-    return !failpoint("checkpoint-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("checkpoint-after-commit", err);
 }
 
 void checkpoint_load(const struct batch *batch, const struct outputs *outputs,

@@ -130,8 +130,7 @@ static enum supplied take_messages(struct delivery *delivery, struct err *err)
     bool moved = false;
     size_t done = 0;
 
-    if (copying->count > 0 && delivery->sent > 0 && failpoint("deliver-middle")) {
-        err_set(err, ERR_FAILED, 0, "failpoint");
+    if (copying->count > 0 && delivery->sent > 0 && !failpoint("deliver-middle", err)) {
         return SUPPLIED_ERROR;
     }
     copying->at = copying->count = 0;

@@ -231,8 +231,8 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
         if (delivery->suspect_count > 0 && delivery_slice_full(delivery)) {
             return true; /* each suspect takes a round trip */
         }
-        if (delivery->sent == 1 && failpoint("deliver-first")) {
-            return err_set(err, ERR_FAILED, 0, "failpoint");
+        if (delivery->sent == 1 && !failpoint("deliver-first", err)) {
+            return false;
         }
         answer = delivery->supply->next(delivery, &record, err);
         if (answer == SUPPLIED_ERROR) {
@@ -247,8 +247,8 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
         }
         turn->moved = true;
         if (!full && delivery->sent > 0 && delivery->sent % most == 0 &&
-            failpoint("deliver-middle")) {
-            return err_set(err, ERR_FAILED, 0, "failpoint");
+            !failpoint("deliver-middle", err)) {
+            return false;
         }
         if (full) {
             return wait_for_answers(delivery, err);
@@ -276,8 +276,8 @@ static bool save_progress(struct delivery *delivery, struct err *err)
 /* Idempotent mode: each record has an answer then, which may be a failure. */
 static bool await_all(struct delivery *delivery, struct err *err)
 {
-    if (failpoint("deliver-sent")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (!failpoint("deliver-sent", err)) {
+        return false;
     }
     while (producer_in_flight(delivery->producer) > 0) {
         int wait_ms = delivery->supply->meanwhile(delivery);
@@ -342,8 +342,8 @@ bool delivery_run(struct delivery *delivery, struct err *err)
          (has_positions && !positions_check_rest(delivery->topics, err)))) {
         return false;
     }
-    if (delivery->transaction == NULL && failpoint("deliver-last-acked")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (delivery->transaction == NULL && !failpoint("deliver-last-acked", err)) {
+        return false;
     }
     delivery->acknowledged_ms = clock_now_ms(&delivery->runtime->clock);
     return true;

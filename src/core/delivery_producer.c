@@ -106,7 +106,7 @@ bool delivery_producer_fence(struct delivery *delivery, struct err *err)
     }
     delivery->incarnation_used = true; /* before that it can't write */
     log_debug("earlier producers are fenced");
-    return !failpoint("transaction-after-init") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("transaction-after-init", err);
 }
 
 void delivery_producer_end(struct delivery *delivery, bool orderly)
@@ -175,10 +175,8 @@ bool delivery_producer_sync(struct delivery *delivery, bool wait, struct err *er
     if (!delivery->unsynced) {
         return true;
     }
-    if (failpoint("settle-before-sync")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    if (!ledger_synced(delivery->runtime->ledger, wait, &synced, err)) {
+    if (!failpoint("settle-before-sync", err) ||
+        !ledger_synced(delivery->runtime->ledger, wait, &synced, err)) {
         return false;
     }
     if (synced) {

@@ -180,13 +180,8 @@ bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
     if (delivery->transaction == NULL) {
         return true;
     }
-    if (!producer_drain(delivery->producer, &patience, err)) {
-        return false;
-    }
-    if (failpoint("deliver-last-acked")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    if (!commit(delivery, last, err)) {
+    if (!producer_drain(delivery->producer, &patience, err) ||
+        !failpoint("deliver-last-acked", err) || !commit(delivery, last, err)) {
         return false;
     }
     active->slices++;

@@ -136,7 +136,7 @@ static bool open_ledger(struct job *job, struct err *err)
     if (!sql_open(job, err) || !start_note_settings(job, false, err)) {
         return false;
     }
-    return !failpoint("start-after-ledger") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("start-after-ledger", err);
 }
 
 /* The service manager needn't wait for threads, too: the service is up, and tells its reason. */
@@ -212,10 +212,9 @@ static bool apply_policies(struct job *job, struct err *err)
     }
     definition->on_bad_record = config->on_bad_record;
     definition->on_data_loss = config->on_data_loss;
-    return ledger_event(runtime->ledger, EVENT_RECOVERY, job->active.plan.number,
-                        clock_wall_ms(&runtime->clock), err,
-                        "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
-                        job->active.plan.number);
+    return runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
+                         "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
+                         job->active.plan.number);
 }
 
 /* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
@@ -290,8 +289,8 @@ static bool deliver_batch(struct job *job, struct err *err)
             return false;
         }
         active_batch_move(&job->active, MOVE_DELIVER);
-        if (job->active.recovered && failpoint("recover-deliver")) {
-            return err_set(err, ERR_FAILED, 0, "failpoint");
+        if (job->active.recovered && !failpoint("recover-deliver", err)) {
+            return false;
         }
         /* The producer first: a new one has a new incarnation, which the headers name. */
         if (job->topics.keeper->ready(&job->recovery, err) &&
@@ -462,8 +461,7 @@ static void note_end(struct job *job, enum ledger_event_kind kind, const char *h
     int64_t batch = job->active.phase == PHASE_IDLE ? 0 : job->active.plan.number;
     struct err err;
 
-    if (!ledger_event(runtime->ledger, kind, batch, clock_wall_ms(&runtime->clock), &err, "%s",
-                      how)) {
+    if (!runtime_event(runtime, kind, batch, &err, "%s", how)) {
         log_warning("the stop could not be noted in the ledger: %s", err.text);
     }
 }

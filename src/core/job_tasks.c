@@ -132,10 +132,7 @@ static bool step_mark(void *arg, struct err *err)
         job->mark.owed = true; /* the next one is written without that topic */
     }
     settle_write_mark(job, false);
-    if (group_offsets_written(job->mark.writer) > before && failpoint("mark-after")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    return true;
+    return group_offsets_written(job->mark.writer) == before || failpoint("mark-after", err);
 }
 
 static int fd_mark(void *arg)

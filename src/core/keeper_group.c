@@ -45,9 +45,8 @@ static bool judge_fenced(struct recovery *recovery, struct err *err)
                        "transactions take longer than transaction.timeout.ms",
                        runtime->config->transactional_id);
     }
-    return ledger_event(
-        runtime->ledger, EVENT_PRODUCER, active->phase == PHASE_IDLE ? 0 : active->plan.number,
-        clock_wall_ms(&runtime->clock), err,
+    return runtime_event(
+        runtime, EVENT_PRODUCER, active->phase == PHASE_IDLE ? 0 : active->plan.number, err,
         "fenced, and no mark is another's: a transaction of our own expired, a "
         "request of our own came late, or another producer has our transactional.id");
 }
@@ -172,15 +171,13 @@ static bool replace_producer(struct recovery *recovery, struct err *err)
     if (delivery->producer != NULL) {
         delivery_producer_purge(delivery);
     }
-    if (failpoint("replace-after-purge")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (!failpoint("replace-after-purge", err)) {
+        return false;
     }
     delivery_producer_end(delivery, false);
     active_batch_move(active, MOVE_DESTROY);
-    if (failpoint("replace-after-destroy")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    return loop_back_off(&recovery->runtime->loop, active->producers_replaced, err) &&
+    return failpoint("replace-after-destroy", err) &&
+           loop_back_off(&recovery->runtime->loop, active->producers_replaced, err) &&
            (!fenced || judge_fenced(recovery, err)) && keeper_group_ready(recovery, err) &&
            /* A transaction that failed doesn't say that a permission is missing. */
            acls_check_again(recovery->topics, err);

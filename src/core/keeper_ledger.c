@@ -132,11 +132,10 @@ static bool note_found(struct recovery *recovery, const struct output_scan *scan
     log_info("recovery of batch %" PRId64 ": %" PRId64 " of at most %" PRId64
              " records were delivered; delivering the rest",
              active->plan.number, active->found_delivered, planned);
-    return ledger_event(runtime->ledger, EVENT_RECOVERY, active->plan.number,
-                        clock_wall_ms(&runtime->clock), err,
-                        "batch %" PRId64 ": found %" PRId64 " of at most %" PRId64
-                        " records delivered, %" PRId64 " twice",
-                        active->plan.number, active->found_delivered, planned, scan->doubled);
+    return runtime_event(runtime, EVENT_RECOVERY, active->plan.number, err,
+                         "batch %" PRId64 ": found %" PRId64 " of at most %" PRId64
+                         " records delivered, %" PRId64 " twice",
+                         active->plan.number, active->found_delivered, planned, scan->doubled);
 }
 
 /* The reader of the batch's outputs connects while other things are asked. */
@@ -163,8 +162,8 @@ bool recovery_look(struct recovery *recovery, struct err *err)
     struct output_scan scan;
     bool ok;
 
-    if (in_doubt && failpoint("recover-begin")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (in_doubt && !failpoint("recover-begin", err)) {
+        return false;
     }
     output_scan_init(&scan, recovery, SCAN_BATCH);
     ok = (in_doubt || recovery->topics->definition.provenance != PROVENANCE_POSITIONS ||
@@ -177,10 +176,7 @@ bool recovery_look(struct recovery *recovery, struct err *err)
     if (ok && scan.count > 0) {
         after_look(&scan, in_doubt);
     }
-    ok = ok && (!in_doubt || note_found(recovery, &scan, err));
-    if (ok && in_doubt && failpoint("recover-read")) {
-        ok = err_set(err, ERR_FAILED, 0, "failpoint");
-    }
+    ok = ok && (!in_doubt || (note_found(recovery, &scan, err) && failpoint("recover-read", err)));
     output_scan_deinit(&scan);
     return ok;
 }
@@ -190,15 +186,13 @@ static bool look_further_back(struct output_scan *scan, struct err *err)
 {
     struct runtime *runtime = scan->recovery->runtime;
     struct listed_offset *first = mem_array(scan->count, sizeof(*first));
-    struct patience patience = loop_patience(&runtime->loop, -1);
     bool ok;
 
     for (size_t i = 0; i < scan->count; i++) {
         first[i] = (struct listed_offset){.topic = scan->spans[i].topic,
                                           .partition = scan->spans[i].partition};
     }
-    ok = list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_START, first, scan->count,
-                          &patience, err);
+    ok = runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_START, first, scan->count, err);
     for (size_t i = 0; ok && i < scan->count; i++) {
         int64_t from = scan->spans[i].from - TAIL_OFFSETS;
 
@@ -269,17 +263,15 @@ static bool replace_producer(struct recovery *recovery, struct err *err)
         return false;
     }
     delivery_producer_purge(recovery->delivery);
-    if (failpoint("replace-after-purge")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (!failpoint("replace-after-purge", err)) {
+        return false;
     }
     is_known = producer_is_drained(recovery->delivery->producer);
     delivery_producer_end(recovery->delivery, false);
     active_batch_move(active, MOVE_DESTROY);
-    if (failpoint("replace-after-destroy")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
     began_ms = wait_now_ms();
-    if (!loop_back_off(&recovery->runtime->loop, active->producers_replaced, err)) {
+    if (!failpoint("replace-after-destroy", err) ||
+        !loop_back_off(&recovery->runtime->loop, active->producers_replaced, err)) {
         return false;
     }
     if (is_known) {

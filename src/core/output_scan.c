@@ -395,8 +395,8 @@ static bool wait_for_stable(struct output_scan *scan, struct listed_offset *item
 
     for (;;) {
         place_items(scan, items);
-        if (!list_offsets_get(recovery->runtime->admin[SIDE_OUTPUTS], OFFSET_LAST_STABLE, items,
-                              scan->count, patience, err)) {
+        if (!runtime_list_offsets(recovery->runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, items,
+                                  scan->count, err)) {
             return false;
         }
         open = find_open(scan, items);

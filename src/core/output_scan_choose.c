@@ -100,7 +100,6 @@ bool output_scan_choose(struct output_scan *scan, bool again, struct err *err)
     struct listed_offset *first = mem_array(topics->outputs.count, sizeof(*first));
     struct listed_offset *last = mem_array(topics->outputs.count, sizeof(*last));
     size_t *chosen = mem_array(topics->outputs.count, sizeof(*chosen));
-    struct patience patience = loop_patience(&runtime->loop, -1);
     size_t count = 0;
     bool ok = true;
 
@@ -123,11 +122,8 @@ bool output_scan_choose(struct output_scan *scan, bool again, struct err *err)
         last[count] = first[count];
         chosen[count++] = i;
     }
-    ok =
-        ok &&
-        list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_START, first, count, &patience,
-                         err) &&
-        list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, last, count, &patience, err);
+    ok = ok && runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_START, first, count, err) &&
+         runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_END, last, count, err);
     for (size_t i = 0; ok && i < count; i++) {
         ok = choose_one(scan, chosen[i], first[i].offset, last[i].offset, err);
     }

@@ -100,9 +100,9 @@ bool ownership_note_foreign(struct recovery *recovery, struct err *err)
     log_warning("the offsets of group '%s' were set by someone else; the ledger wins, and they are "
                 "written again with the next mark",
                 recovery->runtime->config->group_id);
-    return ledger_event(
-        recovery->runtime->ledger, EVENT_MARK, 0, clock_wall_ms(&recovery->runtime->clock), err,
-        "the offsets of group '%s' were set by someone else", recovery->runtime->config->group_id);
+    return runtime_event(recovery->runtime, EVENT_MARK, 0, err,
+                         "the offsets of group '%s' were set by someone else",
+                         recovery->runtime->config->group_id);
 }
 
 /* Today's definition isn't made yet. */
@@ -146,13 +146,11 @@ static struct told look_at_marks(const struct recovery *recovery, const struct g
 static bool drop_batch(void *arg, struct err *err)
 {
     const struct recovery *recovery = arg;
-    struct ledger *ledger = recovery->runtime->ledger;
     const struct batch nothing = {.number = recovery->active->plan.number};
 
-    return ledger_shorten(ledger, &nothing, err) &&
-           ledger_event(ledger, EVENT_RECOVERY, nothing.number,
-                        clock_wall_ms(&recovery->runtime->clock), err,
-                        "the rest of the batch belongs to the processes that share the job now");
+    return ledger_shorten(recovery->runtime->ledger, &nothing, err) &&
+           runtime_event(recovery->runtime, EVENT_RECOVERY, nothing.number, err,
+                         "the rest of the batch belongs to the processes that share the job now");
 }
 
 /* Members have taken over what this ledger's last process read alone. A member may not begin with a
@@ -219,7 +217,6 @@ static bool was_member(const struct recovery *recovery, const struct group_offse
 
 bool ownership_check(struct recovery *recovery, struct err *err)
 {
-    struct patience patience = loop_patience(&recovery->runtime->loop, -1);
     struct group_offset *items = NULL;
     size_t count = 0;
     bool ok;
@@ -234,9 +231,7 @@ bool ownership_check(struct recovery *recovery, struct err *err)
             items[count++] = (struct group_offset){.topic = topic, .partition = p, .offset = -1};
         }
     }
-    ok = group_offsets_read(recovery->runtime->admin[SIDE_INPUTS],
-                            recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, items, count,
-                            &patience, err) &&
+    ok = runtime_read_marks(recovery->runtime, OFFSETS_AS_THEY_ARE, items, count, err) &&
          (!was_member(recovery, items, count) ||
           members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);

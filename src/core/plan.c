@@ -165,8 +165,8 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
         return false;
     }
     answered_us = wait_now_us();
-    if (failpoint("plan-asked")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (!failpoint("plan-asked", err)) {
+        return false;
     }
     plan_cut(planner, estimate, started_ms, batch);
     if (batch->range_count > 0) {
@@ -192,13 +192,13 @@ bool plan_store(struct planner *planner, struct batch *batch, struct err *err)
         return false;
     }
     if (batch->missed_ticks > 0 &&
-        !ledger_event(ledger, EVENT_TICKS, batch->number, clock_wall_ms(&planner->runtime->clock),
-                      err, "%" PRId64 " missed ticks collapsed into one", batch->missed_ticks)) {
+        !runtime_event(planner->runtime, EVENT_TICKS, batch->number, err,
+                       "%" PRId64 " missed ticks collapsed into one", batch->missed_ticks)) {
         return false;
     }
     log_debug("batch %" PRId64 ": the plan was written in %.1f ms", batch->number,
               (double)(wait_now_us() - began_us) / 1000);
-    return !failpoint("plan-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("plan-before-commit", err);
 }
 
 void plan_stored(struct planner *planner)
@@ -238,7 +238,6 @@ static bool refresh_places(struct planner *planner, struct err *err)
     struct outputs *outputs = &planner->topics->outputs;
     struct listed_offset *ends = NULL;
     size_t *old = NULL;
-    struct patience patience = loop_patience(&planner->runtime->loop, -1);
     int64_t wall_ms = clock_wall_ms(&planner->runtime->clock);
     size_t count = 0;
     bool ok;
@@ -255,8 +254,8 @@ static bool refresh_places(struct planner *planner, struct err *err)
             old[count++] = i;
         }
     }
-    ok = count == 0 || list_offsets_get(planner->runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends,
-                                        count, &patience, err);
+    ok = count == 0 ||
+         runtime_list_offsets(planner->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, ends, count, err);
     for (size_t i = 0; ok && i < count; i++) {
         ok = topics_outputs_take_end(planner->topics, &outputs->items[old[i]], ends[i].offset, err);
     }
@@ -290,7 +289,7 @@ bool plan_make(struct planner *planner, struct err *err)
     if (ok && batch.number > 0) {
         ok = (!plan_is_stored_first(planner) ||
               runtime_transaction(planner->runtime, store_steps, &storing, err)) &&
-             (!failpoint("plan-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+             failpoint("plan-after-commit", err);
         if (ok) {
             plan_adopt(planner, &batch);
         }

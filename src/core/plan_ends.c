@@ -334,7 +334,6 @@ bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struc
 bool plan_ends_set_goals(struct planner *planner, struct err *err)
 {
     const struct topics *topics = planner->topics;
-    struct patience patience = loop_patience(&planner->runtime->loop, -1);
 
     planner->goals = mem_array(topics->inputs.count, sizeof(*planner->goals));
     for (size_t i = 0; i < topics->inputs.count; i++) { /* those of other processes too */
@@ -345,8 +344,8 @@ bool plan_ends_set_goals(struct planner *planner, struct err *err)
                 .topic = mem_text(input->topic), .partition = input->partition};
         }
     }
-    return list_offsets_get(planner->runtime->admin[SIDE_INPUTS], ends_kind(planner),
-                            planner->goals, planner->goal_count, &patience, err);
+    return runtime_list_offsets(planner->runtime, SIDE_INPUTS, ends_kind(planner), planner->goals,
+                                planner->goal_count, err);
 }
 
 /* Several processes share the job: have they done the rest? Their offsets are the group's. */

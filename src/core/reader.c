@@ -88,10 +88,9 @@ static bool note_lost(struct reader *reader, const struct source_partition *inpu
                 " are lost to retention; going on behind them (%s)",
                 input->topic, (int)input->partition, from, until - 1,
                 always ? "on.data.loss=continue" : "oncesink-recover accept-loss");
-    return ledger_event(runtime->ledger, EVENT_GAP, reader->active->plan.number,
-                        clock_wall_ms(&runtime->clock), err,
-                        "input '%s'[%d]: offsets %" PRId64 " to %" PRId64 " lost to retention",
-                        input->topic, (int)input->partition, from, until - 1);
+    return runtime_event(runtime, EVENT_GAP, reader->active->plan.number, err,
+                         "input '%s'[%d]: offsets %" PRId64 " to %" PRId64 " lost to retention",
+                         input->topic, (int)input->partition, from, until - 1);
 }
 
 /* Asks where the log begins and ends, and does what follows from that. */
@@ -103,7 +102,6 @@ static bool judge_trouble(struct reader *reader, struct source_reading *reading,
     struct listed_offset first = {.topic = topic, .partition = range->partition};
     struct listed_offset last = first;
     const struct ledger_input *input = topics_inputs_find(reader->topics, topic, range->partition);
-    struct patience patience = loop_patience(&reader->runtime->loop, -1);
     struct input_found found = {
         .position = reading->next,
         .diverged = trouble == SOURCE_TRUNCATED,
@@ -113,10 +111,8 @@ static bool judge_trouble(struct reader *reader, struct source_reading *reading,
     };
     int64_t goal;
 
-    if (!list_offsets_get(reader->runtime->admin[SIDE_INPUTS], OFFSET_LOG_START, &first, 1,
-                          &patience, err) ||
-        !list_offsets_get(reader->runtime->admin[SIDE_INPUTS], OFFSET_LOG_END, &last, 1, &patience,
-                          err)) {
+    if (!runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_START, &first, 1, err) ||
+        !runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_END, &last, 1, err)) {
         return false;
     }
     found.log_start = first.offset;

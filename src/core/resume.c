@@ -260,8 +260,8 @@ static bool note_absent(struct recovery *recovery, struct err *err)
     log_warning("group '%s' carries no mark of a transaction (expired, reset, written over by a "
                 "consumer, or the input was made anew): asking the outputs",
                 runtime->config->group_id);
-    return ledger_event(runtime->ledger, EVENT_MARK, 0, clock_wall_ms(&runtime->clock), err,
-                        "group '%s' carries no mark", runtime->config->group_id);
+    return runtime_event(runtime, EVENT_MARK, 0, err, "group '%s' carries no mark",
+                         runtime->config->group_id);
 }
 
 /* If group.id has changed, the last start's group knows how much of the batch in doubt is
@@ -361,9 +361,8 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
              active->complete                                ? "the mark says that it is whole"
              : newest != NULL || active->found_delivered > 0 ? "a part of it is there"
                                                              : "nothing of it was committed");
-    return ledger_event(
-        recovery->runtime->ledger, EVENT_RECOVERY, batch->number,
-        clock_wall_ms(&recovery->runtime->clock), err,
+    return runtime_event(
+        recovery->runtime, EVENT_RECOVERY, batch->number, err,
         "batch %" PRId64 ": the mark says that %" PRId64 " slices of it were committed%s",
         batch->number, active->slices, active->complete ? ", and that it is whole" : "");
 }

@@ -152,7 +152,7 @@ static bool settle_steps(void *arg, struct err *err)
         !store_next(settling, err)) {
         return false;
     }
-    return !failpoint("settle-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("settle-before-commit", err);
 }
 
 /* The next batch's SQL has run in a transaction that is still open. When the disk is full that is
@@ -164,8 +164,7 @@ static bool commit_with_next(struct settling *settling, struct err *err)
     settling->is_next_staged = true;
     if (settle_steps(settling, err) && ledger_commit(job->runtime.ledger, err)) {
         job->delivery.unsynced = true;
-        return !(failpoint("stage-after-commit") || failpoint("settle-after-commit")) ||
-               err_set(err, ERR_FAILED, 0, "failpoint");
+        return failpoint("stage-after-commit", err) && failpoint("settle-after-commit", err);
     }
     ledger_rollback(job->runtime.ledger);
     settling->is_next_staged = false;
@@ -196,7 +195,7 @@ static bool commit(struct settling *settling, struct err *err)
     if (settling->next.range_count == 0 && !delivery_producer_sync(&job->delivery, true, err)) {
         return false;
     }
-    return !failpoint("settle-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("settle-after-commit", err);
 }
 
 /* ---- what is committed ---- */
@@ -277,9 +276,7 @@ bool settle_batch(struct job *job, bool join, struct err *err)
     ok = commit_all(&settling, join, err);
     if (ok) {
         apply(job, &settling.settlement);
-        if (job->mark.owed && failpoint("mark-before")) {
-            ok = err_set(err, ERR_FAILED, 0, "failpoint");
-        }
+        ok = !job->mark.owed || failpoint("mark-before", err);
         settle_write_mark(job, false);
         status_settled(job, &settling.settlement.row);
         if (job->sql != NULL) {

@@ -142,10 +142,7 @@ static bool ask(struct job *job, struct err *err)
     log_debug("start: the mark is judged");
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
     log_debug("start: topic ids and configurations were asked for");
-    if (failpoint("start-after-ask")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    return true;
+    return failpoint("start-after-ask", err);
 }
 
 static bool prepare_topics(struct job *job, struct err *err)

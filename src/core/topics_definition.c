@@ -234,9 +234,7 @@ static bool definition_tell_left_out(struct topics *topics, const struct definit
             err_wrap(&why, "isn't read");
         }
         log_warning("input '%s' %s", topic, why.text);
-        ok = ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
-                          clock_wall_ms(&topics->runtime->clock), err, "input '%s' %s", topic,
-                          why.text);
+        ok = runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "input '%s' %s", topic, why.text);
     }
     config_list_deinit(&before);
     return ok;

@@ -70,10 +70,7 @@ static bool inputs_put_new(void *arg, struct err *err)
         memcpy(input.topic_id, first == NULL ? info->topic_id : first->topic_id, TOPIC_ID_SIZE);
         ok = ledger_input_put(topics->runtime->ledger, &input, err);
     }
-    if (ok && failpoint("first-input-before-commit")) {
-        ok = err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    return ok;
+    return ok && failpoint("first-input-before-commit", err);
 }
 
 bool topics_inputs_load(struct topics *topics, struct err *err)
@@ -89,10 +86,10 @@ bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *in
 
     moved.next_offset = offset;
     moved.leader_epoch = -1;
-    return ledger_event(runtime->ledger, EVENT_TOPIC, 0, clock_wall_ms(&runtime->clock), err,
-                        "'%s'[%" PRId32 "] goes on at %" PRId64 " instead of %" PRId64
-                        ": it was read by %s",
-                        input->topic, input->partition, offset, input->next_offset, reader) &&
+    return runtime_event(runtime, EVENT_TOPIC, 0, err,
+                         "'%s'[%" PRId32 "] goes on at %" PRId64 " instead of %" PRId64
+                         ": it was read by %s",
+                         input->topic, input->partition, offset, input->next_offset, reader) &&
            ledger_input_put(runtime->ledger, &moved, err);
 }
 
@@ -128,24 +125,19 @@ static struct new_inputs inputs_list_new(const struct topics *topics, bool from_
 static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum offset_kind from,
                          struct err *err)
 {
-    struct patience patience = loop_patience(&topics->runtime->loop, -1);
-
-    if (!list_offsets_get(topics->runtime->admin[SIDE_INPUTS], from, added->items, added->count,
-                          &patience, err) ||
-        !runtime_transaction(topics->runtime, inputs_put_new, added, err)) {
+    if (!runtime_list_offsets(topics->runtime, SIDE_INPUTS, from, added->items, added->count,
+                              err) ||
+        !runtime_transaction(topics->runtime, inputs_put_new, added, err) ||
+        !failpoint("first-input-after-commit", err)) {
         return false;
-    }
-    if (failpoint("first-input-after-commit")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
     }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
                                                      : "auto.offset.reset says where they begin";
 
         log_notice("%zu input partitions are new; %s", added->count, where);
-        if (!ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
-                          clock_wall_ms(&topics->runtime->clock), err,
-                          "%zu input partitions are new; %s", added->count, where)) {
+        if (!runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%zu input partitions are new; %s",
+                           added->count, where)) {
             return false;
         }
     }

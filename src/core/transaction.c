@@ -266,19 +266,12 @@ bool transaction_commit(struct transaction *transaction, const struct group_offs
                         struct err *err)
 {
     assert(transaction->open && producer_in_flight(transaction->producer) == 0);
-    if (failpoint("transaction-before-offsets")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    if (!send_offsets(transaction, items, count, mark, err)) {
+    if (!failpoint("transaction-before-offsets", err) ||
+        !send_offsets(transaction, items, count, mark, err) ||
+        !failpoint("transaction-before-commit", err)) {
         return false;
     }
-    if (failpoint("transaction-before-commit")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    if (!commit(transaction, patience, err)) {
-        return false;
-    }
-    return !failpoint("transaction-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return commit(transaction, patience, err) && failpoint("transaction-after-commit", err);
 }
 
 void transaction_abort(struct transaction *transaction, int timeout_ms)

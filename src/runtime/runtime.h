@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "config/config.h"
+#include "kafka/group_offsets.h"
+#include "kafka/list_offsets.h"
 #include "ledger/ledger.h"
 #include "protocol/active_batch.h"
 #include "protocol/verdicts.h"
@@ -38,6 +40,18 @@ MUST_CHECK bool runtime_transaction(struct runtime *runtime, runtime_steps steps
 /* The same, but returns before the disk has what they wrote: ledger_synced tells when it has. */
 MUST_CHECK bool runtime_transaction_unsynced(struct runtime *runtime, runtime_steps steps,
                                              void *arg, struct err *err);
+
+/* Adds an event of this moment to the ledger, as ledger_event does. */
+MUST_CHECK bool runtime_event(const struct runtime *runtime, enum ledger_event_kind kind,
+                              int64_t batch, struct err *err, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+
+/* list_offsets_get at one side's brokers, and group_offsets_read of the job's group. Both wait for
+ * brokers until a stop ends that (loop_patience). */
+MUST_CHECK bool runtime_list_offsets(struct runtime *runtime, enum side side, enum offset_kind kind,
+                                     struct listed_offset *items, size_t count, struct err *err);
+MUST_CHECK bool runtime_read_marks(struct runtime *runtime, enum group_offsets_reading reading,
+                                   struct group_offset *items, size_t count, struct err *err);
 
 /* Draws an incarnation. It must be stored before it is used. */
 MUST_CHECK bool runtime_draw_incarnation(struct runtime *runtime, struct err *err);

@@ -75,7 +75,6 @@ static bool error_place(struct delivery *delivery, const char *topic, int32_t in
 {
     const struct topic_info *info =
         topic_sides_find(&delivery->topics->metadata, SIDE_OUTPUTS, topic);
-    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
     struct listed_offset last = {.topic = topic};
     int32_t partitions = info == NULL ? 0 : info->partitions;
     struct output *output;
@@ -86,9 +85,9 @@ static bool error_place(struct delivery *delivery, const char *topic, int32_t in
     last.partition = input_partition % partitions;
     *output_out = outputs_add(&delivery->topics->outputs, topic, last.partition);
     output = &delivery->topics->outputs.items[*output_out];
-    return output->reached || (list_offsets_get(delivery->runtime->admin[SIDE_OUTPUTS],
-                                                OFFSET_LOG_END, &last, 1, &patience, err) &&
-                               topics_outputs_take_end(delivery->topics, output, last.offset, err));
+    return output->reached ||
+           (runtime_list_offsets(delivery->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, &last, 1, err) &&
+            topics_outputs_take_end(delivery->topics, output, last.offset, err));
 }
 
 static bool set_aside_steps(void *arg, struct err *err)
@@ -123,9 +122,7 @@ static bool set_aside_steps(void *arg, struct err *err)
                             "'%s'[%d] offset %" PRId64 " put aside for '%s'[%d]: %s", record.topic,
                             (int)record.partition, record.offset, output->topic,
                             (int)output->partition, refused->reason->text);
-    if (ok && failpoint("set-aside-before-commit")) {
-        ok = err_set(err, ERR_FAILED, 0, "failpoint");
-    }
+    ok = ok && failpoint("set-aside-before-commit", err);
     free(headers);
     return ok;
 }
@@ -191,11 +188,9 @@ static bool put_aside(struct refused *refused, const struct definition_input *in
     const struct output *output;
 
     if (!error_place(delivery, input->error_topic, message->partition, &refused->output, err) ||
-        !runtime_transaction(delivery->runtime, set_aside_steps, refused, err)) {
+        !runtime_transaction(delivery->runtime, set_aside_steps, refused, err) ||
+        !failpoint("set-aside-after-commit", err)) {
         return false;
-    }
-    if (failpoint("set-aside-after-commit")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
     }
     output = &delivery->topics->outputs.items[refused->output];
     log_warning("record '%s'[%d] offset %" PRId64 " is refused and put aside for '%s'[%d]: %s",

@@ -83,9 +83,8 @@ static void held_begin(struct topics *topics, const char *input, const struct er
         held = &topics->held[topics->held_count++];
         *held = (struct held_topic){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
         /* A refusal: without another input the job would have stopped. */
-        if (!ledger_event(topics->runtime->ledger, EVENT_REFUSAL, 0,
-                          clock_wall_ms(&topics->runtime->clock), &err,
-                          "input '%s' stands still: %s", input, why->text)) {
+        if (!runtime_event(topics->runtime, EVENT_REFUSAL, 0, &err, "input '%s' stands still: %s",
+                           input, why->text)) {
             log_warning("%s", err.text);
         }
     }

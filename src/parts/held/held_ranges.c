@@ -34,7 +34,7 @@ static bool store(void *arg, struct err *err)
     const struct delivery *delivery = arg;
 
     return ledger_shorten(delivery->runtime->ledger, &delivery->active->plan, err) &&
-           (!failpoint("held-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+           failpoint("held-before-commit", err);
 }
 
 /* *cut_out: set if the range has become shorter. */
@@ -79,5 +79,5 @@ bool held_shorten(struct delivery *delivery, struct err *err)
         return ok;
     }
     return runtime_transaction(delivery->runtime, store, delivery, err) &&
-           (!failpoint("held-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+           failpoint("held-after-commit", err);
 }

@@ -84,7 +84,6 @@ static void choose_spans(struct looking *looking, const size_t *inputs, size_t c
 static bool find_ends(struct looking *looking, struct err *err)
 {
     struct runtime *runtime = looking->recovery->runtime;
-    struct patience patience = loop_patience(&runtime->loop, -1);
     struct listed_offset *first = mem_array(looking->count, sizeof(*first));
     struct listed_offset *last = mem_array(looking->count, sizeof(*last));
     bool ok;
@@ -93,10 +92,9 @@ static bool find_ends(struct looking *looking, struct err *err)
         first[i] = last[i] = (struct listed_offset){.topic = looking->spans[i].topic,
                                                     .partition = looking->spans[i].partition};
     }
-    ok = list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_START, first, looking->count,
-                          &patience, err) &&
-         list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LAST_STABLE, last, looking->count,
-                          &patience, err);
+    ok =
+        runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_START, first, looking->count, err) &&
+        runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, last, looking->count, err);
     for (size_t i = 0; ok && i < looking->count; i++) {
         bool is_cut = last[i].offset - first[i].offset > TAIL_OFFSETS;
 

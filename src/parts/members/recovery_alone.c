@@ -44,16 +44,6 @@ static bool any_alone(const struct group_offset *items, size_t count)
     return false;
 }
 
-static bool read_stable(struct recovery *recovery, struct group_offset *items, size_t count,
-                        struct err *err)
-{
-    struct runtime *runtime = recovery->runtime;
-    struct patience patience = loop_patience(&runtime->loop, -1);
-
-    return group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id,
-                              OFFSETS_STABLE, items, count, &patience, err);
-}
-
 /* Commits the other's offsets with our mark. */
 static bool mark_free(struct recovery *recovery, struct transaction *transaction,
                       const struct group_offset *items, size_t count, struct err *err)
@@ -97,7 +87,7 @@ static bool try_to_end(struct recovery *recovery, struct group_offset *items, si
     }
     transaction = transaction_new(producer, config->group_id);
     ok = transaction_init(transaction, &patience, err) &&
-         read_stable(recovery, items, count, err) &&
+         runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) &&
          mark_free(recovery, transaction, items, count, err);
     transaction_free(transaction);
     producer_free(producer);
@@ -115,7 +105,7 @@ bool alone_end(struct recovery *recovery, struct group_offset *items, size_t cou
     for (int64_t failures = 0; any_alone(items, count); failures++) {
         if (!loop_back_off(&recovery->runtime->loop, failures, err) ||
             (!try_to_end(recovery, items, count, err) && err_action(err->kind) != ERR_REPLACE) ||
-            !read_stable(recovery, items, count, err)) {
+            !runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err)) {
             return false;
         }
     }
@@ -195,7 +185,7 @@ bool members_follow_group(struct recovery *recovery, struct group_offset *items,
     struct following following = {.recovery = recovery, .items = items, .count = count};
 
     if (!alone_end_member(recovery, recovery->runtime->identity->uuid, err) ||
-        !read_stable(recovery, items, count, err) ||
+        !runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) ||
         !runtime_transaction(recovery->runtime, follow, &following, err)) {
         return false;
     }

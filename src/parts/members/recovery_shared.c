@@ -58,7 +58,7 @@ static void list_given(struct taking *taking)
     }
 }
 
-static void resume_deinit(struct taking *taking)
+static void taking_deinit(struct taking *taking)
 {
     for (size_t i = 0; i < taking->owner_count; i++) {
         free(taking->owners[i]);
@@ -68,13 +68,10 @@ static void resume_deinit(struct taking *taking)
     free(taking->inputs);
 }
 
-static bool read(struct taking *taking, enum group_offsets_reading reading, struct err *err)
+static bool taking_read(struct taking *taking, enum group_offsets_reading reading, struct err *err)
 {
-    struct runtime *runtime = taking->recovery->runtime;
-    struct patience patience = loop_patience(&runtime->loop, -1);
-
-    return group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id, reading,
-                              taking->items, taking->count, &patience, err);
+    return runtime_read_marks(taking->recovery->runtime, reading, taking->items, taking->count,
+                              err);
 }
 
 /* ---- G2: the last owners' transactions ---- */
@@ -170,8 +167,8 @@ static bool note_unmarked(struct taking *taking, const char *what, size_t count,
         return true;
     }
     log_notice(WORDS, group, count, last->topic, last->partition, what);
-    return ledger_event(runtime->ledger, EVENT_MARK, 0, clock_wall_ms(&runtime->clock), err, WORDS,
-                        group, count, last->topic, last->partition, what);
+    return runtime_event(runtime, EVENT_MARK, 0, err, WORDS, group, count, last->topic,
+                         last->partition, what);
 }
 
 /* Those without an offset begin where the outputs' last records say (O4), or where this ledger has
@@ -400,21 +397,18 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
     if (!membership_is_there(taking->recovery->delivery->membership)) {
         return true;
     }
-    if (!shared_check_modes(taking->recovery, err) || !read(taking, OFFSETS_AS_THEY_ARE, err) ||
+    if (!shared_check_modes(taking->recovery, err) ||
+        !taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
         !alone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
         !find_owners(taking, err) || !end_owners(taking, err) ||
-        !read(taking, OFFSETS_STABLE, err) || !begin_unmarked(taking, err)) {
-        return false;
-    }
-    if (failpoint("takeover-before-claim")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
-    }
-    if (!commit(taking->recovery, taking->items, taking->count, MARK_HELD, -1, &answer, err)) {
+        !taking_read(taking, OFFSETS_STABLE, err) || !begin_unmarked(taking, err) ||
+        !failpoint("takeover-before-claim", err) ||
+        !commit(taking->recovery, taking->items, taking->count, MARK_HELD, -1, &answer, err)) {
         return false;
     }
     *ours_out = answer == MEMBERSHIP_WRITTEN;
-    if (*ours_out && failpoint("takeover-after-claim")) {
-        return err_set(err, ERR_FAILED, 0, "failpoint");
+    if (*ours_out && !failpoint("takeover-after-claim", err)) {
+        return false;
     }
     return !*ours_out || note(taking, err);
 }
@@ -430,7 +424,7 @@ bool members_take_over(struct recovery *recovery, struct err *err)
     if (ok && recovery->active->phase != PHASE_IDLE) {
         adopt(&taking, ours);
     }
-    resume_deinit(&taking);
+    taking_deinit(&taking);
     return ok;
 }
 

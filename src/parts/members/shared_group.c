@@ -16,16 +16,14 @@ enum { MOVED_SHOWN = 5 };
 struct group_offset *shared_group_offsets(const struct recovery *recovery, struct err *err)
 {
     const struct topics *topics = recovery->topics;
-    struct patience patience = loop_patience(&recovery->runtime->loop, -1);
     struct group_offset *items = mem_array(topics->inputs.count, sizeof(*items));
 
     for (size_t i = 0; i < topics->inputs.count; i++) {
         items[i] = (struct group_offset){.topic = topics->inputs.items[i].topic,
                                          .partition = topics->inputs.items[i].partition};
     }
-    if (!group_offsets_read(recovery->runtime->admin[SIDE_INPUTS],
-                            recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, items,
-                            topics->inputs.count, &patience, err)) {
+    if (!runtime_read_marks(recovery->runtime, OFFSETS_AS_THEY_ARE, items, topics->inputs.count,
+                            err)) {
         free(items);
         return NULL;
     }

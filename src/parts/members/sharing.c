@@ -144,8 +144,8 @@ static bool serve(struct job *job, struct err *err)
                  : change == MEMBERSHIP_ASKED_BACK ? "wants back"
                                                    : "has taken away",
                  count);
-        if (change == MEMBERSHIP_ASKED_BACK && failpoint("sharing-asked-back")) {
-            return err_set(err, ERR_FAILED, 0, "failpoint");
+        if (change == MEMBERSHIP_ASKED_BACK && !failpoint("sharing-asked-back", err)) {
+            return false;
         }
         if (change == MEMBERSHIP_ASKED_BACK &&
             !shared_release(&job->recovery, partitions, count, &rejoined, err)) {
@@ -154,8 +154,8 @@ static bool serve(struct job *job, struct err *err)
         if (rejoined) {
             return true;
         }
-        if (change == MEMBERSHIP_ASKED_BACK && failpoint("sharing-released")) {
-            return err_set(err, ERR_FAILED, 0, "failpoint");
+        if (change == MEMBERSHIP_ASKED_BACK && !failpoint("sharing-released", err)) {
+            return false;
         }
         look_in(job, LOOK_SOON_MS);
         change_shards(job, partitions, count,

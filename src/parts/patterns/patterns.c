@@ -178,12 +178,6 @@ static void patterns_keep_inputs(const struct topics *topics, struct config_list
     qsort(found->items, found->count, sizeof(*found->items), text_compare);
 }
 
-static bool patterns_note(const struct topics *topics, const char *text, struct err *err)
-{
-    return ledger_event(topics->runtime->ledger, EVENT_TOPIC, 0,
-                        clock_wall_ms(&topics->runtime->clock), err, "%s", text);
-}
-
 /* Those of `now` that aren't in `before`, in one line. */
 static bool patterns_tell_new(const struct topics *topics, const struct config_list *before,
                               const struct config_list *now, bool *changed_out, struct err *err)
@@ -209,7 +203,8 @@ static bool patterns_tell_new(const struct topics *topics, const struct config_l
     if (count > 0) {
         *changed_out = true;
         log_notice("%s", line);
-        ok = topics->definition.input_count == 0 || patterns_note(topics, line, err); /* start */
+        ok = topics->definition.input_count == 0 ||
+             runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line); /* start */
     }
     free(line);
     return ok;
@@ -230,7 +225,7 @@ static bool patterns_tell_gone(struct topics *topics, const struct config_list *
                                    before->items[i]);
 
             log_warning("%s", line);
-            ok = patterns_note(topics, line, err);
+            ok = runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
             free(line);
         }
     }
@@ -276,7 +271,7 @@ static bool patterns_tell_waiting(const struct topics *topics, struct err *err)
                            runtime->config->input_patterns.items[0]);
     bool ok =
         ledger_note_settings(runtime->ledger, &found, 1, clock_wall_ms(&runtime->clock), err) &&
-        patterns_note(topics, line, err);
+        runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
 
     if (ok) {
         log_notice("%s", line);

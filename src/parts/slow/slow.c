@@ -83,8 +83,8 @@ static bool note_steps(void *arg, struct err *err)
     const struct note *note = arg;
     struct runtime *runtime = note->reader->runtime;
 
-    return ledger_event(runtime->ledger, note->kind, note->reader->active->plan.number,
-                        clock_wall_ms(&runtime->clock), err, "%s", note->text);
+    return runtime_event(runtime, note->kind, note->reader->active->plan.number, err, "%s",
+                         note->text);
 }
 
 /* Waits while the disk is full: trouble with brokers must not become the end because of it. */

@@ -236,7 +236,7 @@ bool staging_store(struct staging *staging, struct err *err)
          (staging->retry == NULL || retry_store(staging, err));
     free(outbox);
     free(compacted);
-    return ok && (!failpoint("stage-before-commit") || err_set(err, ERR_FAILED, 0, "failpoint"));
+    return ok && failpoint("stage-before-commit", err);
 }
 
 bool staging_run(struct staging *staging, struct err *err)
@@ -327,7 +327,7 @@ static bool run_until_committed(struct staging *staging, struct err *err)
         }
     }
     job->delivery.unsynced |= ahead;
-    return !failpoint("stage-after-commit") || err_set(err, ERR_FAILED, 0, "failpoint");
+    return failpoint("stage-after-commit", err);
 }
 
 void staging_finish(struct staging *staging)

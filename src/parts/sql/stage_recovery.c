@@ -83,11 +83,10 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
                 "they need are gone; going on without them (%s)",
                 batch->number, outbox->lost,
                 always ? "on.data.loss=continue" : "oncesink-recover accept-loss");
-    return ledger_event(runtime->ledger, EVENT_GAP, batch->number, clock_wall_ms(&runtime->clock),
-                        err,
-                        "%zu output records weren't sent, since input records that they need are "
-                        "gone, first '%s'[%d] offset %" PRId64,
-                        outbox->lost, topic, (int)range->partition, record->offset);
+    return runtime_event(runtime, EVENT_GAP, batch->number, err,
+                         "%zu output records weren't sent, since input records that they need are "
+                         "gone, first '%s'[%d] offset %" PRId64,
+                         outbox->lost, topic, (int)range->partition, record->offset);
 }
 
 /* The input topic was created again since: another record may be at the same offset. */

@@ -177,9 +177,8 @@ bool retry_store(const struct staging *staging, struct err *err)
     int64_t batch = staging->active->plan.number;
 
     return ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err) &&
-           ledger_event(job->runtime.ledger, EVENT_OPERATOR, batch,
-                        clock_wall_ms(&job->runtime.clock), err,
-                        "%zu records that were set aside went through the SQL again, and %zu were "
-                        "set aside again",
-                        retry->count, staging->run.aside_count);
+           runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+                         "%zu records that were set aside went through the SQL again, and %zu were "
+                         "set aside again",
+                         retry->count, staging->run.aside_count);
 }
