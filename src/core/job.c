@@ -23,13 +23,14 @@
 #include "core/job_internal.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
-#include "core/plan_limits.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "core/watch.h"
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
+#include "parts/changed/changed.h"
+#include "parts/goals/goals.h"
 #include "parts/held/held.h"
 #include "parts/members/members.h"
 
@@ -127,13 +128,13 @@ static bool open_ledger(struct job *job, struct err *err)
     if (!ledger_unsettled(runtime->ledger, &job->active.plan, &found, err) ||
         !runtime_draw_incarnation(runtime, err) ||
         !ledger_start(runtime->ledger, runtime->incarnation, clock_wall_ms(&runtime->clock), err) ||
-        !plan_limits_open(&job->planner, err)) {
+        !rates_open(&job->planner, err)) {
         return false;
     }
     if (found) {
         active_batch_find(&job->active);
     }
-    if (!sql_open(job, err) || !start_note_settings(job, false, err)) {
+    if (!sql_open(job, err) || !changed_note_settings(job, false, err)) {
         return false;
     }
     return failpoint("start-after-ledger", err);
@@ -187,6 +188,7 @@ static void close_job(struct job *job)
     output_reader_free(job->recovery.reader);
     group_offsets_free(job->mark.writer);
     plan_ends_deinit(&job->planner);
+    goals_deinit(&job->planner);
     topics_close(&job->topics);
     client_free_admins(job->runtime.admin);
     client_reaper_wait();
@@ -197,25 +199,6 @@ static void close_job(struct job *job)
 }
 
 /* ---- a batch ---- */
-
-/* The user may have relaxed on.bad.record or on.data.loss since the batch was planned. Today's
- * values apply, so that the batch can go on. */
-static bool apply_policies(struct job *job, struct err *err)
-{
-    struct runtime *runtime = &job->runtime;
-    struct definition *definition = &job->active.plan.definition;
-    const struct config *config = runtime->config;
-
-    if (definition->on_bad_record == config->on_bad_record &&
-        definition->on_data_loss == config->on_data_loss) {
-        return true;
-    }
-    definition->on_bad_record = config->on_bad_record;
-    definition->on_data_loss = config->on_data_loss;
-    return runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
-                         "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
-                         job->active.plan.number);
-}
 
 /* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
 static bool hold_topic(struct job *job, const struct err *err)
@@ -364,7 +347,7 @@ static bool change_keeper(struct job *job, struct err *err)
 /* The batch that an earlier process left. The rest of the start belongs to today's definition. */
 static bool finish_recovered(struct job *job, struct err *err)
 {
-    if (!apply_policies(job, err) || !deliver_batch(job, err) ||
+    if (!changed_apply_policies(job, err) || !deliver_batch(job, err) ||
         !check_and_settle(job, false, err)) {
         return false;
     }
@@ -380,13 +363,13 @@ static bool begin_ticks(struct job *job, struct err *err)
     tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
     topics_recheck_soon(&job->topics);
     if (!start_refresh(job, err) || !job->topics.keeper->begin(&job->recovery, err) ||
-        !start_note_settings(job, true, err)) {
+        !changed_note_settings(job, true, err)) {
         return false;
     }
     if (!job->planner.until_end) {
         return true;
     }
-    if (!plan_ends_set_goals(&job->planner, err)) {
+    if (!goals_set(&job->planner, err)) {
         return false;
     }
     tick_init_at_once(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock),

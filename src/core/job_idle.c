@@ -1,11 +1,12 @@
 /* Between two batches: waiting for the tick, planning, and what needs doing now and then. */
 #include "core/job_internal.h"
-#include "parts/members/members.h"
 
 #include "base/mem.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
 #include "core/watch.h"
+#include "parts/goals/goals.h"
+#include "parts/members/members.h"
 
 #include <stdlib.h>
 
@@ -106,7 +107,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
         return false;
     }
     *done_out = stop_requested(&runtime->loop.stop) ||
-                (job->planner.until_end && !job->retries && plan_ends_goals_reached(&job->planner));
+                (job->planner.until_end && !job->retries && goals_are_reached(&job->planner));
     if (*done_out) {
         return true;
     }

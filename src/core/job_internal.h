@@ -72,10 +72,6 @@ MUST_CHECK bool start_run(struct job *job, struct err *err);
 /* The keeper of the batch in doubt, or else of today's settings. */
 const struct keeper *start_choose_keeper(const struct job *job);
 
-/* The ledger is open, and so is the SQL: log and event say which settings have changed since the
- * last start. `ready`: nothing of that is under way any more, so its names aren't needed. */
-MUST_CHECK bool start_note_settings(struct job *job, bool ready, struct err *err);
-
 /* While running, nothing being in doubt: counts partitions again and takes up new ones. Cheap when
  * that was done a moment ago (topics_are_counted). */
 MUST_CHECK bool start_refresh(struct job *job, struct err *err);

@@ -15,18 +15,16 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/wait.h"
-#include "config/config_table.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "core/ownership.h"
 #include "core/resume.h"
 #include "core/topics.h"
 #include "parts/acls/acls.h"
+#include "parts/changed/changed.h"
 #include "parts/members/members.h"
 
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* The producer was fenced. If the marks name another incarnation, that one is the owner: stop. Else
  * it was ourselves (T6). */
@@ -75,52 +73,6 @@ static bool begin_anew(struct recovery *recovery, struct err *err)
     return topics_make_sure(recovery->topics, err) && resume_begin(recovery, err);
 }
 
-/* ---- another transactional.id than at the last start (T9) ---- */
-
-/* Until what that has left is finished, our producer has the last id. A plain copy has nothing but
- * its offsets to lose in a power failure; a SQL pipeline's tables would lack a batch. */
-static bool keep_last_id(struct recovery *recovery, struct err *err)
-{
-    struct runtime *runtime = recovery->runtime;
-    const struct config *config = runtime->config;
-    char *now; /* as the ledger notes it: a secret isn't there */
-    char *last;
-
-    recovery->may_follow = !config_is_sql(config);
-    if (!ledger_last_setting(runtime->ledger, SETTING_PRODUCER, &last, err)) {
-        return false;
-    }
-    now = config_row_shown(config, config_row(SETTING_PRODUCER));
-    if (last != NULL && strcmp(last, now) != 0) {
-        runtime->transactional_id = last;
-        last = NULL;
-    }
-    free(last);
-    free(now);
-    return true;
-}
-
-static void forget_last_id(struct recovery *recovery)
-{
-    free(recovery->runtime->transactional_id);
-    recovery->runtime->transactional_id = NULL;
-}
-
-/* Perhaps nobody may use it any more. Then a copy of the ledger isn't told from the ledger. */
-static bool can_do_without_last_id(struct recovery *recovery, const struct err *err)
-{
-    if (err->cause != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED ||
-        recovery->topics->keeper != &KEEPER_GROUP || recovery->runtime->transactional_id == NULL) {
-        return false;
-    }
-    log_notice("the last start had transactional.id '%s', which this user may not use: what it has "
-               "left open ends by itself",
-               recovery->runtime->transactional_id);
-    forget_last_id(recovery);
-    recovery->may_follow = false;
-    return true;
-}
-
 static bool is_ready(const struct delivery *delivery)
 {
     struct err trouble;
@@ -147,7 +99,8 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
         if ((!fenced || judge_fenced(recovery, err)) && begin_anew(recovery, err)) {
             return true;
         }
-        if (can_do_without_last_id(recovery, err)) {
+        if (recovery->topics->keeper == &KEEPER_GROUP &&
+            changed_can_do_without_last_id(recovery, err)) {
             continue;
         }
         if (err_action(err->kind) != ERR_REPLACE) {
@@ -206,31 +159,21 @@ static bool renew_marks(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-/* Whoever goes on with the last id finds our mark when it is fenced, and stops. */
-static bool take_todays_id(struct recovery *recovery, struct err *err)
+/* A plain copy has nothing but its offsets to lose in a power failure (T8). A SQL pipeline's tables
+ * would lack a batch. */
+static bool start_alone(struct recovery *recovery, struct err *err)
 {
-    for (int64_t failures = 0; recovery->runtime->transactional_id != NULL; failures++) {
-        if (!loop_back_off(&recovery->runtime->loop, failures, err) ||
-            !keeper_group_ready(recovery, err)) {
-            return false;
-        }
-        if (resume_renew_marks(recovery, err)) {
-            forget_last_id(recovery);
-        } else if (err_action(err->kind) != ERR_REPLACE) {
-            return false;
-        }
-        delivery_producer_end(recovery->delivery, false);
-    }
-    return true;
+    recovery->may_follow = !config_is_sql(recovery->runtime->config);
+    return changed_keep_last_id(recovery, err);
 }
 
 const struct keeper KEEPER_GROUP = {
     .mode = "transactional",
     .asks = "the mark",
     .stores_plans = true,
-    .start = keep_last_id,
+    .start = start_alone,
     .check = ownership_check,
-    .begin = take_todays_id,
+    .begin = changed_take_todays_id,
     .ready = keeper_group_ready,
     .replace = replace_producer,
     .idle = renew_marks,

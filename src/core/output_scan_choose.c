@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
-#include "core/topics_outputs.h"
+#include "parts/lost/lost.h"
 #include "kafka/list_offsets.h"
 #include "parts/positions/positions.h"
 
@@ -45,8 +45,7 @@ static bool judge(const struct recovery *recovery, const struct output *output,
         }
         return true;
     case OUTPUT_LOST:
-        return topics_outputs_refuse_loss(recovery->topics, output,
-                                          found->other_id ? 0 : found->log_end, err);
+        return lost_refuse(recovery->topics, output, found->other_id ? 0 : found->log_end, err);
     case OUTPUT_LOG_START:
         return err_set(
             err, ERR_DECISION, 0,

@@ -143,28 +143,6 @@ static struct told look_at_marks(const struct recovery *recovery, const struct g
     return told;
 }
 
-static bool drop_batch(void *arg, struct err *err)
-{
-    const struct recovery *recovery = arg;
-    const struct batch nothing = {.number = recovery->active->plan.number};
-
-    return ledger_shorten(recovery->runtime->ledger, &nothing, err) &&
-           runtime_event(recovery->runtime, EVENT_RECOVERY, nothing.number, err,
-                         "the rest of the batch belongs to the processes that share the job now");
-}
-
-/* Members have taken over what this ledger's last process read alone. A member may not begin with a
- * batch in doubt, and this one can't be finished any more: what of it was committed, the group's
- * offsets say. */
-static bool leave_to_members(struct recovery *recovery, struct err *err)
-{
-    const struct active_batch *active = recovery->active;
-
-    return active->phase == PHASE_IDLE || active->plan.is_staged ||
-           !active_batch_is_transactional(active) ||
-           runtime_transaction(recovery->runtime, drop_batch, recovery, err);
-}
-
 static bool mark_judge(struct recovery *recovery, const struct group_offset *items, size_t count,
                        struct err *err)
 {
@@ -193,7 +171,7 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
         }
         return ownership_note_foreign(recovery, err);
     case MARK_OTHER_LEDGER:
-        if (found.text.hold != MARK_ALONE && !leave_to_members(recovery, err)) {
+        if (found.text.hold != MARK_ALONE && !members_take_batch(recovery, err)) {
             return false;
         }
         return ownership_refuse(recovery, verdict, &found.text, err);

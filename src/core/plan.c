@@ -18,9 +18,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "config/config_table.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
-#include "core/plan_limits.h"
 #include "core/topics.h"
 #include "core/topics_inputs.h"
 #include "core/topics_outputs.h"
@@ -51,7 +51,45 @@ static bool plan_is_idle_run(const struct planner *planner, int64_t now_ms)
            planner->found_nothing;
 }
 
-/* ---- the ranges ---- */
+/* ---- how much it takes ---- */
+
+bool plan_has_caps(const struct config *config)
+{
+    for (size_t i = 0; i < config->cap_count; i++) {
+        if (config->caps[i].records_per_s > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool plan_next_at_once(const struct runtime *runtime, enum limited_by limited)
+{
+    const struct config *config = runtime->config;
+    bool is_brake =
+        runtime->identity->from_schema_3 && config_row_is_set(config, "batch.max.records");
+
+    return ((limited == LIMITED_RECORDS && !is_brake) || limited == LIMITED_MEMORY) &&
+           !config->backpressure && !plan_has_caps(config);
+}
+
+struct rate_split plan_split(const struct planner *planner, const struct rate_estimate *estimate,
+                             int64_t started_ms)
+{
+    const struct config *config = planner->runtime->config;
+    bool stale = config->backpressure && rates_is_stale(planner, estimate, started_ms);
+
+    return (struct rate_split){
+        .interval_ms = planner->tick.interval_ms > 0 ? planner->tick.interval_ms
+                                                     : started_ms - planner->planned_ms,
+        .backpressure = config->backpressure,
+        .first_unlimited = planner->runtime->identity->batch == 0 && !config->first_batch_capped,
+        .rate = stale ? 0 : estimate->published,
+        .initial = config->initial_rate,
+        .records_max = config->batch_max_records,
+        .records_max_yields = !config_row_is_set(config, "batch.max.records"),
+    };
+}
 
 bool plan_ranges(const struct planner *planner, const struct rate_split *split, struct batch *batch)
 {
@@ -108,7 +146,7 @@ static void plan_cut(struct planner *planner, const struct rate_estimate *estima
                      int64_t started_ms, struct batch *batch)
 {
     struct stop *stop = &planner->runtime->loop.stop;
-    struct rate_split split = plan_limits_split(planner, estimate, started_ms);
+    struct rate_split split = plan_split(planner, estimate, started_ms);
     bool idle_run = plan_is_idle_run(planner, started_ms);
     bool is_capped = false;
 
@@ -146,7 +184,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
     int64_t asked_us = wait_now_us();
     int64_t answered_us;
 
-    if (!plan_limits_allow(planner, started_ms)) {
+    if (plan_has_caps(planner->runtime->config) && !rates_allow(planner, started_ms)) {
         return true;
     }
     if (!plan_ends_learn(planner, started_ms, wait_ms, err)) {

@@ -1,7 +1,7 @@
 /* Decides when the next batch begins, how far it goes, and what limits it. Main thread.
  *
- * plan.c makes the plan. Behind it, plan_ends.c knows where the inputs end, plan_limits.c what a
- * batch may take, rate.c has the arithmetic of that, and tick.c the times. */
+ * plan.c makes the plan. Behind it, plan_ends.c knows where the inputs end, rate.c shares a batch
+ * out among them, and tick.c has the times. */
 #ifndef PLAN_H
 #define PLAN_H
 
@@ -9,6 +9,7 @@
 #include "core/reader.h"
 #include "core/tick.h"
 #include "kafka/list_offsets.h"
+#include "parts/rates/rates.h"
 
 /* Where the inputs end, and what that is an answer to. */
 struct ends {
@@ -36,6 +37,8 @@ struct planner {
     struct ends ahead;             /* those that are asked for the next plan, */
     struct list_offsets *question; /* … and how; NULL = none are */
     int64_t log_ends_ms;           /* when it was last asked where they end for all readers */
+
+    /* parts/goals */
     bool until_end;
     struct listed_offset *goals; /* the inputs' ends at start, in their order; topics are owned */
     size_t goal_count;
@@ -58,6 +61,19 @@ bool plan_is_due(const struct planner *planner);
  * come within it (the tick isn't taken then). */
 MUST_CHECK bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
                              int wait_ms, struct batch *batch, struct err *err);
+
+/* Some partitions have a rate.max.per.partition. */
+bool plan_has_caps(const struct config *config);
+
+/* The batch of the last tick was cut by `limited`: does the next one follow at once? It does when
+ * only the size has cut that batch. It doesn't with a cap or back-pressure, which say how much a
+ * batch takes in its time. And where the ledger comes from schema 3, a batch.max.records that is
+ * set is a brake, as it was then. */
+bool plan_next_at_once(const struct runtime *runtime, enum limited_by limited);
+
+/* For a plan that begins at `started_ms`, with the estimator's state as it is then. */
+struct rate_split plan_split(const struct planner *planner, const struct rate_estimate *estimate,
+                             int64_t started_ms);
 
 /* The batch's ranges: what the inputs have, as far as `split` lets them give it. Also says what has
  * cut the batch, and the rate in force, whether it cuts or not. True: a partition with a cap has

@@ -9,15 +9,12 @@
  * has moved back is seen by the reader. */
 #include "core/plan_ends.h"
 
-#include "core/keeper.h"
-
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/topics_inputs.h"
-#include "kafka/group_offsets.h"
+#include "parts/goals/goals.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     ENDS_WAIT_MS = 3000,
@@ -27,8 +24,6 @@ enum {
     AHEAD_WAIT_MS = 50,
     CROWD = 2000,
     CROWD_AGE_MS_MAX = 10000,
-    OTHERS_ASK_MS = 500,
-    OTHERS_WAIT_MS = 3000,
 };
 
 int64_t plan_ends_range(const struct planner *planner, size_t input)
@@ -49,7 +44,7 @@ int64_t plan_ends_next(const struct planner *planner, size_t input)
                       : planner->topics->inputs.items[input].next_offset;
 }
 
-static enum offset_kind ends_kind(const struct planner *planner)
+enum offset_kind plan_ends_kind(const struct planner *planner)
 {
     return planner->runtime->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
                                                                            : OFFSET_LOG_END;
@@ -100,24 +95,11 @@ static bool ends_check(struct planner *planner, size_t input, const struct liste
                                     end->offset, err);
 }
 
-/* How far the input partition is to be read; INT64_MAX without --until-end. */
-static int64_t goal_of(const struct planner *planner, const char *topic, int32_t partition)
-{
-    const struct listed_offset wanted = {.topic = topic, .partition = partition};
-    const struct listed_offset *found;
-
-    if (!planner->until_end) {
-        return INT64_MAX;
-    }
-    found = bsearch(&wanted, planner->goals, planner->goal_count, sizeof(*found),
-                    listed_offset_compare);
-    return found == NULL ? 0 : found->offset; /* added since, or no longer read */
-}
-
 int64_t plan_ends_of(const struct planner *planner, size_t input, size_t at)
 {
     const struct ledger_input *known = &planner->topics->inputs.items[input];
-    int64_t goal = goal_of(planner, known->topic, known->partition);
+    int64_t goal =
+        !planner->until_end ? INT64_MAX : goals_of(planner, known->topic, known->partition);
 
     return planner->ends.items[at].offset < goal ? planner->ends.items[at].offset : goal;
 }
@@ -236,8 +218,8 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
 static bool ends_ask_again(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
 {
     return ends_ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err) &&
-           (ends_kind(planner) == OFFSET_LOG_END || plan_ends_reached(planner) ||
-            ends_ask_now(planner, ends_kind(planner), now_ms, wait_ms, err));
+           (plan_ends_kind(planner) == OFFSET_LOG_END || plan_ends_reached(planner) ||
+            ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err));
 }
 
 /* ---- asked ahead ---- */
@@ -253,8 +235,8 @@ void plan_ends_ask(struct planner *planner)
     }
     topics_inputs_ask_ids(planner->topics);
     *ahead = ends_to_ask(planner, now_ms);
-    planner->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS], ends_kind(planner),
-                                         ahead->items, ahead->count);
+    planner->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS],
+                                         plan_ends_kind(planner), ahead->items, ahead->count);
 }
 
 static void ahead_forget(struct planner *planner)
@@ -300,7 +282,7 @@ static bool ends_take_ahead(struct planner *planner, int64_t now_ms, bool *taken
     *taken_out = planner->question != NULL && ends_are_current(planner, ahead) &&
                  now_ms - ahead->asked_ms < ENDS_AGE_MS && ahead_is_answered(planner);
     if (*taken_out) {
-        ok = ends_take(planner, ends_kind(planner), ahead, err);
+        ok = ends_take(planner, plan_ends_kind(planner), ahead, err);
         ahead->items = NULL;
     }
     ahead_forget(planner);
@@ -326,78 +308,11 @@ bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struc
     }
     return ends_take_ahead(planner, now_ms, &taken, err) &&
            (taken || ends_will_do(planner, now_ms) ||
-            ends_ask_now(planner, ends_kind(planner), now_ms, wait_ms, err));
-}
-
-/* ---- --until-end ---- */
-
-bool plan_ends_set_goals(struct planner *planner, struct err *err)
-{
-    const struct topics *topics = planner->topics;
-
-    planner->goals = mem_array(topics->inputs.count, sizeof(*planner->goals));
-    for (size_t i = 0; i < topics->inputs.count; i++) { /* those of other processes too */
-        const struct ledger_input *input = &topics->inputs.items[i];
-
-        if (definition_find_input(&topics->definition, input->topic) >= 0) {
-            planner->goals[planner->goal_count++] = (struct listed_offset){
-                .topic = mem_text(input->topic), .partition = input->partition};
-        }
-    }
-    return runtime_list_offsets(planner->runtime, SIDE_INPUTS, ends_kind(planner), planner->goals,
-                                planner->goal_count, err);
-}
-
-/* Several processes share the job: have they done the rest? Their offsets are the group's. */
-static bool goals_others_reached(struct planner *planner)
-{
-    struct runtime *runtime = planner->runtime;
-    struct patience patience = loop_patience(&runtime->loop, OTHERS_WAIT_MS);
-    int64_t now_ms = clock_now_ms(&runtime->clock);
-    struct group_offset *items;
-    struct err trouble;
-    bool reached;
-
-    if (now_ms - planner->others_asked_ms < OTHERS_ASK_MS) {
-        return false;
-    }
-    planner->others_asked_ms = now_ms;
-    items = mem_array(planner->goal_count, sizeof(*items));
-    for (size_t i = 0; i < planner->goal_count; i++) {
-        items[i] = (struct group_offset){.topic = planner->goals[i].topic,
-                                         .partition = planner->goals[i].partition};
-    }
-    reached =
-        group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id,
-                           OFFSETS_AS_THEY_ARE, items, planner->goal_count, &patience, &trouble);
-    for (size_t i = 0; reached && i < planner->goal_count; i++) {
-        reached = items[i].offset >= planner->goals[i].offset;
-    }
-    free(items);
-    return reached;
-}
-
-bool plan_ends_goals_reached(struct planner *planner)
-{
-    const struct topics *topics = planner->topics;
-
-    for (size_t i = 0; i < topics->inputs.count; i++) {
-        const struct ledger_input *input = &topics->inputs.items[i];
-
-        if (shards_state(&topics->shards, input->topic, input->partition) == SHARD_OURS &&
-            input->next_offset < goal_of(planner, input->topic, input->partition)) {
-            return false;
-        }
-    }
-    return !topics->keeper->shares_inputs || goals_others_reached(planner);
+            ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err));
 }
 
 void plan_ends_deinit(struct planner *planner)
 {
     ahead_forget(planner);
     free(planner->ends.items);
-    for (size_t i = 0; i < planner->goal_count; i++) {
-        free((char *)(uintptr_t)planner->goals[i].topic);
-    }
-    free(planner->goals);
 }

@@ -5,6 +5,9 @@
 
 #include "core/plan.h"
 
+/* Which offset is an end, by isolation.level. */
+enum offset_kind plan_ends_kind(const struct planner *planner);
+
 /* Interval 0: the batch under way has been sent. While its last acknowledgements come, brokers are
  * asked already for the ends that the next plan needs, unless these are known. */
 void plan_ends_ask(struct planner *planner);
@@ -29,12 +32,6 @@ bool plan_ends_known(const struct planner *planner);
 
 /* The brokers were asked, and nothing is left to be planned. */
 bool plan_ends_reached(const struct planner *planner);
-
-/* --until-end: the goals are where the inputs end now. */
-MUST_CHECK bool plan_ends_set_goals(struct planner *planner, struct err *err);
-
-/* Every input has reached its goal, whichever process did the work. */
-bool plan_ends_goals_reached(struct planner *planner);
 
 void plan_ends_deinit(struct planner *planner); /* also while a question is under way */
 

@@ -14,7 +14,6 @@
 #include "base/mem.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
-#include "core/plan_limits.h"
 #include "core/topics_outputs.h"
 #include "kafka/client.h"
 
@@ -87,13 +86,16 @@ static void settlement_init(struct settlement *settlement, const struct job *job
                 .found = active->found_delivered,
                 .recovered = active->recovered,
             },
+        .estimate = job->planner.estimate,
     };
     if (active->plan.is_staged) {
         fill_staged(&settlement->row, active);
     } else {
         fill_inputs(settlement, job);
     }
-    plan_limits_count(&job->planner, &settlement->row, &settlement->estimate);
+    if (job->runtime.config->backpressure && !active->recovered) {
+        rates_count(&job->planner, &settlement->row, &settlement->estimate);
+    }
 }
 
 static void settlement_deinit(struct settlement *settlement)
@@ -270,7 +272,7 @@ bool settle_batch(struct job *job, bool join, struct err *err)
 
     if (!job->active.plan.is_staged) {
         tick_settled(&job->planner.tick,
-                     plan_limits_next_at_once(&job->runtime, job->active.plan.limited_by));
+                     plan_next_at_once(&job->runtime, job->active.plan.limited_by));
     }
     settlement_init(&settling.settlement, job);
     ok = commit_all(&settling, join, err);

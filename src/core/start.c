@@ -10,22 +10,18 @@
 
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "config/config_table.h"
 #include "config/config_tools.h"
 #include "core/checkpoint.h"
 #include "core/keeper.h"
 #include "core/keeper_ledger.h"
-#include "core/plan_limits.h"
-#include "core/resume.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
+#include "parts/lost/lost.h"
 #include "parts/clusters/clusters.h"
 #include "parts/held/held.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* The one place that asks how the job delivers. */
 const struct keeper *start_choose_keeper(const struct job *job)
@@ -37,39 +33,6 @@ const struct keeper *start_choose_keeper(const struct job *job)
     return config->group_share                  ? &KEEPER_MEMBERS
            : delivery == DELIVERY_TRANSACTIONAL ? &KEEPER_GROUP
                                                 : &KEEPER_LEDGER;
-}
-
-bool start_note_settings(struct job *job, bool ready, struct err *err)
-{
-    struct runtime *runtime = &job->runtime;
-    struct ledger_setting *settings = mem_array(CONFIG_ROW_COUNT + 1, sizeof(*settings));
-    size_t count = 0;
-    bool ok;
-
-    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
-        const struct config_row *row = &CONFIG_ROWS[i];
-
-        if (!ready &&
-            (strcmp(row->name, SETTING_GROUP) == 0 || strcmp(row->name, SETTING_PRODUCER) == 0)) {
-            continue; /* what is under way may belong to the last start's (O4, T8) */
-        }
-        settings[count++] = (struct ledger_setting){
-            .name = row->name, .value = config_row_shown(runtime->config, row)};
-    }
-    if (job->sql != NULL) { /* the file may have the same name and another text */
-        char hash[PROVENANCE_JOB_SIZE];
-
-        provenance_job(user_sql_source(job->sql), hash);
-        settings[count++] =
-            (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
-    }
-    ok =
-        ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);
-    for (size_t i = 0; i < count; i++) {
-        free(settings[i].value);
-    }
-    free(settings);
-    return ok;
 }
 
 /* ---- the batch in doubt ---- */
@@ -152,7 +115,7 @@ static bool prepare_topics(struct job *job, struct err *err)
     if (job->active.phase == PHASE_IN_DOUBT) {
         return topics_make_sure(topics, err) && check_batch(job, err) && arrange_batch(job, err);
     }
-    topics_outputs_warn(topics);
+    lost_warn(topics);
     return topics_take_up(topics, err);
 }
 
@@ -168,7 +131,7 @@ bool start_run(struct job *job, struct err *err)
             return false;
         }
     }
-    plan_limits_warn_of_caps(&job->planner);
+    rates_warn_of_caps(&job->planner);
     /* The inputs' reader connects while the settle wait passes. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
            recovery_look(&job->recovery, err);

@@ -12,6 +12,7 @@
 #include "config/config_list.h"
 #include "core/topics_inputs.h"
 #include "core/topics_outputs.h"
+#include "parts/lost/lost.h"
 #include "kafka/client_cluster.h"
 #include "parts/acls/acls.h"
 #include "parts/clusters/clusters.h"
@@ -89,7 +90,7 @@ static void topics_list(struct topics *topics)
 
 bool topics_open(struct topics *topics, struct err *err)
 {
-    if (!topics_outputs_check_decided(topics, err) || !topics_inputs_load(topics, err)) {
+    if (!lost_check_decided(topics, err) || !topics_inputs_load(topics, err)) {
         return false;
     }
     topics_list(topics);

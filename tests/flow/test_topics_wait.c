@@ -7,7 +7,7 @@
 #include "config/config_names.h"
 #include "core/keeper.h"
 #include "core/topics.h"
-#include "core/topics_outputs.h"
+#include "parts/lost/lost.h"
 #include "kafka/client_cluster.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
@@ -128,9 +128,9 @@ static void an_output_without_its_records_was_emptied_or_cut(void **state)
     struct err err;
 
     (void)state;
-    assert_false(topics_outputs_refuse_loss(&job->topics, &output, 0, &err));
+    assert_false(lost_refuse(&job->topics, &output, 0, &err));
     assert_non_null(strstr(err.text, "it had them up to offset 4, and was emptied (cut by"));
-    assert_false(topics_outputs_refuse_loss(&job->topics, &output, 3, &err));
+    assert_false(lost_refuse(&job->topics, &output, 3, &err));
     assert_non_null(strstr(err.text, "it had them up to offset 4, and now goes on at 3 (cut by"));
     free_job(job);
 }

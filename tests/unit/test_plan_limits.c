@@ -2,7 +2,7 @@
 #include "config_case.h"
 
 #include "config/config_renew.h"
-#include "core/plan_limits.h"
+#include "core/plan.h"
 #include "ledger/ledger.h"
 #include "runtime/runtime.h"
 
@@ -35,9 +35,9 @@ static void only_a_batch_that_its_size_has_cut_is_followed_at_once(void **state)
         struct ledger_identity identity = {.batch = 7};
         struct runtime runtime = {.config = config, .identity = &identity};
 
-        assert_int_equal(plan_limits_next_at_once(&runtime, CASES[i].limited), CASES[i].at_once);
+        assert_int_equal(plan_next_at_once(&runtime, CASES[i].limited), CASES[i].at_once);
         identity.from_schema_3 = true;
-        assert_int_equal(plan_limits_next_at_once(&runtime, CASES[i].limited),
+        assert_int_equal(plan_next_at_once(&runtime, CASES[i].limited),
                          CASES[i].at_once_from_schema_3);
         config_free(config);
     }
@@ -70,7 +70,7 @@ static void the_default_of_batch_max_records_yields_to_a_limit_by_rate(void **st
         enum limited_by limited;
 
         rate_estimate_init(&estimate);
-        split = plan_limits_split(&planner, &estimate, 600000);
+        split = plan_split(&planner, &estimate, 600000);
         rate_split(&split, &share, 1, &limited);
         assert_int_equal(share.until, CASES[i].takes);
         config_free(config);
@@ -87,10 +87,10 @@ static void a_default_that_is_written_out_counts_as_set(void **state)
     bool login;
 
     (void)state;
-    assert_true(plan_limits_next_at_once(&runtime, LIMITED_RECORDS));
+    assert_true(plan_next_at_once(&runtime, LIMITED_RECORDS));
     config_renew(config, fresh, &login);
     config_free(fresh);
-    assert_false(plan_limits_next_at_once(&runtime, LIMITED_RECORDS));
+    assert_false(plan_next_at_once(&runtime, LIMITED_RECORDS));
     config_free(config);
 }
 

@@ -6,6 +6,7 @@
 #include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
+#include "parts/lost/lost.h"
 #include "kafka/create_topic.h"
 #include "parts/held/held.h"
 
@@ -134,7 +135,7 @@ static void create_take_settings(struct topics *topics, const struct origin *ori
     if (input->compacted && !origin->is_for_errors && topics->definition.input_count > 0 &&
         !partitioner_keeps_apart(topics->config->partitioner, input->partitions,
                                  topic->partitions)) {
-        topics_outputs_warn_of_compaction(topic->name); /* at the start it is told of all outputs */
+        lost_warn_of_compaction(topic->name); /* at the start it is told of all outputs */
     }
 }
 

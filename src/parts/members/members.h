@@ -48,6 +48,11 @@ MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
 MUST_CHECK bool members_follow_group(struct recovery *recovery, struct group_offset *items,
                                      size_t count, struct err *err);
 
+/* Members have taken over what this ledger's last process read alone. A member may not begin with a
+ * batch in doubt, and this one can't be finished any more: what of it was committed, the group's
+ * offsets say. */
+MUST_CHECK bool members_take_batch(struct recovery *recovery, struct err *err);
+
 /* ── for people ──────────────────────────────────────────────────────────────────────────────── */
 
 /* Which of them has which input partition, and how far each is, as the brokers tell: the same on

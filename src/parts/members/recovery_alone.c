@@ -192,3 +192,22 @@ bool members_follow_group(struct recovery *recovery, struct group_offset *items,
     group_offsets_know(recovery->delivery->mark->writer, recovery->runtime->identity->settled);
     return topics_inputs_load(recovery->topics, err);
 }
+
+static bool drop_batch(void *arg, struct err *err)
+{
+    const struct recovery *recovery = arg;
+    const struct batch nothing = {.number = recovery->active->plan.number};
+
+    return ledger_shorten(recovery->runtime->ledger, &nothing, err) &&
+           runtime_event(recovery->runtime, EVENT_RECOVERY, nothing.number, err,
+                         "the rest of the batch belongs to the processes that share the job now");
+}
+
+bool members_take_batch(struct recovery *recovery, struct err *err)
+{
+    const struct active_batch *active = recovery->active;
+
+    return active->phase == PHASE_IDLE || active->plan.is_staged ||
+           !active_batch_is_transactional(active) ||
+           runtime_transaction(recovery->runtime, drop_batch, recovery, err);
+}

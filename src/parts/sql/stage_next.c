@@ -14,7 +14,6 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
-#include "core/plan_limits.h"
 #include "kafka/client.h"
 
 #include <inttypes.h>
@@ -48,7 +47,7 @@ void sql_drop_next(struct job *job)
 void sql_plan_next(struct job *job)
 {
     struct planner *planner = &job->planner;
-    bool at_once = plan_limits_next_at_once(&job->runtime, job->active.plan.limited_by);
+    bool at_once = plan_next_at_once(&job->runtime, job->active.plan.limited_by);
     struct tick before;
     struct err again;
 

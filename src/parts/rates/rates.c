@@ -1,4 +1,4 @@
-/* The limits of a job.
+/* Caps and back-pressure.
  *
  *     ledger ─► estimate ─► split of the next plan ─► … ─► settled, counted ─► ledger and estimate
  *
@@ -7,32 +7,12 @@
  * left is used as long as it isn't too old when a plan needs it (rate_estimate_is_stale); from then
  * on it is as if no batch had counted yet, but no batch is a new ledger's first one any more. Other
  * parameters, or another interval, don't touch the state: it is in records per second. */
-#include "core/plan_limits.h"
+#include "parts/rates/rates.h"
 
 #include "base/log.h"
-#include "config/config_table.h"
+#include "core/plan.h"
 
 #include <inttypes.h>
-
-static bool has_caps(const struct config *config)
-{
-    for (size_t i = 0; i < config->cap_count; i++) {
-        if (config->caps[i].records_per_s > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool plan_limits_next_at_once(const struct runtime *runtime, enum limited_by limited)
-{
-    const struct config *config = runtime->config;
-    bool is_brake =
-        runtime->identity->from_schema_3 && config_row_is_set(config, "batch.max.records");
-
-    return ((limited == LIMITED_RECORDS && !is_brake) || limited == LIMITED_MEMORY) &&
-           !config->backpressure && !has_caps(config);
-}
 
 /* "Unlimited" surprises whoever set a cap; without one nobody expects a backlog in one batch. */
 static void warn_of_first_batch(const struct planner *planner)
@@ -44,7 +24,7 @@ static void warn_of_first_batch(const struct planner *planner)
         config->initial_rate > 0) {
         return;
     }
-    if (!has_caps(config)) {
+    if (!plan_has_caps(config)) {
         log_warning("the first batch of this new ledger takes all there is%s: back-pressure has no "
                     "rate before two batches are settled; backpressure.initial.rate limits them",
                     most);
@@ -56,7 +36,7 @@ static void warn_of_first_batch(const struct planner *planner)
     }
 }
 
-bool plan_limits_open(struct planner *planner, struct err *err)
+bool rates_open(struct planner *planner, struct err *err)
 {
     struct ledger_rate rate;
 
@@ -97,7 +77,7 @@ static void warn_of_uncapped(const struct planner *planner)
             }
         }
     }
-    if (count > 0 && has_caps(config)) {
+    if (count > 0 && plan_has_caps(config)) {
         log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
                     "] for one): beside those that have a cap "
                     "they give rate.min.per.partition = %" PRId64
@@ -126,7 +106,7 @@ static void warn_of_never(const struct config *config)
     }
 }
 
-void plan_limits_warn_of_caps(const struct planner *planner)
+void rates_warn_of_caps(const struct planner *planner)
 {
     const struct config *config = planner->runtime->config;
     const struct topics *topics = planner->topics;
@@ -149,14 +129,14 @@ void plan_limits_warn_of_caps(const struct planner *planner)
     }
 }
 
-bool plan_limits_allow(const struct planner *planner, int64_t now_ms)
+bool rates_allow(const struct planner *planner, int64_t now_ms)
 {
     const struct topics *topics = planner->topics;
     const struct config *config = planner->runtime->config;
     int64_t smallest = 0;
     int64_t largest = 0;
 
-    if (planner->tick.interval_ms > 0 || !has_caps(config)) {
+    if (planner->tick.interval_ms > 0) {
         return true;
     }
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
@@ -172,33 +152,15 @@ bool plan_limits_allow(const struct planner *planner, int64_t now_ms)
                                   config->rate_min_per_partition);
 }
 
-static bool estimate_is_stale(const struct planner *planner, const struct rate_estimate *estimate,
-                              int64_t planned_ms)
+bool rates_is_stale(const struct planner *planner, const struct rate_estimate *estimate,
+                    int64_t planned_ms)
 {
     return rate_estimate_is_stale(estimate, planner->runtime->clock_began_ms, planned_ms,
                                   planner->runtime->config->rate_state_max_age_ms);
 }
 
-struct rate_split plan_limits_split(const struct planner *planner,
-                                    const struct rate_estimate *estimate, int64_t started_ms)
-{
-    const struct config *config = planner->runtime->config;
-    bool stale = estimate_is_stale(planner, estimate, started_ms);
-
-    return (struct rate_split){
-        .interval_ms = planner->tick.interval_ms > 0 ? planner->tick.interval_ms
-                                                     : started_ms - planner->planned_ms,
-        .backpressure = config->backpressure,
-        .first_unlimited = planner->runtime->identity->batch == 0 && !config->first_batch_capped,
-        .rate = stale ? 0 : estimate->published,
-        .initial = config->initial_rate,
-        .records_max = config->batch_max_records,
-        .records_max_yields = !config_row_is_set(config, "batch.max.records"),
-    };
-}
-
-void plan_limits_count(const struct planner *planner, struct ledger_settlement *settlement,
-                       struct rate_estimate *estimate_out)
+void rates_count(const struct planner *planner, struct ledger_settlement *settlement,
+                 struct rate_estimate *estimate)
 {
     const struct config *config = planner->runtime->config;
     const struct rate_estimate_settings settings = {
@@ -216,30 +178,26 @@ void plan_limits_count(const struct planner *planner, struct ledger_settlement *
     };
     int64_t before_ms;
 
-    *estimate_out = planner->estimate;
-    if (!config->backpressure || settlement->recovered) {
-        return;
-    }
-    if (estimate_is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
+    if (rates_is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
         log_notice("the rate of %" PRId64 " records/s is %" PRId64 " ms old and dropped: more than "
                    "backpressure.state.max.age.ms = %" PRId64,
                    planner->estimate.published,
                    planner->active->plan.started_ms - planner->estimate.time_ms,
                    config->rate_state_max_age_ms);
-        rate_estimate_init(estimate_out);
+        rate_estimate_init(estimate);
     }
-    before_ms = estimate_out->time_ms;
-    (void)rate_estimate_add(estimate_out, &settings, &batch);
-    if (!rate_estimate_is_sound(estimate_out)) {
+    before_ms = estimate->time_ms;
+    (void)rate_estimate_add(estimate, &settings, &batch);
+    if (!rate_estimate_is_sound(estimate)) {
         log_warning("the rate is no number any more with these backpressure.pid settings; the "
                     "estimator begins anew");
-        rate_estimate_init(estimate_out);
+        rate_estimate_init(estimate);
         return;
     }
-    if (estimate_out->time_ms != before_ms) {
-        settlement->rate = (struct ledger_rate){.ended_ms = estimate_out->time_ms,
-                                                .rate = estimate_out->rate,
-                                                .error = estimate_out->error,
-                                                .published = estimate_out->published};
+    if (estimate->time_ms != before_ms) {
+        settlement->rate = (struct ledger_rate){.ended_ms = estimate->time_ms,
+                                                .rate = estimate->rate,
+                                                .error = estimate->error,
+                                                .published = estimate->published};
     }
 }

@@ -1,0 +1,126 @@
+/* A start with other settings than the last one. */
+#include "parts/changed/changed.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/config_table.h"
+#include "core/delivery_producer.h"
+#include "core/job_internal.h"
+#include "core/keeper_group.h"
+#include "core/resume.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+bool changed_note_settings(struct job *job, bool ready, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct ledger_setting *settings = mem_array(CONFIG_ROW_COUNT + 1, sizeof(*settings));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
+        const struct config_row *row = &CONFIG_ROWS[i];
+
+        if (!ready &&
+            (strcmp(row->name, SETTING_GROUP) == 0 || strcmp(row->name, SETTING_PRODUCER) == 0)) {
+            continue; /* what is under way may belong to the last start's (O4, T9) */
+        }
+        settings[count++] = (struct ledger_setting){
+            .name = row->name, .value = config_row_shown(runtime->config, row)};
+    }
+    if (job->sql != NULL) { /* the file may have the same name and another text */
+        char hash[PROVENANCE_JOB_SIZE];
+
+        provenance_job(user_sql_source(job->sql), hash);
+        settings[count++] =
+            (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
+    }
+    ok =
+        ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);
+    for (size_t i = 0; i < count; i++) {
+        free(settings[i].value);
+    }
+    free(settings);
+    return ok;
+}
+
+/* ---- the batch in doubt ---- */
+
+bool changed_apply_policies(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct definition *definition = &job->active.plan.definition;
+    const struct config *config = runtime->config;
+
+    if (definition->on_bad_record == config->on_bad_record &&
+        definition->on_data_loss == config->on_data_loss) {
+        return true;
+    }
+    definition->on_bad_record = config->on_bad_record;
+    definition->on_data_loss = config->on_data_loss;
+    return runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
+                         "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
+                         job->active.plan.number);
+}
+
+/* ---- another transactional.id than at the last start (T9) ---- */
+
+bool changed_keep_last_id(struct recovery *recovery, struct err *err)
+{
+    struct runtime *runtime = recovery->runtime;
+    const struct config *config = runtime->config;
+    char *now; /* as the ledger notes it: a secret isn't there */
+    char *last;
+
+    if (!ledger_last_setting(runtime->ledger, SETTING_PRODUCER, &last, err)) {
+        return false;
+    }
+    now = config_row_shown(config, config_row(SETTING_PRODUCER));
+    if (last != NULL && strcmp(last, now) != 0) {
+        runtime->transactional_id = last;
+        last = NULL;
+    }
+    free(last);
+    free(now);
+    return true;
+}
+
+static void forget_last_id(struct recovery *recovery)
+{
+    free(recovery->runtime->transactional_id);
+    recovery->runtime->transactional_id = NULL;
+}
+
+bool changed_can_do_without_last_id(struct recovery *recovery, const struct err *err)
+{
+    if (err->cause != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED ||
+        recovery->runtime->transactional_id == NULL) {
+        return false;
+    }
+    log_notice("the last start had transactional.id '%s', which this user may not use: what it has "
+               "left open ends by itself",
+               recovery->runtime->transactional_id);
+    forget_last_id(recovery);
+    recovery->may_follow = false;
+    return true;
+}
+
+/* Whoever goes on with the last id finds our mark when it is fenced, and stops. */
+bool changed_take_todays_id(struct recovery *recovery, struct err *err)
+{
+    for (int64_t failures = 0; recovery->runtime->transactional_id != NULL; failures++) {
+        if (!loop_back_off(&recovery->runtime->loop, failures, err) ||
+            !keeper_group_ready(recovery, err)) {
+            return false;
+        }
+        if (resume_renew_marks(recovery, err)) {
+            forget_last_id(recovery);
+        } else if (err_action(err->kind) != ERR_REPLACE) {
+            return false;
+        }
+        delivery_producer_end(recovery->delivery, false);
+    }
+    return true;
+}

@@ -1,0 +1,31 @@
+/* A start with other settings than the last one: what that has left is finished first. Main
+ * thread. */
+#ifndef CHANGED_H
+#define CHANGED_H
+
+#include "base/err.h"
+
+struct job;
+struct recovery;
+
+/* The ledger is open, and so is the SQL: log and event say which settings have changed since the
+ * last start. `ready`: nothing of that is under way any more, so its names aren't needed. */
+MUST_CHECK bool changed_note_settings(struct job *job, bool ready, struct err *err);
+
+/* The user may have relaxed on.bad.record or on.data.loss since the batch was planned. Today's
+ * values apply, so that the batch can go on. */
+MUST_CHECK bool changed_apply_policies(struct job *job, struct err *err);
+
+/* ── another transactional.id (T9) ───────────────────────────────────────────────────────────── */
+
+/* Until what the last start has left is finished, our producer has its id. */
+MUST_CHECK bool changed_keep_last_id(struct recovery *recovery, struct err *err);
+
+/* `err` says that nobody may use the last id any more: goes on with today's. Then a copy of the
+ * ledger isn't told from the ledger. */
+bool changed_can_do_without_last_id(struct recovery *recovery, const struct err *err);
+
+/* Nothing is under way: writes the mark with the last id, then goes on with today's. */
+MUST_CHECK bool changed_take_todays_id(struct recovery *recovery, struct err *err);
+
+#endif

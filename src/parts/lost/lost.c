@@ -1,0 +1,101 @@
+/* Records that an output has lost, or may lose. */
+#include "parts/lost/lost.h"
+
+#include "base/log.h"
+#include "core/topics_outputs.h"
+#include "parts/clusters/clusters.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- what an output may lose ---- */
+
+void lost_warn_of_compaction(const char *output)
+{
+    log_warning(
+        "output '%s' is compacted, and has records of several input partitions: it may lose "
+        "some of a batch in doubt, and a recovery would then stop",
+        output);
+}
+
+/* R8: what an output may lose while a batch is in doubt. Relayed records keep their timestamps, so
+ * that an output with a shorter retention than its input may delete them minutes after they
+ * came. */
+void lost_warn(const struct topics *topics)
+{
+    const struct definition *definition = &topics->definition;
+
+    for (size_t i = 0; !definition_is_sql(definition) && i < definition->input_count; i++) {
+        const struct definition_input *input = &definition->inputs[i];
+        const struct topic_info *from =
+            topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+        const struct topic_info *to = topic_sides_find(&topics->metadata, SIDE_OUTPUTS,
+                                                       definition->outputs[input->output].topic);
+
+        if (to == NULL || !to->configured) {
+            continue;
+        }
+        if (to->compacted && !topics_outputs_keep_apart(topics, definition, to->topic)) {
+            lost_warn_of_compaction(to->topic);
+        }
+        if (from != NULL && from->configured && to->retention_ms >= 0 &&
+            (from->retention_ms < 0 || from->retention_ms > to->retention_ms)) {
+            log_warning("output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
+                        "(%" PRId64 " ms, -1 = for ever): old records may be deleted there while "
+                        "a batch is in doubt, and a recovery would then stop",
+                        to->topic, to->retention_ms, from->topic, from->retention_ms);
+        }
+    }
+}
+
+/* ---- what an output has lost ---- */
+
+static bool lost_tell(const struct topics *topics, const struct ledger_loss *loss, struct err *err)
+{
+    const struct config *config = topics->runtime->config;
+    const char *path = config_path(config);
+    bool is_sql = config_is_sql(config);
+    char goes_on[64] = "was emptied";
+
+    if (loss->found_offset > 0) {
+        snprintf(goes_on, sizeof(goes_on), "now goes on at %" PRId64, loss->found_offset);
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%d] has lost records: it had them up to offset %" PRId64
+        ", and %s (cut by an unclean leader election, or deleted and created again). To go on "
+        "without them: oncesink-recover accept-loss %s%s%s",
+        loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on, path,
+        is_sql ? "" : "; to send them again: oncesink-recover replay ", is_sql ? "" : path);
+}
+
+bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,
+                 struct err *err)
+{
+    const struct runtime *runtime = topics->runtime;
+    struct ledger_loss loss = {
+        .partition = output->partition,
+        .known_offset = output->next,
+        .found_offset = found_offset,
+    };
+
+    snprintf(loss.topic, sizeof(loss.topic), "%s", output->topic);
+    return clusters_check_again(topics, SIDE_OUTPUTS, err) &&
+           ledger_loss_put(runtime->ledger, &loss, clock_wall_ms(&runtime->clock), err) &&
+           lost_tell(topics, &loss, err);
+}
+
+bool lost_check_decided(const struct topics *topics, struct err *err)
+{
+    struct ledger_loss *losses;
+    size_t count;
+    bool ok;
+
+    if (!ledger_losses_load(topics->runtime->ledger, &losses, &count, err)) {
+        return false;
+    }
+    ok = count == 0 || lost_tell(topics, &losses[0], err);
+    free(losses);
+    return ok;
+}

@@ -1,0 +1,25 @@
+/* Records that an output has lost (R8). Main thread.
+ *
+ * Kafka had acknowledged these records, and then the log was cut by an unclean leader election, or
+ * the topic was deleted and created again. Such a loss is stored in the ledger before the job
+ * stops. No later start goes on before a person has decided: oncesink-recover accept-loss, or
+ * replay. */
+#ifndef LOST_H
+#define LOST_H
+
+#include "core/topics.h"
+
+/* Warns of outputs that may lose records of a batch in doubt (R8): compacted, or with a shorter
+ * retention than their input. */
+void lost_warn(const struct topics *topics);
+void lost_warn_of_compaction(const char *output);
+
+/* Stores the loss and returns false with ERR_DECISION, which names the partition and the two
+ * commands. `found_offset`: where our next record came to stand, or where the log ends. */
+bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,
+                 struct err *err);
+
+/* At the start: ERR_DECISION, with the same words, while a loss waits for its decision. */
+MUST_CHECK bool lost_check_decided(const struct topics *topics, struct err *err);
+
+#endif
