@@ -9,6 +9,8 @@
  * is one second's worth. So after failures the window grows carefully. */
 #include "core/send_window.h"
 
+#include <assert.h>
+
 enum {
     BYTES_MIN = 128 * 1024, /* even 5 KB/s carry this much within 30 s */
     CAREFUL_PART = 8,
@@ -73,6 +75,7 @@ void send_window_add(struct send_window *window, uint64_t bytes)
 
 void send_window_remove(struct send_window *window, uint64_t bytes)
 {
+    assert(bytes <= window->used);
     window->used -= bytes;
     window->turn_left -= bytes < window->turn_left ? bytes : window->turn_left;
     window->turn_arrived += bytes;
