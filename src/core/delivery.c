@@ -40,6 +40,19 @@ static bool has_nothing_to_send(const struct delivery *delivery)
     return active->plan.is_staged && active->outbox.count == 0 && delivery->transaction == NULL;
 }
 
+/* R0. Of a transactional copy only the commit does (T8). */
+static bool records_wait_for_disk(const struct delivery *delivery)
+{
+    return delivery->unsynced &&
+           (delivery->transaction == NULL || delivery->active->plan.is_staged);
+}
+
+/* Once the disk has the plan. */
+static bool release_records(struct delivery *delivery, bool wait, struct err *err)
+{
+    return !records_wait_for_disk(delivery) || delivery_producer_sync(delivery, wait, err);
+}
+
 bool delivery_begin(struct delivery *delivery, struct err *err)
 {
     bool is_staged = delivery->active->plan.is_staged;
@@ -54,7 +67,7 @@ bool delivery_begin(struct delivery *delivery, struct err *err)
     if (!delivery_producer_connect(delivery, err)) {
         return false;
     }
-    if (delivery->unsynced) {
+    if (records_wait_for_disk(delivery)) {
         producer_hold(delivery->producer);
     }
     return is_staged || reader_begin(delivery->reader, delivery->copying.positions, NULL, err);
@@ -125,7 +138,7 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     bool is_there;
     bool is_back;
 
-    if (!delivery_producer_sync(delivery, true, err) ||
+    if (!release_records(delivery, true, err) ||
         (suspect && !producer_drain(delivery->producer, &patience, err))) {
         return PRODUCER_BROKEN;
     }
@@ -201,7 +214,7 @@ static bool wait_for_answers(struct delivery *delivery, struct err *err)
     uint64_t before = producer_in_flight(delivery->producer);
     int wait_ms;
 
-    if (!delivery_producer_sync(delivery, true, err)) {
+    if (!release_records(delivery, true, err)) {
         return false;
     }
     wait_ms = delivery->supply->meanwhile(delivery);
@@ -313,7 +326,7 @@ static bool send_all(struct delivery *delivery, struct err *err)
             return false;
         }
         full = delivery_slice_full(delivery); /* asked once: time passes */
-        if (!delivery_producer_sync(delivery, turn.all || !turn.moved || full, err) ||
+        if (!release_records(delivery, turn.all || !turn.moved || full, err) ||
             !loop_turn(&delivery->runtime->loop, err) || !save_progress(delivery, err)) {
             return false;
         }

@@ -92,7 +92,7 @@ struct delivery {
     struct transaction *transaction; /* of the producer; NULL in idempotent mode */
     bool incarnation_used;           /* a transactional producer has used the one of this start */
     /* The active batch's plan, and the settlement before it, may not be on the disk yet: the
-     * producer holds what it is given, and no mark begins. */
+     * producer holds what it is given, or its transaction isn't committed, and no mark begins. */
     bool unsynced;
 
     /* The batch under way. */

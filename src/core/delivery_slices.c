@@ -5,13 +5,12 @@
  * committed, and how many records that were. */
 #include "core/delivery_slices.h"
 
-#include "core/keeper.h"
-
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/copying.h"
-#include "core/topics.h"
+#include "core/delivery_producer.h"
+#include "core/keeper.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -181,7 +180,8 @@ bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
         return true;
     }
     if (!producer_drain(delivery->producer, &patience, err) ||
-        !failpoint("deliver-last-acked", err) || !commit(delivery, last, err)) {
+        !failpoint("deliver-last-acked", err) || !delivery_producer_sync(delivery, true, err) ||
+        !commit(delivery, last, err)) {
         return false;
     }
     active->slices++;

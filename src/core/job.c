@@ -347,8 +347,8 @@ static bool change_keeper(struct job *job, struct err *err)
 /* The batch that an earlier process left. The rest of the start belongs to today's definition. */
 static bool finish_recovered(struct job *job, struct err *err)
 {
-    if (!changed_apply_policies(job, err) || !deliver_batch(job, err) ||
-        !check_and_settle(job, false, err)) {
+    if (!changed_apply_policies(job, err) || !job->topics.keeper->inherit(&job->recovery, err) ||
+        !deliver_batch(job, err) || !check_and_settle(job, false, err)) {
         return false;
     }
     reader_close(&job->reader);

@@ -94,7 +94,8 @@ static bool plan(struct job *job, struct err *err)
     }
     return job->topics.keeper->ready(&job->recovery, err) &&
            (!job->retries || sql_plan_retry(job, err)) &&
-           (job->active.phase != PHASE_IDLE || plan_make(&job->planner, err));
+           (job->active.phase != PHASE_IDLE ||
+            plan_make(&job->planner, &job->delivery.unsynced, err));
 }
 
 bool job_idle(struct job *job, bool *done_out, struct err *err)

@@ -32,6 +32,10 @@ struct keeper {
      * job's ledger, or an old one. */
     bool (*check)(struct recovery *recovery, struct err *err);
 
+    /* Phase READ: the batch that an earlier process has left will be finished. It may end
+     * earlier. */
+    bool (*inherit)(struct recovery *recovery, struct err *err);
+
     /* The first batch of this keeper will be planned. */
     bool (*begin)(struct recovery *recovery, struct err *err);
 

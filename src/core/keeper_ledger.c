@@ -333,6 +333,7 @@ const struct keeper KEEPER_LEDGER = {
     .marks_later = true,
     .start = connect_reader,
     .check = ownership_check,
+    .inherit = keeper_nothing, /* R0: by its own definition */
     .begin = write_first_mark,
     .ready = keeper_nothing,
     .replace = replace_producer,

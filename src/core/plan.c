@@ -317,16 +317,27 @@ static bool store_steps(void *arg, struct err *err)
     return plan_store(storing->planner, storing->batch, err);
 }
 
-bool plan_make(struct planner *planner, struct err *err)
+/* Nobody sees a transaction's records before its commit. So only that waits for the disk (T8). */
+static bool store_first(struct planner *planner, struct batch *batch, bool *unsynced,
+                        struct err *err)
+{
+    struct storing storing = {.planner = planner, .batch = batch};
+
+    if (planner->topics->keeper->reads_outputs) {
+        return runtime_transaction(planner->runtime, store_steps, &storing, err);
+    }
+    *unsynced = true;
+    return runtime_transaction_unsynced(planner->runtime, store_steps, &storing, err);
+}
+
+bool plan_make(struct planner *planner, bool *unsynced, struct err *err)
 {
     struct batch batch = {0};
-    struct storing storing = {.planner = planner, .batch = &batch};
     bool ok =
         refresh_places(planner, err) && plan_prepare(planner, &planner->estimate, -1, &batch, err);
 
     if (ok && batch.number > 0) {
-        ok = (!plan_is_stored_first(planner) ||
-              runtime_transaction(planner->runtime, store_steps, &storing, err)) &&
+        ok = (!plan_is_stored_first(planner) || store_first(planner, &batch, unsynced, err)) &&
              failpoint("plan-after-commit", err);
         if (ok) {
             plan_adopt(planner, &batch);

@@ -47,8 +47,9 @@ struct planner {
 
 /* Nothing is under way and the tick is due: takes it and plans what is there. Phase PLANNED
  * afterwards, or IDLE when there was nothing to read. After pipeline.idle.ms without a record a SQL
- * pipeline gets one batch without ranges. */
-MUST_CHECK bool plan_make(struct planner *planner, struct err *err);
+ * pipeline gets one batch without ranges. *unsynced is set if the disk may still be writing the
+ * plan. */
+MUST_CHECK bool plan_make(struct planner *planner, bool *unsynced, struct err *err);
 
 /* Its parts, for a plan that shares a transaction with the settlement before it. */
 

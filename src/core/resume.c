@@ -393,17 +393,16 @@ static bool follow_steps(void *arg, struct err *err)
     return ok;
 }
 
-static bool is_ledger_behind(const struct resume *resume)
+/* A mark of a batch that the ledger lacks; NULL = none. */
+static const struct mark_text *resume_find_ahead(const struct resume *resume)
 {
-    const struct ledger_identity *identity = resume->recovery->runtime->identity;
-
     for (size_t i = 0; i < resume->count; i++) {
         if (resume->answers[i] == TAKEOVER_KNOWN &&
-            resume->places[i].text.batch > identity->batch) {
-            return true;
+            resume->places[i].text.batch > resume->recovery->runtime->identity->batch) {
+            return &resume->places[i].text;
         }
     }
-    return false;
+    return NULL;
 }
 
 static bool resume_follow(struct resume *resume, struct err *err)
@@ -434,6 +433,7 @@ static bool take_inputs(struct resume *resume, struct err *err)
 {
     struct recovery *recovery = resume->recovery;
     bool is_idle = recovery->active->phase == PHASE_IDLE;
+    const struct mark_text *ahead;
 
     if (!resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) ||
         (resume->told == 0 && recovery->active->phase == PHASE_IN_DOUBT &&
@@ -441,8 +441,11 @@ static bool take_inputs(struct resume *resume, struct err *err)
         !resume_check(resume, err)) {
         return false;
     }
-    if (is_ledger_behind(resume)) {
-        return resume_follow(resume, err);
+    ahead = resume_find_ahead(resume);
+    if (ahead != NULL) { /* where no mark tells, the ledger's offset may be too low */
+        return resume->answers[resume_worst(resume)] == TAKEOVER_UNTOLD
+                   ? ownership_refuse(recovery, MARK_AHEAD, ahead, err)
+                   : resume_follow(resume, err);
     }
     if (must_ask_outputs(resume) && ((resume->told == 0 && !note_absent(recovery, err)) ||
                                      !recovery_ask_outputs(recovery, err))) {

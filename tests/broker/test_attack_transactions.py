@@ -276,6 +276,27 @@ def test_the_outputs_are_asked_behind_a_strangers_open_transaction(new_job, topi
     ends_well(job, 400)
 
 
+@pytest.mark.parametrize("slices", [0, 2])
+def test_a_killed_copy_goes_on_with_todays_settings(new_job, topics, slices):
+    job = new_job(inputs={"in": 1}, outputs={"out": 1, "other": 1}, settings=SLICED)
+    job.feed(6000)
+    # The first transaction only writes the mark.
+    assert job.service.run(delay_us=1000, failpoint=f"transaction-before-commit:kill@{slices + 2}") == -9
+    committed = marks(job)[f"{job.name}-in"][0][0]
+    assert (committed > 0) == (slices > 0) and committed < 6000
+    job.service.settings["output.topic"] = f"{job.name}-other"
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+
+    def values(topic):
+        stable = {topic: {0: topics("ends", topics=[topic])[topic]["0"]["stable"]}}
+        return [each["value"] for each in topics("fetch", to=stable, isolation="read_committed")["records"]]
+
+    job.await_committed(6000)
+    fed = values(f"{job.name}-in")
+    assert values(f"{job.name}-out") == fed[:committed] and values(f"{job.name}-other") == fed[committed:]
+    assert recover("verify", job.service.ledger) == 0
+
+
 def test_modes_change_with_a_batch_in_doubt_in_either(new_job):
     job = new_job(settings={"recovery.settle.ms": 300, "producer.transaction.timeout.ms": 4000})
     fed = 0
@@ -284,9 +305,8 @@ def test_modes_change_with_a_batch_in_doubt_in_either(new_job):
         job.service.settings["delivery.mode"] = mode
         job.feed(3000, first=fed)
         fed += 3000
-        before = job.service.one("SELECT max(batch) FROM batches")[0] if turn else 0
         job.service.start(delay_us=400)
-        until(lambda: (job.service.in_doubt() or {"batch": 0})["batch"] > (before or 0), job)
+        until(lambda changes=turn: job.service.log().count("from now on") == changes and job.service.in_doubt(), job)
         time.sleep(0.4)
         job.service.kill()
         assert job.service.in_doubt()

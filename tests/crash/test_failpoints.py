@@ -21,10 +21,9 @@ COUNT = 1500
 ALIVE_S_MAX = 12
 
 
-# Steps of reading the outputs back, of checkpoints, of the mark beside the batch, and of records that wait for the
-# disk; and of a transaction.
+# Steps of reading the outputs back, of checkpoints, and of the mark beside the batch; and of a transaction.
 ONLY = {"idempotent": {"deliver-sent", "mark-before", "mark-after", "recover-begin", "recover-read",
-                       "checkpoint-before-commit", "checkpoint-after-commit", "settle-before-sync"},
+                       "checkpoint-before-commit", "checkpoint-after-commit"},
         "transactional": {"transaction-after-init", "transaction-before-offsets",
                           "transaction-before-commit", "transaction-after-commit"}}
 

@@ -5,7 +5,7 @@ dies, and the disk has lost what was committed last: the settlement of the batch
 the batch may have been sent, and the next start, which knows nothing of it, goes on as from a batch whose
 settlement was never begun.
 
-A transactional copy doesn't wait for the disk: its group knows what is committed.
+A transactional copy's records don't wait for the disk: its group knows what is committed.
 """
 
 import struct
@@ -15,6 +15,7 @@ import pytest
 
 from job import MODES
 from kills import assert_counts_agree
+from recover import follow
 
 COUNT = 6000
 BATCH = 600
@@ -73,8 +74,25 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, nth):
     assert_counts_agree(job)
 
 
-@pytest.mark.parametrize("lost", [1, 3])
-def test_a_transactional_copy_goes_on_where_its_group_is(new_job, lost):
+def test_of_a_transaction_after_a_pause_only_the_commit_waits_for_the_disk(new_job):
+    job = new_job(settings={**MODES["transactional"], "batch.max.records": BATCH})
+    service = job.service
+    job.feed(COUNT)
+    service.start(failpoint="settle-before-sync:hang")
+    await_standstill(service)
+    service.kill()
+    assert job.tally_raw()["records"] == BATCH and job.tally()["records"] == 0
+    service.close_ledger()
+    lose_last_commits(service.ledger)
+    assert service.in_doubt() is None
+    service.close_ledger()
+    assert service.run("--until-end") == 0, service.log_tail()
+    job.assert_exactly_once(COUNT)
+    assert_counts_agree(job)
+
+
+def copy_behind_its_group(new_job, lost):
+    """A transactional job whose ledger has lost its last batches."""
     job = new_job(settings={**MODES["transactional"], "batch.interval.ms": 0, "batch.max.records": BATCH})
     service = job.service
     job.feed(COUNT)
@@ -84,8 +102,22 @@ def test_a_transactional_copy_goes_on_where_its_group_is(new_job, lost):
     lose_last_commits(service.ledger, lost)
     assert service.in_doubt()["batch"] == known - lost
     service.close_ledger()
-    service.start()
-    job.await_relayed(COUNT)
-    service.stop()
-    assert "the ledger lacks the last batches" in service.log()
+    return job
+
+
+@pytest.mark.parametrize("lost", [1, 3])
+def test_a_transactional_copy_goes_on_where_its_group_is(new_job, lost):
+    job = copy_behind_its_group(new_job, lost)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    assert "the ledger lacks the last batches" in job.service.log()
+    job.assert_exactly_once(COUNT)
+
+
+def test_a_ledger_that_is_behind_does_not_stand_in_for_an_offset_that_the_group_has_lost(new_job, topics):
+    job = copy_behind_its_group(new_job, 3)
+    job.await_committed(6 * BATCH)
+    topics("alter_group", group=job.name, offsets={f"{job.name}-in": {1: -1}})
+    assert job.service.run("--until-end") == 77, job.service.log_tail()
+    follow(job.service, "reconcile")
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
     job.assert_exactly_once(COUNT)

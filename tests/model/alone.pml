@@ -23,7 +23,7 @@
  *   A5 Else the outputs tell: committed records only, read after init.
  *      -DNO_OUTPUTS   the ledger alone decides                   -DREAD_ALL    aborted records are read, too
  *   A6 If they can't, the ledger's offset counts, unless the ledger says "something may be on its way". Then the job stops.
- *      -DNO_WORD      it doesn't say so                          -DLATE_WORD   that isn't synced before the first record of a start
+ *      -DNO_WORD      it doesn't say so                          -DLATE_WORD   that isn't synced before the first commit of a start
  *   A7 The mark of another ledger, or of an incarnation that this ledger never had, stops the start. The ledger knows an incarnation before
  *      that one's first mark.
  *      -DANY_OWNER    no mark stops it                           -DLATE_NAME   the incarnation isn't synced before its first mark
@@ -281,7 +281,10 @@ request:
 records:
             if
             :: i < N && i < nx+R
-            :: i > nx -> k = ADDO
+            :: i > nx -> k = ADDO;
+#ifndef LATE_WORD
+                busy[p] = 1; clean = 0  /* synced by now: the records haven't waited for that */
+#endif
             :: crashes < CRASHES -> crashes++; k = ENDA           /* asked to stop, or a record failed */
 #ifdef ABORT_KEEPS
             :: i < N && i < nx+R && LATE(PROD) -> leave(PROD, i, sq); k = ENDA
@@ -312,9 +315,6 @@ place:
     if :: first || x != set -> i = nx; k = ADDO; goto request :: else fi;         /* only the mark */
 work:
     atomic { if :: born == NONE -> born = nx :: else fi; if :: nx >= N -> goto fin :: else fi;
-#ifndef LATE_WORD
-        busy[p] = 1; clean = 0;         /* synced, if it isn't there yet */
-#endif
         i = nx; k = ADDP; goto request };
 committed:
     if :: atomic { crashes < CRASHES -> crashes++ } goto dead :: true fi;

@@ -8,6 +8,7 @@
 #include "core/job_internal.h"
 #include "core/keeper_group.h"
 #include "core/resume.h"
+#include "core/topics_outputs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -63,6 +64,62 @@ bool changed_apply_policies(struct job *job, struct err *err)
     return runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
                          "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
                          job->active.plan.number);
+}
+
+/* Today's definition makes the same copies of the batch's records. */
+static bool changed_copies_alike(const struct batch *batch, const struct definition *today)
+{
+    const struct definition *old = &batch->definition;
+    bool alike = old->delivery == today->delivery && old->provenance == today->provenance &&
+                 old->partitioner == today->partitioner && old->isolation == today->isolation &&
+                 !definition_is_sql(today);
+
+    for (size_t r = 0; alike && r < batch->range_count; r++) {
+        const struct definition_input *input = &old->inputs[batch->ranges[r].input];
+        int found = definition_find_input(today, input->topic);
+
+        alike = found >= 0 && strcmp(input->error_topic, today->inputs[found].error_topic) == 0 &&
+                strcmp(old->outputs[input->output].topic,
+                       today->outputs[today->inputs[found].output].topic) == 0;
+    }
+    return alike;
+}
+
+/* If nothing is left, the next batch gets this one's number. The aborted records that have it, too,
+ * come below the outputs' places. */
+static bool changed_store_batch(void *arg, struct err *err)
+{
+    const struct recovery *recovery = arg;
+    const struct batch *batch = &recovery->active->plan;
+
+    return ledger_shorten(recovery->runtime->ledger, batch, err) &&
+           (batch_planned(batch) > 0 || topics_outputs_store(recovery->topics, err)) &&
+           runtime_event(recovery->runtime, EVENT_RECOVERY, batch->number, err,
+                         "batch %" PRId64 " ends with what was committed: the rest is copied with "
+                         "today's settings",
+                         batch->number);
+}
+
+bool changed_end_batch(struct recovery *recovery, struct err *err)
+{
+    struct active_batch *active = recovery->active;
+    struct batch *batch = &active->plan;
+
+    if (batch->is_staged || active->complete ||
+        changed_copies_alike(batch, &recovery->topics->definition)) {
+        return true;
+    }
+    for (size_t r = 0; r < batch->range_count; r++) {
+        int64_t until = active_batch_missing_from(active, r);
+
+        if (until < batch->ranges[r].until) {
+            batch->ranges[r].until = until;
+            batch_cut_set_aside(batch, r, until);
+        }
+    }
+    log_notice("the settings have changed: batch %" PRId64 " ends with what was committed",
+               batch->number);
+    return runtime_transaction(recovery->runtime, changed_store_batch, recovery, err);
 }
 
 /* ---- another transactional.id than at the last start (T9) ---- */
