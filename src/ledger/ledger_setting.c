@@ -84,9 +84,7 @@ bool ledger_note_settings(struct ledger *ledger, const struct ledger_setting *se
         ok = ledger_event(ledger, EVENT_TOPIC, 0, wall_ms, err, "settings have changed: %s", text);
     }
     free(text);
-    ok = ok && ledger_commit(ledger, err);
-    ledger_rollback(ledger);
-    return ok;
+    return ledger_finish(ledger, ok, err);
 }
 
 /* ---- clusters ---- */

@@ -140,6 +140,14 @@ void ledger_rollback(struct ledger *ledger)
     definition_deinit(&ledger->defined);
 }
 
+bool ledger_finish(struct ledger *ledger, bool ok, struct err *err)
+{
+    if (!ok) {
+        ledger_rollback(ledger);
+    }
+    return ok && ledger_commit(ledger, err);
+}
+
 /* ---- a part of a transaction ---- */
 
 bool ledger_savepoint(struct ledger *ledger, struct err *err)

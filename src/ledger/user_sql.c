@@ -327,7 +327,6 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
                    struct user_sql **sql_out, struct err *err)
 {
     struct user_sql *sql = mem_zero(sizeof(*sql));
-    bool ok;
 
     sql->ledger = ledger;
     sql->file = mem_text(text->file);
@@ -340,9 +339,7 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     }
     sqlite3_set_authorizer(ledger->db, authorize, sql);
     sqlite3_progress_handler(ledger->db, LOOK_EVERY, look_at_clock, sql);
-    ok = compile_text(sql, wall_ms, err) && ledger_commit(ledger, err);
-    if (!ok) {
-        ledger_rollback(ledger);
+    if (!ledger_finish(ledger, compile_text(sql, wall_ms, err), err)) {
         user_sql_close(sql);
         return false;
     }

@@ -95,34 +95,28 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
 /* ---- the command ---- */
 
-struct accepting {
-    const struct survey *survey;
-    struct losses losses; /* of outputs */
-};
-
-static bool put_losses(void *arg, struct err *err)
+static bool put_losses(const struct survey *survey, const struct losses *of_outputs,
+                       struct err *err)
 {
-    const struct accepting *it = arg;
-    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
-    bool ok = losses_accept(it->survey, &it->losses, err);
+    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_place *place = &inputs->items[i];
 
-        ok = ledger_input_loss_accept(it->survey->ledger, place->topic, place->partition,
-                                      place->until, err);
+        ok = ledger_input_loss_accept(survey->ledger, place->topic, place->partition, place->until,
+                                      err);
     }
-    return ok;
+    return ledger_finish(survey->ledger, ok, err);
 }
 
 bool run_accept_loss(struct survey *survey, struct err *err)
 {
-    struct accepting it = {.survey = survey};
-    bool ok = losses_find(survey, &it.losses, "The job goes on without these records.", err) &&
-              find_inputs(survey, err) &&
-              (!survey->line.yes || survey_change(survey, put_losses, &it, err));
+    struct losses losses = {0};
+    bool ok = losses_find(survey, &losses, "The job goes on without these records.", err) &&
+              find_inputs(survey, err) && (!survey->line.yes || put_losses(survey, &losses, err));
 
-    free(it.losses.items);
+    free(losses.items);
     if (ok) {
         survey->nothing = survey->answer.text == NULL;
         survey->must_decide = true;

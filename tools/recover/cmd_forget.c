@@ -64,26 +64,21 @@ static bool find_old(struct survey *survey, struct err *err)
     return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
 }
 
-static bool put_beginnings(void *arg, struct err *err)
-{
-    const struct survey *survey = arg;
-
-    return moved_inputs_put(survey, err) && survey_take_cluster(survey, SIDE_INPUTS, err) &&
-           survey_note_answer(survey, err);
-}
-
 static bool begin_anew(struct survey *survey, struct err *err)
 {
     const struct survey_places *places = &survey->places[SIDE_INPUTS];
     const struct mark_text mark = survey_mark(survey);
+    bool ok;
 
     for (size_t i = 0; i < places->count; i++) {
         places->items[i].to = places->items[i].log[OFFSET_LOG_START];
         places->items[i].is_other = true; /* the person says so, if the brokers don't */
     }
-    return (!ledger_identity(survey->ledger)->batch_by_mark ||
-            survey_write_marks(survey, &mark, err)) &&
-           survey_change(survey, put_beginnings, survey, err);
+    ok = (!ledger_identity(survey->ledger)->batch_by_mark ||
+          survey_write_marks(survey, &mark, err)) &&
+         ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
+         survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
+    return ledger_finish(survey->ledger, ok, err);
 }
 
 bool run_forget(struct survey *survey, struct err *err)

@@ -221,36 +221,30 @@ static bool find_gaps(struct replay *replay, struct err *err)
 /* ---- doing it ---- */
 
 /* From now on each call sees the same losses, whatever was sent again meanwhile. */
-static bool store_losses(void *arg, struct err *err)
+static bool store_losses(const struct replay *replay, struct err *err)
 {
-    const struct replay *replay = arg;
-    bool ok = true;
+    struct ledger *ledger = replay->survey->ledger;
+    bool ok = ledger_begin(ledger, err);
 
     for (size_t i = 0; ok && i < replay->survey->places[SIDE_OUTPUTS].count; i++) {
-        ok = ledger_loss_put(replay->survey->ledger, &replay->losses.items[i], survey_wall_ms(),
-                             err);
+        ok = ledger_loss_put(ledger, &replay->losses.items[i], survey_wall_ms(), err);
     }
-    return ok;
-}
-
-static bool accept_losses(void *arg, struct err *err)
-{
-    const struct replay *replay = arg;
-
-    return losses_accept(replay->survey, &replay->losses, err);
+    return ledger_finish(ledger, ok, err);
 }
 
 static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64_t *sent_out,
                       struct err *err)
 {
-    if (replay->unsendable.text != NULL && !replay->survey->line.accept_loss) {
+    const struct survey *survey = replay->survey;
+
+    if (replay->unsendable.text != NULL && !survey->line.accept_loss) {
         return err_set(err, ERR_DECISION, 0,
                        "not all can be sent again; --accept-loss sends the rest:\n%s",
                        replay->unsendable.text);
     }
-    return survey_change(replay->survey, store_losses, replay, err) &&
-           replay_send(sender, sent_out, err) &&
-           survey_change(replay->survey, accept_losses, replay, err);
+    return store_losses(replay, err) && replay_send(sender, sent_out, err) &&
+           ledger_begin(survey->ledger, err) &&
+           ledger_finish(survey->ledger, losses_accept(survey, &replay->losses, err), err);
 }
 
 static bool check_job(const struct survey *survey, struct err *err)

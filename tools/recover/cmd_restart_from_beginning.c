@@ -255,9 +255,8 @@ static bool name_start(struct ledger *ledger, struct err *err)
     return ledger_learn_incarnation(ledger, incarnation, survey_wall_ms(), err);
 }
 
-static bool put_all(void *arg, struct err *err)
+static bool put_all(const struct restarting *it, struct err *err)
 {
-    const struct restarting *it = arg;
     const struct survey *survey = it->survey;
 
     return name_start(survey->ledger, err) && ledger_begin_anew(survey->ledger, err) &&
@@ -288,7 +287,8 @@ static bool begin_anew(struct restarting *it, struct err *err)
     survey_settle(survey);
     if ((it->is_lost && !make_ledger(survey, err)) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
-        !survey_change(survey, put_all, it, err)) {
+        !ledger_begin(survey->ledger, err) ||
+        !ledger_finish(survey->ledger, put_all(it, err), err)) {
         return false;
     }
     mark = survey_mark(survey);
@@ -307,8 +307,6 @@ static bool restart_job(struct survey *survey, struct err *err)
         ok = tell_outputs(survey, err) && (!survey->line.yes || begin_anew(&it, err));
     }
     filled_tables_deinit(&it.tables);
-    if (ok) {
-    }
     return ok;
 }
 

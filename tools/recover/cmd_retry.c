@@ -268,12 +268,12 @@ static bool look_in_errors(struct retrying *it, struct err *err)
 
 /* ---- doing it ---- */
 
-static bool put_wanted(void *arg, struct err *err)
+static bool put_wanted(struct retrying *it, struct err *err)
 {
-    struct retrying *it = arg;
     const struct command_line *line = &it->survey->line;
     struct ledger *ledger = it->survey->ledger;
-    bool ok = line->place_count > 0 || ledger_retry_want(ledger, NULL, err);
+    bool ok = ledger_begin(ledger, err) &&
+              (line->place_count > 0 || ledger_retry_want(ledger, NULL, err));
 
     for (size_t i = 0; ok && i < line->place_count; i++) {
         const struct ledger_record which = record_of(&line->places[i]);
@@ -281,11 +281,12 @@ static bool put_wanted(void *arg, struct err *err)
         ok = it->in_errors[i] || ledger_retry_want(ledger, &which, err);
     }
     it->wants = true;
-    return ok && look_in_errors(it, err) &&
-           (it->records + it->wanted == 0 ||
-            ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
-                         "%" PRId64 " records that were set aside shall go through the SQL again",
-                         it->records + it->wanted));
+    ok = ok && look_in_errors(it, err) &&
+         (it->records + it->wanted == 0 ||
+          ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                       "%" PRId64 " records that were set aside shall go through the SQL again",
+                       it->records + it->wanted));
+    return ledger_finish(ledger, ok, err);
 }
 
 /* ---- telling ---- */
@@ -343,9 +344,8 @@ static bool retry_records(struct survey *survey, struct err *err)
 {
     struct retrying it = {.survey = survey,
                           .in_errors = mem_array(survey->line.place_count, sizeof(bool))};
-    bool ok =
-        survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
-        (survey->line.yes ? survey_change(survey, put_wanted, &it, err) : look_in_errors(&it, err));
+    bool ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
+              (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
 
     if (ok) {
         tell_retry(&it);

@@ -155,16 +155,19 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
 /* ---- doing it ---- */
 
 /* The batch in doubt was planned with offsets that the partition had before it was cut. */
-static bool put_targets(void *arg, struct err *err)
+static bool put_targets(struct survey *survey, struct err *err)
 {
-    return moved_inputs_put(arg, err) && survey_note_answer(arg, err);
+    const struct mark_text mark = survey_mark(survey);
+    bool ok = survey_write_marks(survey, &mark, err) && ledger_begin(survey->ledger, err) &&
+              moved_inputs_put(survey, err) && survey_note_answer(survey, err);
+
+    return ledger_finish(survey->ledger, ok, err);
 }
 
 bool run_rewind(struct survey *survey, struct err *err)
 {
     const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
     char number[NUMBER_SIZE];
-    struct mark_text mark;
     int64_t offsets;
 
     if (!survey_open_ledger(survey, err) || !check_job(survey, err) ||
@@ -173,13 +176,8 @@ bool run_rewind(struct survey *survey, struct err *err)
     }
     survey_keep(survey, SIDE_INPUTS, is_read, NULL);
     if (!check_topics(survey, err) || !choose_targets(survey, err) ||
-        !limit_targets(survey, &offsets, err)) {
-        return false;
-    }
-    mark = survey_mark(survey);
-    if (inputs->count > 0 && survey->line.yes &&
-        (!survey_write_marks(survey, &mark, err) ||
-         !survey_change(survey, put_targets, survey, err))) {
+        !limit_targets(survey, &offsets, err) ||
+        (inputs->count > 0 && survey->line.yes && !put_targets(survey, err))) {
         return false;
     }
     answer_add(&survey->answer,

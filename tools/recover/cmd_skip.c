@@ -44,17 +44,19 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
                    record->offset);
 }
 
-static bool put_skip(void *arg, struct err *err)
+static bool put_skip(const struct survey *survey, struct err *err)
 {
-    const struct survey *survey = arg;
     const struct ledger_record record = {.topic = survey->line.record.topic,
                                          .partition = survey->line.record.partition,
                                          .offset = survey->line.record.offset};
+    bool ok =
+        ledger_begin(survey->ledger, err) &&
+        ledger_skip_put(survey->ledger, &record, survey->line.reason, survey_wall_ms(), err) &&
+        ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                     "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
+                     (int)record.partition, record.offset, survey->line.reason);
 
-    return ledger_skip_put(survey->ledger, &record, survey->line.reason, survey_wall_ms(), err) &&
-           ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
-                        "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
-                        (int)record.partition, record.offset, survey->line.reason);
+    return ledger_finish(survey->ledger, ok, err);
 }
 
 static bool skip_record(struct survey *survey, struct err *err)
@@ -76,7 +78,7 @@ static bool skip_record(struct survey *survey, struct err *err)
                        record->topic, (int)record->partition, record->offset,
                        survey->inputs.items[at].next_offset);
     }
-    if (survey->line.yes && !survey_change(survey, put_skip, survey, err)) {
+    if (survey->line.yes && !put_skip(survey, err)) {
         return false;
     }
     answer_add(&survey->answer,

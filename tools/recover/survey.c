@@ -137,19 +137,6 @@ bool survey_read_ledger(struct survey *survey, struct err *err)
            load_rows(survey, err);
 }
 
-bool survey_change(struct survey *survey, bool (*change)(void *arg, struct err *err), void *arg,
-                   struct err *err)
-{
-    if (!ledger_begin(survey->ledger, err)) {
-        return false;
-    }
-    if (change(arg, err) && ledger_commit(survey->ledger, err)) {
-        return true;
-    }
-    ledger_rollback(survey->ledger);
-    return false;
-}
-
 bool survey_note_answer(const struct survey *survey, struct err *err)
 {
     const char *line = survey->answer.text;

@@ -103,10 +103,6 @@ void survey_close_ledger(struct survey *survey);
 /* Opens it to read only, also while the service runs. Doesn't look for a batch in doubt. */
 MUST_CHECK bool survey_read_ledger(struct survey *survey, struct err *err);
 
-/* Runs `change` in a transaction of the ledger. */
-MUST_CHECK bool survey_change(struct survey *survey, bool (*change)(void *arg, struct err *err),
-                              void *arg, struct err *err);
-
 /* [txn] Keeps each line of the answer as an event. */
 MUST_CHECK bool survey_note_answer(const struct survey *survey, struct err *err);
 
