@@ -23,7 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 static const struct command_line_usage USAGE = {
@@ -243,16 +242,10 @@ static bool put_outputs(const struct survey *survey, struct err *err)
 static bool name_start(struct ledger *ledger, struct err *err)
 {
     char incarnation[INCARNATION_SIZE];
-    uint32_t number;
 
-    if (ledger_identity(ledger)->incarnation[0] != '\0') {
-        return true;
-    }
-    if (getrandom(&number, sizeof(number), 0) != (ssize_t)sizeof(number)) {
-        return err_set(err, ERR_FAILED, errno, "no random numbers: %s", strerror(errno));
-    }
-    snprintf(incarnation, sizeof(incarnation), "%08" PRIx32, number);
-    return ledger_learn_incarnation(ledger, incarnation, survey_wall_ms(), err);
+    return ledger_identity(ledger)->incarnation[0] != '\0' ||
+           (ledger_draw_digits(incarnation, sizeof(incarnation), err) &&
+            ledger_learn_incarnation(ledger, incarnation, survey_wall_ms(), err));
 }
 
 static bool put_all(const struct restarting *it, struct err *err)

@@ -1,5 +1,6 @@
 #include "recover/survey.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
@@ -154,10 +155,7 @@ bool survey_note_answer(const struct survey *survey, struct err *err)
 
 int64_t survey_wall_ms(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return CLOCK_SYSTEM.wall_ms(NULL);
 }
 
 /* ---- topics ---- */
