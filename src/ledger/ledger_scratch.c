@@ -10,8 +10,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { BUSY_MS = 10000 };
-
 /* What isn't the ledger's nor SQLite's own. A virtual table makes its shadow tables itself. */
 #define THEIRS(schema)                                                                             \
     "(SELECT rowid AS place, type, name, sql FROM " schema ".sqlite_schema WHERE sql NOT NULL "    \
@@ -61,15 +59,11 @@ static const char EVENTS_SQL[] = "SELECT '# ' || text FROM oncesink_event ORDER 
 /* Runs the statements that the query gives as a text. `parameter`: the query's. */
 static bool run_made(struct ledger *ledger, const char *sql, int64_t parameter, struct err *err)
 {
-    sqlite3_stmt *row = ledger_rows(ledger, err, sql, parameter);
-    char *made = NULL;
-    bool ok = true;
+    char *made;
+    bool ok = ledger_take_text(ledger, ledger_rows(ledger, err, sql, parameter), &made, err) &&
+              (sqlite3_exec(ledger->db, made, NULL, NULL, NULL) == SQLITE_OK ||
+               ledger_error(ledger, err, "cannot copy its tables"));
 
-    while (ledger_next(ledger, row, &ok, err)) {
-        made = mem_text(ledger_text(row, 0));
-    }
-    ok = ok && (sqlite3_exec(ledger->db, made, NULL, NULL, NULL) == SQLITE_OK ||
-                ledger_error(ledger, err, "cannot copy its tables"));
     free(made);
     return ok;
 }

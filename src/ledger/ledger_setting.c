@@ -11,27 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The caller frees it; NULL = there is no row. */
-static bool take_text(struct ledger *ledger, sqlite3_stmt *row, char **text_out, struct err *err)
-{
-    bool ok = true;
-
-    *text_out = NULL;
-    while (ledger_next(ledger, row, &ok, err)) {
-        *text_out = mem_text(ledger_text(row, 0));
-    }
-    if (!ok) {
-        free(*text_out);
-        *text_out = NULL;
-    }
-    return ok;
-}
-
 /* ---- settings ---- */
 
 bool ledger_last_setting(struct ledger *ledger, const char *name, char **value_out, struct err *err)
 {
-    return take_text(
+    return ledger_take_text(
         ledger, ledger_rows(ledger, err, "SELECT value FROM oncesink_setting WHERE name = ?", name),
         value_out, err);
 }
@@ -119,12 +103,12 @@ bool ledger_cluster_put(struct ledger *ledger, enum side side, const char *id, s
 bool ledger_answer_find(struct ledger *ledger, const char *registry, const char *path,
                         char **answer_out, struct err *err)
 {
-    return take_text(ledger,
-                     ledger_rows(ledger, err,
-                                 "SELECT answer FROM oncesink_schema "
-                                 "WHERE registry = ? AND path = ?",
-                                 registry, path),
-                     answer_out, err);
+    return ledger_take_text(ledger,
+                            ledger_rows(ledger, err,
+                                        "SELECT answer FROM oncesink_schema "
+                                        "WHERE registry = ? AND path = ?",
+                                        registry, path),
+                            answer_out, err);
 }
 
 bool ledger_answer_put(struct ledger *ledger, const char *registry, const char *path,

@@ -49,6 +49,10 @@ bool ledger_next(struct ledger *ledger, sqlite3_stmt *row, bool *ok, struct err 
 /* A text column; "" for NULL. Valid until the next row. */
 const char *ledger_text(sqlite3_stmt *row, int column);
 
+/* The text in a statement's only row; the caller frees it. NULL = there is no row. */
+MUST_CHECK bool ledger_take_text(struct ledger *ledger, sqlite3_stmt *row, char **text_out,
+                                 struct err *err);
+
 /* Copies a text column; false = it doesn't fit. */
 MUST_CHECK bool ledger_text_copy(sqlite3_stmt *row, int column, char *text, size_t size);
 

@@ -3,6 +3,7 @@
 #include "ledger/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "config/config_list.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -16,8 +17,7 @@ enum {
 };
 
 struct columns {
-    char **names; /* of which no field was found yet */
-    size_t count;
+    struct config_list names; /* of which no field was found yet */
     size_t found;
     bool is_spelt; /* one has a field's name, but for capitals and underscores */
 };
@@ -93,8 +93,7 @@ static bool columns_read(struct ledger *ledger, const char *table, struct column
         const char *name = ledger_text(row, 0);
 
         if (!user_sql_is_envelope_name(name, strlen(name))) {
-            columns->names = mem_grow(columns->names, columns->count + 1, sizeof(*columns->names));
-            columns->names[columns->count++] = mem_text(name);
+            config_list_add(&columns->names, mem_text(name));
         }
     }
     return ok;
@@ -102,10 +101,10 @@ static bool columns_read(struct ledger *ledger, const char *table, struct column
 
 static void columns_find(struct columns *columns, yyjson_val *row)
 {
-    for (size_t i = columns->count; i-- > 0;) {
-        if (yyjson_obj_get(row, columns->names[i]) != NULL) {
-            free(columns->names[i]);
-            columns->names[i] = columns->names[--columns->count];
+    for (size_t i = columns->names.count; i-- > 0;) {
+        if (yyjson_obj_get(row, columns->names.items[i]) != NULL) {
+            free(columns->names.items[i]);
+            columns->names.items[i] = columns->names.items[--columns->names.count];
             columns->found++;
         }
     }
@@ -118,8 +117,8 @@ static void columns_compare(struct columns *columns, yyjson_val *row)
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
         const char *field = yyjson_get_str(name);
 
-        for (size_t i = 0; field != NULL && i < columns->count; i++) {
-            columns->is_spelt |= is_alike(columns->names[i], field);
+        for (size_t i = 0; field != NULL && i < columns->names.count; i++) {
+            columns->is_spelt |= is_alike(columns->names.items[i], field);
         }
     }
 }
@@ -130,8 +129,8 @@ static char *columns_complain(const struct columns *columns, const char *table, 
     char *empty = mem_text("");
     char *complaint;
 
-    for (size_t i = 0; i < columns->count; i++) {
-        list_add(&empty, columns->names[i]);
+    for (size_t i = 0; i < columns->names.count; i++) {
+        list_add(&empty, columns->names.items[i]);
     }
     complaint = mem_print("columns of %s stay empty, as no record has fields of these names: %s. "
                           "The records have: %s. Name the columns as the fields are written, with "
@@ -151,7 +150,7 @@ bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run, 
     bool ok = columns_read(ledger, table, &columns, err);
 
     *complaint_out = NULL;
-    for (size_t i = from; i < until && looked < SAMPLE_MAX && columns.count > 0; i++) {
+    for (size_t i = from; i < until && looked < SAMPLE_MAX && columns.names.count > 0; i++) {
         const struct input_record *record = &run->records->items[i];
         yyjson_doc *doc = record->place == RECORD_IN_BATCH ? record_row(record) : NULL;
 
@@ -165,14 +164,11 @@ bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run, 
         looked++;
     }
     columns_compare(&columns, yyjson_doc_get_root(last));
-    if (ok && last != NULL && columns.count > 0 &&
+    if (ok && last != NULL && columns.names.count > 0 &&
         (columns.found == 0 || columns.is_spelt || looked == SAMPLE_MAX)) {
         *complaint_out = columns_complain(&columns, table, yyjson_doc_get_root(last));
     }
     yyjson_doc_free(last);
-    for (size_t i = 0; i < columns.count; i++) {
-        free(columns.names[i]);
-    }
-    free(columns.names);
+    config_list_deinit(&columns.names);
     return ok;
 }

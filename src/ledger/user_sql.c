@@ -109,11 +109,6 @@ bool user_sql_is_ours(const char *table)
     return strncasecmp(table, "oncesink_", strlen("oncesink_")) == 0;
 }
 
-static bool is_schema(const char *table)
-{
-    return strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0;
-}
-
 /* Rows can be put into it, and nothing else. */
 static bool takes_rows(const char *table)
 {
@@ -148,7 +143,7 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
     if (action == SQLITE_READ || sql->phase == USER_SQL_CREATING) {
         return SQLITE_OK;
     }
-    if (is_schema(table)) {
+    if (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0) {
         return forbid(sql, "%s can't be written", table);
     }
     sql->changes_tables = true;
@@ -486,14 +481,6 @@ static bool run_statement(struct user_sql *sql, const struct user_statement *sta
     return true;
 }
 
-/* A record leaves when the statement that set it aside has ended. */
-static void let_leave(struct user_sql_run *run, size_t from)
-{
-    for (size_t i = from; i < run->aside_count; i++) {
-        run->records->items[run->asides[i].record].place = RECORD_SET_ASIDE;
-    }
-}
-
 bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *err)
 {
     bool ok = true;
@@ -507,7 +494,10 @@ bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *er
         size_t before = run->aside_count;
 
         ok = run_statement(sql, &sql->statements[i], err);
-        let_leave(run, before);
+        /* A record leaves when the statement that set it aside has ended. */
+        for (size_t aside = before; aside < run->aside_count; aside++) {
+            run->records->items[run->asides[aside].record].place = RECORD_SET_ASIDE;
+        }
     }
     run->last = sql->last == NULL ? run->first : (size_t)(sql->last - run->records->items);
     user_sql_json_forget(sql->json);

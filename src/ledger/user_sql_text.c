@@ -214,17 +214,15 @@ void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
     *create_out = create;
 }
 
-static bool is_constraint(struct sql_piece item)
-{
-    return sql_begins(item, "CONSTRAINT") || sql_begins(item, "PRIMARY") ||
-           sql_begins(item, "UNIQUE") || sql_begins(item, "CHECK") || sql_begins(item, "FOREIGN");
-}
-
 static void columns_add(struct sql_columns *columns, struct sql_piece item)
 {
+    bool is_constraint = sql_begins(item, "CONSTRAINT") || sql_begins(item, "PRIMARY") ||
+                         sql_begins(item, "UNIQUE") || sql_begins(item, "CHECK") ||
+                         sql_begins(item, "FOREIGN");
+
     columns->items = mem_grow(columns->items, columns->count + 1, sizeof(*columns->items));
     columns->items[columns->count++] = item;
-    if (!is_constraint(item) && columns->columns == columns->count - 1) {
+    if (!is_constraint && columns->columns == columns->count - 1) {
         columns->columns++;
     }
 }

@@ -199,14 +199,6 @@ static bool rebuild_file(struct survey *survey, struct err *err)
     return (!is_there || !survey->line.yes || move_away(path, err)) && run_rebuild(survey, err);
 }
 
-static void on_fault(void *arg, const char *check, const char *finding, const char *json)
-{
-    (void)arg;
-    (void)check;
-    (void)finding;
-    (void)json;
-}
-
 /* Opens the ledger, or makes it anew. If there is none, survey->ledger stays NULL. */
 static bool mend_file(struct mending *it, struct err *err)
 {
@@ -218,7 +210,7 @@ static bool mend_file(struct mending *it, struct err *err)
         return survey->config->group_share || try_step(it, &REBUILD, err);
     }
     if (survey_open_ledger(survey, err) &&
-        ledger_verify(survey->ledger, on_fault, NULL, &faults, err) && faults == 0) {
+        ledger_verify(survey->ledger, NULL, NULL, &faults, err) && faults == 0) {
         return true;
     }
     if (faults == 0 && !ledger_is_damaged(err)) {
