@@ -36,11 +36,7 @@ static const struct command_line_usage USAGE = {
 static const struct range *staged_range(const struct survey *survey,
                                         const struct survey_place *place)
 {
-    int64_t at = survey->batch.is_staged
-                     ? batch_find_range(&survey->batch, place->topic, place->partition)
-                     : -1;
-
-    return at < 0 ? NULL : &survey->batch.ranges[at];
+    return survey->batch.is_staged ? survey_range(survey, place->topic, place->partition) : NULL;
 }
 
 /* The job can meet a loss there. Another topic with the name of an input is for `forget`, but for

@@ -10,7 +10,6 @@
 
 #include "base/mem.h"
 #include "config/config_inputs.h"
-#include "kafka/group_members.h"
 #include "recover/consumer_group.h"
 
 #include <inttypes.h>
@@ -121,20 +120,6 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
 
 /* ---- the group ---- */
 
-static bool count_members(const struct survey *survey, enum side side, size_t *count_out,
-                          struct err *err)
-{
-    rd_kafka_event_t *event;
-
-    if (!group_members_ask(survey->admin[side], survey->line.group, &survey->patience, &event,
-                           err)) {
-        return false;
-    }
-    *count_out = group_members_count(event);
-    rd_kafka_event_destroy(event);
-    return true;
-}
-
 /* A consumer of the copy would go on where it is, and commit that. One of the input only reads
  * further. */
 static bool judge_members(struct survey *survey, struct err *err)
@@ -142,7 +127,7 @@ static bool judge_members(struct survey *survey, struct err *err)
     size_t here = 0;
     size_t there = 0;
 
-    if (!count_members(survey, SIDE_OUTPUTS, &there, err)) {
+    if (!survey_ask_members(survey, SIDE_OUTPUTS, survey->line.group, &there, err)) {
         return false;
     }
     if (there > 0) {
@@ -150,7 +135,7 @@ static bool judge_members(struct survey *survey, struct err *err)
                        "group '%s' has consumers on the outputs' cluster: stop them, and try again",
                        survey->line.group);
     }
-    if (!count_members(survey, SIDE_INPUTS, &here, err)) {
+    if (!survey_ask_members(survey, SIDE_INPUTS, survey->line.group, &here, err)) {
         return false;
     }
     answer_add(&survey->answer, "%s",

@@ -292,13 +292,6 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
     as_service(argc, argv, line_out);
 }
 
-bool command_line_configure(const struct command_line *line, struct config *config, struct err *err)
-{
-    return config_read_file(config, line->file, err) &&
-           (line->ledger == NULL ||
-            config_set(config, "ledger.path", line->ledger, "the command line", err));
-}
-
 /* Tells a ledger from a file of settings by its first bytes. */
 static bool is_database(const char *path, bool *is_out, struct err *err)
 {

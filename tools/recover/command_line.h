@@ -78,10 +78,6 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 
 struct config;
 
-/* Reads the settings, for config_finish. */
-MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
-                                       struct err *err);
-
 /* The settings in `file`, the caller's to free, also after an error. NULL: it is a ledger. */
 MUST_CHECK bool command_line_settings(const char *file, struct config **config_out,
                                       struct err *err);

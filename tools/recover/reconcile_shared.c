@@ -19,7 +19,6 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/transaction.h"
-#include "kafka/group_members.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
 #include "runtime/runtime.h"
@@ -254,31 +253,24 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
 /* A process that has stopped or died stays in the group until its session ends. */
 static bool await_empty_group(const struct survey *survey, struct err *err)
 {
+    const char *group = survey->config->group_id;
     struct err trouble;
     struct wait wait;
+    size_t count;
 
     wait_init(&wait, &survey->patience);
-    for (;;) {
-        rd_kafka_event_t *members = NULL;
-        size_t count;
-
-        if (!group_members_ask(survey->admin[SIDE_INPUTS], survey->config->group_id,
-                               &survey->patience, &members, err)) {
-            return false;
-        }
-        count = group_members_count(members);
-        rd_kafka_event_destroy(members);
+    while (survey_ask_members(survey, SIDE_INPUTS, group, &count, err)) {
         if (count == 0) {
             return true;
         }
         err_set(&trouble, ERR_TEMPORARY, 0,
-                "%zu processes are in group '%s': stop them all, then try again", count,
-                survey->config->group_id);
+                "%zu processes are in group '%s': stop them all, then try again", count, group);
         if (!wait_pause(&wait, MEMBERS_PAUSE_MS, &trouble)) {
             *err = trouble;
             return false;
         }
     }
+    return false;
 }
 
 static bool end_transaction(const struct survey *survey, const char *uuid, struct err *err)

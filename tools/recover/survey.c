@@ -28,12 +28,15 @@ enum {
 
 /* ---- a command's run ---- */
 
-bool survey_open(struct survey *survey, struct err *err)
+static bool survey_open(struct survey *survey, struct err *err)
 {
     survey->config = config_new();
     survey->patience = (struct patience){.timeout_ms = PATIENCE_MS};
     log_set_level(LOG_ERROR); /* the command's answer says what matters */
-    if (!command_line_configure(&survey->line, survey->config, err) ||
+    if (!config_read_file(survey->config, survey->line.file, err) ||
+        (survey->line.ledger != NULL &&
+         !config_set(survey->config, "ledger.path", survey->line.ledger, "the command line",
+                     err)) ||
         !config_finish(survey->config, survey_wall_ms(), err) ||
         !client_new_admins(survey->config, survey->admin, err)) {
         return false;
@@ -54,17 +57,6 @@ static void forget_topics(struct survey *survey)
     config_list_deinit(&survey->errors);
 }
 
-void survey_close(struct survey *survey)
-{
-    output_reader_free(survey->reader);
-    forget_topics(survey);
-    client_free_admins(survey->admin);
-    client_reaper_wait();
-    survey_close_ledger(survey);
-    config_free(survey->config);
-    answer_reset(&survey->answer);
-}
-
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err))
 {
@@ -77,7 +69,13 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
-    survey_close(&survey);
+    output_reader_free(survey.reader);
+    forget_topics(&survey);
+    client_free_admins(survey.admin);
+    client_reaper_wait();
+    survey_close_ledger(&survey);
+    config_free(survey.config);
+    answer_reset(&survey.answer);
     free(survey.line.places);
     return ok ? survey.code : command_line_failed(&err);
 }
@@ -156,6 +154,13 @@ bool survey_note_answer(const struct survey *survey, struct err *err)
 int64_t survey_wall_ms(void)
 {
     return CLOCK_SYSTEM.wall_ms(NULL);
+}
+
+const struct range *survey_range(const struct survey *survey, const char *topic, int32_t partition)
+{
+    int64_t at = batch_find_range(&survey->batch, topic, partition);
+
+    return at < 0 ? NULL : &survey->batch.ranges[at];
 }
 
 /* ---- topics ---- */

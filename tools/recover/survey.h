@@ -84,10 +84,6 @@ struct survey {
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err));
 
-/* What survey_run does around a command. survey->line is filled, all else zero. */
-MUST_CHECK bool survey_open(struct survey *survey, struct err *err);
-void survey_close(struct survey *survey);
-
 /* ERR_DECISION: several processes share the job, so its group says where it goes on. */
 MUST_CHECK bool survey_refuse_shared(const struct survey *survey, struct err *err);
 
@@ -107,6 +103,9 @@ MUST_CHECK bool survey_read_ledger(struct survey *survey, struct err *err);
 MUST_CHECK bool survey_note_answer(const struct survey *survey, struct err *err);
 
 int64_t survey_wall_ms(void);
+
+/* The range in which the batch in doubt reads the partition; NULL = it doesn't. */
+const struct range *survey_range(const struct survey *survey, const char *topic, int32_t partition);
 
 /* ---- topics and clusters ---- */
 
@@ -192,6 +191,10 @@ bool survey_is_ours(const struct survey *survey, const rd_kafka_message_t *messa
                     struct provenance *provenance_out);
 
 /* ---- the group ---- */
+
+/* How many consumers are in that group, which needn't be the job's. */
+MUST_CHECK bool survey_ask_members(const struct survey *survey, enum side side, const char *group,
+                                   size_t *count_out, struct err *err);
 
 /* Fills the marks of the inputs that are there. */
 MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/output_reader.h"
+#include "kafka/group_members.h"
 #include "kafka/record_headers.h"
 #include "recover/consumer_group.h"
 
@@ -187,6 +188,19 @@ bool survey_is_ours(const struct survey *survey, const rd_kafka_message_t *messa
 }
 
 /* ---- the group ---- */
+
+bool survey_ask_members(const struct survey *survey, enum side side, const char *group,
+                        size_t *count_out, struct err *err)
+{
+    rd_kafka_event_t *event;
+
+    if (!group_members_ask(survey->admin[side], group, &survey->patience, &event, err)) {
+        return false;
+    }
+    *count_out = group_members_count(event);
+    rd_kafka_event_destroy(event);
+    return true;
+}
 
 bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading, struct err *err)
 {
