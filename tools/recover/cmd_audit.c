@@ -25,6 +25,81 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_BATCHES,
 };
 
+/* ---- a record that is missing: each offset of its batch has a bit, 1 = it was found ---- */
+
+struct part {
+    const struct ledger_audit_part *of;
+    uint8_t *bits;
+    int64_t found;
+};
+
+struct missing {
+    struct ledger *ledger;
+    int64_t batch;
+    struct part *parts;
+    size_t count;
+};
+
+static struct part *part_of(const struct missing *missing, const struct provenance *record)
+{
+    for (size_t i = 0; i < missing->count; i++) {
+        const struct ledger_audit_part *of = missing->parts[i].of;
+
+        if (of->partition == record->partition && record->offset >= of->from &&
+            record->offset < of->until && strcmp(of->topic, record->topic) == 0) {
+            return &missing->parts[i];
+        }
+    }
+    return NULL;
+}
+
+static bool missing_note(struct missing *missing, const struct provenance *record, struct err *err)
+{
+    struct part *part = part_of(missing, record);
+    struct audit_range range = {.batch = record->batch};
+    size_t at;
+
+    if (part == NULL || (record->batch != missing->batch && record->topic[0] != '\0' &&
+                         !ledger_audit_range(missing->ledger, record, 0, &range, err))) {
+        return part == NULL;
+    }
+    at = (size_t)(record->offset - part->of->from);
+    if (range.batch == missing->batch && (part->bits[at / 8] >> at % 8 & 1) == 0) {
+        part->bits[at / 8] |= (uint8_t)(1U << at % 8);
+        part->found++;
+    }
+    return true;
+}
+
+static char *describe_missing(const struct missing *missing)
+{
+    for (size_t i = 0; i < missing->count; i++) {
+        const struct part *part = &missing->parts[i];
+        const struct ledger_audit_part *of = part->of;
+        size_t at = 0;
+
+        if (part->found >= of->records) {
+            continue;
+        }
+        while ((part->bits[at / 8] >> at % 8 & 1) != 0) {
+            at++;
+        }
+        if (of->topic[0] == '\0') {
+            return mem_print("record %zu of batch %" PRId64 " isn't in the outputs", at,
+                             missing->batch);
+        }
+        return of->records == of->until - of->from
+                   ? mem_print(
+                         "%s[%d] offset %" PRId64 " of batch %" PRId64 " isn't in the outputs",
+                         of->topic, (int)of->partition, of->from + (int64_t)at, missing->batch)
+                   : mem_print("%s[%d] offsets %" PRId64 " to %" PRId64 " of batch %" PRId64
+                               " had %" PRId64 " records; %" PRId64 " are in the outputs",
+                               of->topic, (int)of->partition, of->from, of->until - 1,
+                               missing->batch, of->records, part->found);
+    }
+    return mem_print("batch %" PRId64 " has records in the outputs twice", missing->batch);
+}
+
 /* ---- the outputs' records, one partition after the other ---- */
 
 enum { FIRST_STEP = 8000, WIDER = 8, PROBE = 1000, TELL_EVERY_MS = 5000, TELL_MASK = 1023 };
@@ -33,13 +108,9 @@ struct reading {
     struct survey *survey; /* with the outputs that have records of this ledger */
     int64_t first; /* records of earlier batches aren't needed; some are found nevertheless */
 
-    /* An output begins. `cut`: its first records, some of which may have been needed, are gone.
-     * NULL = not called. */
-    void (*begin)(void *arg, const struct survey_place *output, bool cut);
-    /* A record of this ledger. */
-    bool (*found)(void *arg, const struct survey_place *output, int64_t offset,
-                  const struct provenance *provenance, struct err *err);
-    void *arg;
+    /* Who gets the records of this ledger; the other one is NULL. */
+    struct audit *audit;
+    struct missing *missing;
 
     int64_t records; /* how many were looked at, also of others */
     int64_t highest; /* of a probe: our highest batch; 0 = none */
@@ -73,7 +144,9 @@ static bool on_record(void *arg, struct survey_place *output, const rd_kafka_mes
         tell_progress(reading, output, message->offset);
     }
     return !survey_is_ours(reading->survey, message, &provenance) ||
-           reading->found(reading->arg, output, message->offset, &provenance, err);
+           (reading->audit != NULL ? audit_add(reading->audit, output->topic, output->partition,
+                                               message->offset, &provenance, err)
+                                   : missing_note(reading->missing, &provenance, err));
 }
 
 static bool on_probe(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
@@ -131,15 +204,18 @@ static bool read_output(struct reading *reading, struct survey_place *output, st
 {
     struct err trouble;
     int64_t from;
-    bool cut;
+    bool cut; /* its first records, some of which may have been needed, are gone */
 
     if (!choose_start(reading, output, &from, err)) {
         return false;
     }
     cut = from == output->log[OFFSET_LOG_START] && from > 0;
     for (;;) {
-        if (reading->begin != NULL) {
-            reading->begin(reading->arg, output, cut);
+        if (reading->audit != NULL) {
+            audit_begin_output(reading->audit, cut);
+            if (output->info->compacted) {
+                reading->audit->gone = INT64_MAX;
+            }
         }
         if (read_records(reading, output, from, output->log[OFFSET_LOG_END], on_record, err)) {
             return true;
@@ -167,90 +243,11 @@ static bool read_outputs(struct reading *reading, struct err *err)
     return ok;
 }
 
-/* ---- a record that is missing: each offset of its batch has a bit, 1 = it was found ---- */
-
-struct part {
-    const struct ledger_audit_part *of;
-    uint8_t *bits;
-    int64_t found;
-};
-
-struct missing {
-    struct ledger *ledger;
-    int64_t batch;
-    struct part *parts;
-    size_t count;
-};
-
-static struct part *part_of(const struct missing *missing, const struct provenance *record)
-{
-    for (size_t i = 0; i < missing->count; i++) {
-        const struct ledger_audit_part *of = missing->parts[i].of;
-
-        if (of->partition == record->partition && record->offset >= of->from &&
-            record->offset < of->until && strcmp(of->topic, record->topic) == 0) {
-            return &missing->parts[i];
-        }
-    }
-    return NULL;
-}
-
-static bool on_part(void *arg, const struct survey_place *output, int64_t offset,
-                    const struct provenance *record, struct err *err)
-{
-    struct missing *missing = arg;
-    struct part *part = part_of(missing, record);
-    struct audit_range range = {.batch = record->batch};
-    size_t at;
-
-    (void)output;
-    (void)offset;
-    if (part == NULL || (record->batch != missing->batch && record->topic[0] != '\0' &&
-                         !ledger_audit_range(missing->ledger, record, 0, &range, err))) {
-        return part == NULL;
-    }
-    at = (size_t)(record->offset - part->of->from);
-    if (range.batch == missing->batch && (part->bits[at / 8] >> at % 8 & 1) == 0) {
-        part->bits[at / 8] |= (uint8_t)(1U << at % 8);
-        part->found++;
-    }
-    return true;
-}
-
-static char *describe_missing(const struct missing *missing)
-{
-    for (size_t i = 0; i < missing->count; i++) {
-        const struct part *part = &missing->parts[i];
-        const struct ledger_audit_part *of = part->of;
-        size_t at = 0;
-
-        if (part->found >= of->records) {
-            continue;
-        }
-        while ((part->bits[at / 8] >> at % 8 & 1) != 0) {
-            at++;
-        }
-        if (of->topic[0] == '\0') {
-            return mem_print("record %zu of batch %" PRId64 " isn't in the outputs", at,
-                             missing->batch);
-        }
-        return of->records == of->until - of->from
-                   ? mem_print(
-                         "%s[%d] offset %" PRId64 " of batch %" PRId64 " isn't in the outputs",
-                         of->topic, (int)of->partition, of->from + (int64_t)at, missing->batch)
-                   : mem_print("%s[%d] offsets %" PRId64 " to %" PRId64 " of batch %" PRId64
-                               " had %" PRId64 " records; %" PRId64 " are in the outputs",
-                               of->topic, (int)of->partition, of->from, of->until - 1,
-                               missing->batch, of->records, part->found);
-    }
-    return mem_print("batch %" PRId64 " has records in the outputs twice", missing->batch);
-}
-
 /* Names a record that a settled batch should have in the outputs and hasn't. */
 static bool find_missing(struct survey *survey, int64_t batch, char **words_out, struct err *err)
 {
     struct missing missing = {.ledger = survey->ledger, .batch = batch};
-    struct reading reading = {.survey = survey, .first = batch, .found = on_part, .arg = &missing};
+    struct reading reading = {.survey = survey, .first = batch, .missing = &missing};
     struct ledger_audit_part *parts;
     bool ok;
 
@@ -284,22 +281,6 @@ struct result {
     char *difference; /* owned; NULL = none */
 };
 
-static void on_output(void *arg, const struct survey_place *output, bool cut)
-{
-    struct audit *audit = arg;
-
-    audit_begin_output(audit, cut);
-    if (output->info->compacted) {
-        audit->gone = INT64_MAX;
-    }
-}
-
-static bool on_found(void *arg, const struct survey_place *output, int64_t offset,
-                     const struct provenance *provenance, struct err *err)
-{
-    return audit_add(arg, output->topic, output->partition, offset, provenance, err);
-}
-
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
 static bool has_records(const void *arg, const struct survey_place *place)
 {
@@ -310,8 +291,7 @@ static bool has_records(const void *arg, const struct survey_place *place)
 static bool find_batches(struct survey *survey, struct audit *audit, struct err *err)
 {
     const struct command_line *line = &survey->line;
-    struct reading reading = {
-        .survey = survey, .begin = on_output, .found = on_found, .arg = audit};
+    struct reading reading = {.survey = survey, .audit = audit};
 
     if (!survey_read_ledger(survey, err) ||
         !ledger_audit_load(survey->ledger, line->from_batch, line->to_batch, audit, err)) {

@@ -32,14 +32,6 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_GROUP,
 };
 
-struct translating {
-    struct survey *survey;
-    rd_kafka_topic_partition_list_t *read;  /* the group's offsets on the inputs' cluster, */
-    rd_kafka_topic_partition_list_t *moved; /* … and on the outputs' */
-    struct translate_place *places;
-    size_t count;
-};
-
 /* ---- may it be done? ---- */
 
 static bool judge_settings(const struct survey *survey, struct err *err)
@@ -331,7 +323,7 @@ static bool translate_offsets(struct translating *it, struct err *err)
                              err) ||
         !consumer_group_read(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,
                              err) ||
-        !choose_places(it, err) || !translate_search(survey, it->places, it->count, err)) {
+        !choose_places(it, err) || !translate_search(it, err)) {
         return false;
     }
     if (!describe_places(it, &same, err)) {

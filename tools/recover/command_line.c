@@ -109,47 +109,44 @@ static bool read_number(const char **at, char end, int64_t max, int64_t *number_
     return true;
 }
 
-/* TOPIC[PARTITION]:OFFSET, or without the offset or the partition, which are −1 then. */
-static void take_records(struct argp_state *state, const char *text,
-                         struct command_line_place *place_out)
+/* TOPIC[PARTITION], the sign, OFFSET; or without the offset or the partition, which are −1 then. */
+static bool read_place(const char *text, char sign, struct command_line_place *place_out)
 {
     size_t size = strcspn(text, "[");
     const char *at = text + size + 1;
     int64_t partition = -1;
 
     place_out->offset = -1;
-    if (size == 0 || size > TOPIC_NAME_MAX || strcspn(text, ":") < size ||
+    if (size == 0 || size > TOPIC_NAME_MAX ||
         (text[size] != '\0' &&
          (!read_number(&at, ']', INT32_MAX, &partition) ||
           (*at != '\0' &&
-           (*at++ != ':' || !read_number(&at, '\0', INT64_MAX, &place_out->offset)))))) {
+           (*at++ != sign || !read_number(&at, '\0', INT64_MAX, &place_out->offset)))))) {
+        return false;
+    }
+    memcpy(place_out->topic, text, size);
+    place_out->topic[size] = '\0';
+    place_out->partition = (int32_t)partition;
+    return true;
+}
+
+/* One record, or all of a partition or topic. */
+static void take_records(struct argp_state *state, const char *text,
+                         struct command_line_place *place_out)
+{
+    if (!read_place(text, ':', place_out) || strchr(place_out->topic, ':') != NULL) {
         argp_error(state,
                    "'%s' isn't written as TOPIC[PARTITION]:OFFSET, TOPIC[PARTITION] or TOPIC",
                    text);
-        return;
     }
-    memcpy(place_out->topic, text, size);
-    place_out->topic[size] = '\0';
-    place_out->partition = (int32_t)partition;
 }
 
-/* TOPIC[PARTITION], the sign, OFFSET. */
 static void take_place(struct argp_state *state, const char *text, char sign,
                        struct command_line_place *place_out)
 {
-    size_t size = strcspn(text, "[");
-    const char *at = text + size + 1;
-    int64_t partition;
-
-    if (size == 0 || size > TOPIC_NAME_MAX || text[size] == '\0' ||
-        !read_number(&at, ']', INT32_MAX, &partition) || *at++ != sign ||
-        !read_number(&at, '\0', INT64_MAX, &place_out->offset)) {
+    if (!read_place(text, sign, place_out) || place_out->offset < 0) {
         argp_error(state, "'%s' isn't written as TOPIC[PARTITION]%cOFFSET", text, sign);
-        return;
     }
-    memcpy(place_out->topic, text, size);
-    place_out->topic[size] = '\0';
-    place_out->partition = (int32_t)partition;
 }
 
 static struct command_line_place *add_place(struct command_line *line)
@@ -169,19 +166,12 @@ static int64_t take_batch(struct argp_state *state, const char *text)
     return number;
 }
 
-static void check_target(struct argp_state *state, const struct command_line *line)
-{
-    int given = (line->place_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
-                (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0);
-
-    if (given != 1) {
-        argp_error(state, "where to? Give one of --to-batch, --to, --to-time and --to-cut");
-    }
-}
-
 static void check_all_there(struct argp_state *state, const struct command_line_usage *usage,
                             const struct command_line *line)
 {
+    int targets = (line->place_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
+                  (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0);
+
     if (line->file == NULL) {
         argp_error(state, "which job? Give the file of its settings");
     } else if ((usage->takes & TAKES_COPY) != 0 && line->copy == NULL) {
@@ -194,8 +184,8 @@ static void check_all_there(struct argp_state *state, const struct command_line_
         argp_error(state, "which record? Give --record TOPIC[PARTITION]:OFFSET");
     } else if ((usage->takes & TAKES_RECORD) != 0 && line->reason == NULL) {
         argp_error(state, "why? Give --reason TEXT, which the ledger keeps");
-    } else if ((usage->takes & TAKES_TARGET) != 0) {
-        check_target(state, line);
+    } else if ((usage->takes & TAKES_TARGET) != 0 && targets != 1) {
+        argp_error(state, "where to? Give one of --to-batch, --to, --to-time and --to-cut");
     }
 }
 

@@ -53,16 +53,6 @@ static bool judge_answer(rd_kafka_event_t *event, const rd_kafka_topic_partition
     return true;
 }
 
-static void ask_to_commit(rd_kafka_t *admin, const char *group,
-                          const rd_kafka_topic_partition_list_t *list, rd_kafka_queue_t *queue)
-{
-    rd_kafka_AlterConsumerGroupOffsets_t *order =
-        rd_kafka_AlterConsumerGroupOffsets_new(group, list);
-
-    rd_kafka_AlterConsumerGroupOffsets(admin, &order, 1, NULL, queue);
-    rd_kafka_AlterConsumerGroupOffsets_destroy(order);
-}
-
 /* Waits for transactions that are about to commit offsets. */
 static void ask_for_all(rd_kafka_t *admin, const char *group, rd_kafka_queue_t *queue)
 {
@@ -88,7 +78,11 @@ static bool ask_once(rd_kafka_t *admin, const char *group,
     bool ok = false;
 
     if (list != NULL) {
-        ask_to_commit(admin, group, list, queue);
+        rd_kafka_AlterConsumerGroupOffsets_t *order =
+            rd_kafka_AlterConsumerGroupOffsets_new(group, list);
+
+        rd_kafka_AlterConsumerGroupOffsets(admin, &order, 1, NULL, queue);
+        rd_kafka_AlterConsumerGroupOffsets_destroy(order);
     } else {
         ask_for_all(admin, group, queue);
     }

@@ -4,10 +4,9 @@
 
 #include "recover/survey.h"
 
-/* Finds out whether marks or outputs tell what was delivered: *told_out. If they don't, and with
- * --yes, writes marks as the person decides. Adds a sentence to the answer. `records`: how many the
- * batch delivers in all. */
-MUST_CHECK bool resolve_group(struct survey *survey, int64_t records, bool *told_out,
-                              struct err *err);
+/* Sets survey->nothing if marks or outputs tell what was delivered. If they don't, and with --yes,
+ * writes marks as the person decides. Adds a sentence to the answer. `records`: how many the batch
+ * delivers in all. */
+MUST_CHECK bool resolve_group(struct survey *survey, int64_t records, struct err *err);
 
 #endif

@@ -31,9 +31,16 @@ struct translate_place {
     bool answered;   /* there was a record in this turn */
 };
 
+struct translating {
+    struct survey *survey;
+    rd_kafka_topic_partition_list_t *read;  /* the group's offsets on the inputs' cluster, */
+    rd_kafka_topic_partition_list_t *moved; /* … and on the outputs' */
+    struct translate_place *places;
+    size_t count;
+};
+
 /* Finds where the group goes on. The survey has these places alone. The group's offsets must have
  * been read before. */
-MUST_CHECK bool translate_search(struct survey *survey, struct translate_place *places,
-                                 size_t count, struct err *err);
+MUST_CHECK bool translate_search(struct translating *it, struct err *err);
 
 #endif

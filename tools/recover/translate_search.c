@@ -17,12 +17,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-struct searching {
-    struct survey *survey;
-    struct translate_place *places;
-    size_t count;
-};
-
 /* ---- where the logs begin and end ---- */
 
 /* Up to where others may read the input. */
@@ -33,7 +27,7 @@ static int64_t input_end(const struct survey *survey, const struct translate_pla
                                                                     : OFFSET_LOG_END];
 }
 
-static bool ask_inputs(const struct searching *it, struct err *err)
+static bool ask_inputs(const struct translating *it, struct err *err)
 {
     if (!survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_END, err) ||
@@ -50,7 +44,7 @@ static bool ask_inputs(const struct searching *it, struct err *err)
 }
 
 /* The job may have gone on since the survey has read the ledger. */
-static bool ask_ledger(const struct searching *it, struct err *err)
+static bool ask_ledger(const struct translating *it, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
     struct ledger_inputs inputs = {0};
@@ -76,7 +70,7 @@ static bool has_lost(const struct survey_place *copy)
            (copy->is_other || copy->log[OFFSET_LOG_END] < copy->output->next_offset);
 }
 
-static bool ask_outputs(const struct searching *it, struct err *err)
+static bool ask_outputs(const struct translating *it, struct err *err)
 {
     bool ok = survey_ask_stable(it->survey, err);
 
@@ -106,31 +100,27 @@ static bool ask_outputs(const struct searching *it, struct err *err)
 
 /* ---- the search ---- */
 
-static bool take_header(const struct searching *it, const struct survey_place *copy,
-                        const rd_kafka_message_t *message, struct provenance *provenance_out,
-                        struct err *err)
+/* A copy that may be out of order is read whole; of any other a turn takes one record. */
+static bool on_copy(void *arg, struct survey_place *copy, const rd_kafka_message_t *message,
+                    struct err *err)
 {
-    const struct survey_place *input = ((struct translate_place *)copy->own)->input;
-
-    return (record_headers_provenance(message, provenance_out) &&
-            strcmp(provenance_out->job, it->survey->job) == 0 &&
-            provenance_out->partition == input->partition &&
-            strcmp(provenance_out->topic, input->topic) == 0) ||
-           err_set(err, ERR_DECISION, 0,
-                   "%s[%d] has other records than copies of %s[%d]: its record %" PRId64
-                   " has no header that names one",
-                   copy->topic, (int)copy->partition, input->topic, (int)input->partition,
-                   message->offset);
-}
-
-static bool on_first(void *arg, struct survey_place *copy, const rd_kafka_message_t *message,
-                     struct err *err)
-{
+    const struct translating *it = arg;
     struct translate_place *place = copy->own;
+    const struct survey_place *input = place->input;
     struct provenance provenance;
 
-    if (!take_header(arg, copy, message, &provenance, err)) {
-        return false;
+    if (!record_headers_provenance(message, &provenance) ||
+        strcmp(provenance.job, it->survey->job) != 0 || provenance.partition != input->partition ||
+        strcmp(provenance.topic, input->topic) != 0) {
+        return err_set(err, ERR_DECISION, 0,
+                       "%s[%d] has other records than copies of %s[%d]: its record %" PRId64
+                       " has no header that names one",
+                       copy->topic, (int)copy->partition, input->topic, (int)input->partition,
+                       message->offset);
+    }
+    if (place->disturbed) {
+        translation_add(&place->translation, message->offset, provenance.batch, provenance.offset);
+        return true;
     }
     translation_record(&place->translation, copy->from, message->offset, provenance.batch,
                        provenance.offset);
@@ -139,21 +129,8 @@ static bool on_first(void *arg, struct survey_place *copy, const rd_kafka_messag
     return true;
 }
 
-static bool on_each(void *arg, struct survey_place *copy, const rd_kafka_message_t *message,
-                    struct err *err)
-{
-    struct translate_place *place = copy->own;
-    struct provenance provenance;
-
-    if (!take_header(arg, copy, message, &provenance, err)) {
-        return false;
-    }
-    translation_add(&place->translation, message->offset, provenance.batch, provenance.offset);
-    return true;
-}
-
 /* *more_out: some copy was still searched. */
-static bool search_turn(struct searching *it, bool *more_out, struct err *err)
+static bool search_turn(struct translating *it, bool *more_out, struct err *err)
 {
     *more_out = false;
     for (size_t i = 0; i < it->count; i++) {
@@ -169,7 +146,7 @@ static bool search_turn(struct searching *it, bool *more_out, struct err *err)
             *more_out = true;
         }
     }
-    if (!survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_first, it, err)) {
+    if (!survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, it, err)) {
         return false;
     }
     for (size_t i = 0; i < it->count; i++) {
@@ -180,7 +157,7 @@ static bool search_turn(struct searching *it, bool *more_out, struct err *err)
     return true;
 }
 
-static bool read_disturbed(struct searching *it, struct err *err)
+static bool read_disturbed(struct translating *it, struct err *err)
 {
     bool ok;
 
@@ -192,7 +169,7 @@ static bool read_disturbed(struct searching *it, struct err *err)
         copy->until = is_read ? copy->log[OFFSET_LOG_END] : 0;
     }
     log_set_level(LOG_INFO); /* a long reading tells how far it is */
-    ok = survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_each, it, err);
+    ok = survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, it, err);
     log_set_level(LOG_ERROR);
     for (size_t i = 0; ok && i < it->count; i++) {
         struct translate_place *place = &it->places[i];
@@ -235,7 +212,7 @@ static struct translation_gap gap_of(const struct survey *survey,
 static bool on_uncopied(void *arg, struct survey_place *input, const rd_kafka_message_t *message,
                         struct err *err)
 {
-    const struct searching *it = arg;
+    const struct translating *it = arg;
     struct translate_place *place = input->own;
     bool aside = false;
 
@@ -253,7 +230,7 @@ static bool on_uncopied(void *arg, struct survey_place *input, const rd_kafka_me
     return true;
 }
 
-static bool prove(struct searching *it, struct err *err)
+static bool prove(struct translating *it, struct err *err)
 {
     for (size_t i = 0; i < it->count; i++) {
         struct translate_place *place = &it->places[i];
@@ -275,19 +252,17 @@ static bool prove(struct searching *it, struct err *err)
     return survey_read(it->survey, SIDE_INPUTS, CLIENT_INPUT, on_uncopied, it, err);
 }
 
-bool translate_search(struct survey *survey, struct translate_place *places, size_t count,
-                      struct err *err)
+bool translate_search(struct translating *it, struct err *err)
 {
-    struct searching it = {.survey = survey, .places = places, .count = count};
     bool more = true;
 
-    if (!ask_inputs(&it, err) || !ask_ledger(&it, err) || !ask_outputs(&it, err)) {
+    if (!ask_inputs(it, err) || !ask_ledger(it, err) || !ask_outputs(it, err)) {
         return false;
     }
     while (more) {
-        if (!search_turn(&it, &more, err)) {
+        if (!search_turn(it, &more, err)) {
             return false;
         }
     }
-    return read_disturbed(&it, err) && prove(&it, err);
+    return read_disturbed(it, err) && prove(it, err);
 }
