@@ -2,7 +2,6 @@
 #include "config/config_login.h"
 
 #include "config/config_client.h"
-#include "config/config_names.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -125,19 +124,11 @@ static const char *login_value(const struct side_login *login, const char *name)
 static bool login_refuse(const struct side_login *login, const char *name, const char *what,
                          struct err *err)
 {
-    const struct config *config = login->config;
-    const enum config_client client = login->side == SIDE_OUTPUTS ? CONFIG_OUTPUTS : CONFIG_BOTH;
-    const char *origin = "";
+    const struct config_kafka *setting = config_client_find(
+        login->config, login->side == SIDE_OUTPUTS ? CONFIG_OUTPUTS : CONFIG_BOTH, name);
 
-    for (size_t i = 0; i < config->kafka_count; i++) {
-        const struct config_kafka *setting = &config->kafka[i];
-
-        if (setting->client == client &&
-            strcmp(config_names_canonical(config->names, setting->name), name) == 0) {
-            origin = setting->origin;
-        }
-    }
-    return err_set(err, ERR_SETTINGS, 0, "%s: %s%s %s", origin, login->prefix, name, what);
+    return err_set(err, ERR_SETTINGS, 0, "%s: %s%s %s", setting == NULL ? "" : setting->origin,
+                   login->prefix, name, what);
 }
 
 static bool check_endpoint(const struct side_login *login, struct err *err)

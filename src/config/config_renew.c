@@ -3,7 +3,6 @@
 #include "base/log.h"
 #include "config/config_client.h"
 #include "config/config_login.h"
-#include "config/config_names.h"
 #include "config/config_table.h"
 #include "config/config_value.h"
 
@@ -56,21 +55,6 @@ static void renew_row(struct config *config, struct config *fresh, const struct 
 
 /* ---- settings of librdkafka ---- */
 
-static struct config_kafka *renew_find(struct config *config, const struct config_kafka *wanted)
-{
-    const char *name = config_names_canonical(config->names, wanted->name);
-
-    for (size_t i = 0; i < config->kafka_count; i++) {
-        struct config_kafka *setting = &config->kafka[i];
-
-        if (setting->client == wanted->client &&
-            strcmp(config_names_canonical(config->names, setting->name), name) == 0) {
-            return setting;
-        }
-    }
-    return NULL;
-}
-
 static bool is_login(const struct config_kafka *setting)
 {
     return strcmp(setting->name, "sasl.username") == 0 ||
@@ -81,7 +65,7 @@ static void renew_clients(struct config *config, struct config *fresh, bool *log
 {
     for (size_t i = 0; i < fresh->kafka_count; i++) {
         struct config_kafka *now = &fresh->kafka[i];
-        struct config_kafka *setting = renew_find(config, now);
+        struct config_kafka *setting = config_client_find(config, now->client, now->name);
 
         if (setting == NULL || strcmp(setting->value, now->value) != 0) {
             bool is_live = setting != NULL && is_login(now);
@@ -94,7 +78,7 @@ static void renew_clients(struct config *config, struct config *fresh, bool *log
         }
     }
     for (size_t i = 0; i < config->kafka_count; i++) {
-        if (renew_find(fresh, &config->kafka[i]) == NULL) {
+        if (config_client_find(fresh, config->kafka[i].client, config->kafka[i].name) == NULL) {
             renew_say(config->kafka[i].written, "", false, false);
         }
     }
