@@ -193,12 +193,10 @@ void config_inputs_choose(const struct config *config, const struct config_list 
 
 bool config_inputs_names(const struct config *config, const char *topic)
 {
-    for (size_t i = 0; i < config->input_named; i++) {
-        if (strcmp(config->input_topics.items[i], topic) == 0) {
-            return true;
-        }
-    }
-    return false;
+    const struct config_list named = {.items = config->input_topics.items,
+                                      .count = config->input_named};
+
+    return config_list_has(&named, topic);
 }
 
 bool config_inputs_has(const struct config *config, const char *topic)
