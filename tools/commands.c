@@ -63,7 +63,7 @@ int commands_run(const struct commands *commands, int argc, char **argv)
 {
     const struct argp argp = {
         .parser = parse_program,
-        .args_doc = commands->line,
+        .args_doc = "COMMAND ...",
         .doc = commands->doc,
         .help_filter = list_commands,
     };

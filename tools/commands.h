@@ -12,8 +12,7 @@ struct command {
 
 struct commands {
     const char *program;
-    const char *line; /* the rest of the command line, for --help */
-    const char *doc;  /* for --help */
+    const char *doc; /* for --help */
     const struct command *list;
     size_t count;
 };
