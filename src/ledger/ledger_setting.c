@@ -3,7 +3,6 @@
 #include "ledger/ledger_internal.h"
 
 #include "base/log.h"
-#include "base/mem.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -2,7 +2,6 @@
  * how the rows are written (user_sql_fill.c puts it together). It reads `batch_changes`. */
 #include "ledger/user_sql_internal.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <yyjson.h>

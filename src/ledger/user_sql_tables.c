@@ -8,8 +8,6 @@
 #include "base/mem.h"
 #include "config/config_list.h"
 
-#include <assert.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

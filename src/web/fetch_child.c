@@ -11,7 +11,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -23,7 +22,6 @@
 enum {
     LATE_MS = 1000, /* libcurl ends in time, and has better words for it */
     REDIRECTS_MAX = 5,
-    QUESTION_BYTES_MAX = 64 * 1024 * 1024,
 };
 
 /* What we call of libcurl: CALL(name) for each curl_name. */

@@ -19,7 +19,6 @@
 #include "ledger/ledger_verify.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
