@@ -126,7 +126,7 @@ static bool open_ledger(struct job *job, struct err *err)
     runtime->clock_began_ms = clock_now_ms(&runtime->clock);
     job->planner.planned_ms = runtime->clock_began_ms;
     if (!ledger_unsettled(runtime->ledger, &job->active.plan, &found, err) ||
-        !runtime_draw_incarnation(runtime, err) ||
+        !ledger_draw_digits(runtime->incarnation, INCARNATION_SIZE, err) ||
         !ledger_start(runtime->ledger, runtime->incarnation, clock_wall_ms(&runtime->clock), err) ||
         !rates_open(&job->planner, err)) {
         return false;

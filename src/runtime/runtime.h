@@ -53,9 +53,6 @@ MUST_CHECK bool runtime_list_offsets(struct runtime *runtime, enum side side, en
 MUST_CHECK bool runtime_read_marks(struct runtime *runtime, enum group_offsets_reading reading,
                                    struct group_offset *items, size_t count, struct err *err);
 
-/* Draws an incarnation. It must be stored before it is used. */
-MUST_CHECK bool runtime_draw_incarnation(struct runtime *runtime, struct err *err);
-
 /* A new incarnation for a new producer, stored. `idle`: the producer before the last one has
  * delivered nothing. */
 MUST_CHECK bool runtime_new_incarnation(struct runtime *runtime, bool idle, struct err *err);

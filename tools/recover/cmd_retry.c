@@ -237,7 +237,7 @@ static bool read_error_topic(struct retrying *it, const struct command_line_plac
         return false;
     }
     partitions = survey_partitions(survey, SIDE_OUTPUTS, wanted->topic);
-    if (partitions <= wanted->partition) {
+    if (partitions == 0 || partitions <= wanted->partition) {
         return err_set(err, ERR_USAGE, 0, "there is no %s '%s'%s",
                        partitions == 0 ? "topic" : "such partition of", wanted->topic,
                        partitions == 0 ? ", neither among the job's inputs nor as an error topic"

@@ -25,7 +25,8 @@ bool changed_note_settings(struct job *job, bool ready, struct err *err)
         const struct config_row *row = &CONFIG_ROWS[i];
 
         if (!ready &&
-            (strcmp(row->name, SETTING_GROUP) == 0 || strcmp(row->name, SETTING_PRODUCER) == 0)) {
+            (strcmp(row->name, SETTING_PRODUCER) == 0 ||
+             (strcmp(row->name, SETTING_GROUP) == 0 && job->active.phase != PHASE_IDLE))) {
             continue; /* what is under way may belong to the last start's (O4, T9) */
         }
         settings[count++] = (struct ledger_setting){
