@@ -7,8 +7,6 @@
 #include "kafka/client.h"
 #include "parts/held/held.h"
 
-#include <inttypes.h>
-
 /* ---- signals ---- */
 
 /* A bad file changes nothing. */

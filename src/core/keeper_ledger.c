@@ -30,7 +30,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     LOOK_SLICE_MS = 40,

@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
-#include "parts/lost/lost.h"
 #include "kafka/list_offsets.h"
+#include "parts/lost/lost.h"
 #include "parts/positions/positions.h"
 
 #include <inttypes.h>

@@ -23,7 +23,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { FATAL_POLL_MS = 10, FATAL_ROUNDS_MAX = 20, SUSPECTS_MAX = 100000 };

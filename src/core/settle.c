@@ -17,7 +17,6 @@
 #include "core/topics_outputs.h"
 #include "kafka/client.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -20,7 +20,6 @@
 #include "parts/held/held.h"
 #include "parts/patterns/patterns.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -105,6 +105,7 @@ def test_records_without_their_own_time_stay_where_they_are(new_orders, topics):
     job.feed(PARTITIONS)
     run_to_end(job)
     lose_records(job)
+    assert "there is no topic 'nowhere'" in refused("retry", job.service.file, "--record", "nowhere", code=64)
     assert "LogAppendTime" in refused("retry", job.service.file, "--record", job.error)
 
 

@@ -9,8 +9,6 @@
 #include "kafka/client.h"
 #include "kafka/client_cluster.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define LEADS                                                                                      \

@@ -5,7 +5,6 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
-#include "core/topics_outputs.h"
 #include "parts/lost/lost.h"
 #include "kafka/create_topic.h"
 #include "parts/held/held.h"

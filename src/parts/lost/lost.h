@@ -1,13 +1,18 @@
-/* Records that an output has lost (R8). Main thread.
+/* Records that an input or an output has lost. Main thread.
  *
- * Kafka had acknowledged these records, and then the log was cut by an unclean leader election, or
- * the topic was deleted and created again. Such a loss is stored in the ledger before the job
- * stops. No later start goes on before a person has decided: oncesink-recover accept-loss, or
- * replay. */
+ * Those of an output (R8): Kafka had acknowledged them, and then the log was cut by an unclean
+ * leader election, or the topic was deleted and created again. Such a loss is stored in the ledger
+ * before the job stops. No later start goes on before a person has decided: oncesink-recover
+ * accept-loss, or replay. */
 #ifndef LOST_H
 #define LOST_H
 
-#include "core/topics.h"
+#include "core/reader.h"
+
+/* The range can't be read on. Asks where its log begins and ends, and reads on where on.data.loss
+ * allows it. ERR_DECISION: it doesn't. */
+MUST_CHECK bool lost_judge_input(struct reader *reader, struct source_reading *reading,
+                                 enum source_trouble trouble, struct err *err);
 
 /* Warns of outputs that may lose records of a batch in doubt (R8): compacted, or with a shorter
  * retention than their input. */

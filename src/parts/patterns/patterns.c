@@ -16,7 +16,6 @@
 #include "config/config_list.h"
 #include "parts/clusters/clusters.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #include "kafka/record_headers.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { TAKE_MAX = 500, IDLE_SLICE_MS = 100 };
 

@@ -7,7 +7,6 @@
 #include "parts/sql/batch_load.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { TAKE_MAX = 500 };
 

@@ -13,7 +13,6 @@
 #include "base/wait.h"
 #include "web/fetch.h"
 
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -15,7 +15,6 @@
 #include "base/mem.h"
 #include "ledger/ledger_retry.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
