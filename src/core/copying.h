@@ -10,7 +10,7 @@ extern const struct supply COPYING_SUPPLY;
 /* Messages that weren't handed over are dropped. Accepts one that never began. */
 void copying_end(struct copying *copying);
 
-/* Phase READ: of each range the first offset that isn't delivered, the caller's to free. */
+/* Phase READ_BACK: of each range the first offset that isn't delivered, the caller's to free. */
 int64_t *copying_missing_from(struct delivery *delivery);
 
 /* Up to where the range has been handed over. */

@@ -62,8 +62,8 @@ static bool read_gaps(void *arg, struct err *err)
     return watch_look(&((struct job *)arg)->recovery, false, err);
 }
 
-/* Each part learns of those below it. */
-static void link_parts(struct job *job)
+/* Each step of a batch's way learns of those below it. */
+static void link_steps(struct job *job)
 {
     struct runtime *runtime = &job->runtime;
     struct active_batch *active = &job->active;
@@ -491,7 +491,7 @@ bool job_run(const struct job_options *options, struct err *err)
     runtime->config = config;
     runtime->identity = &NOT_OPEN;
     clock_init(&runtime->clock, &CLOCK_SYSTEM, 0);
-    link_parts(job);
+    link_steps(job);
     job->topics.keeper = start_choose_keeper(job);
     job->planner.until_end = options->until_end;
     job->topics.needs_all = options->until_end;

@@ -1,4 +1,4 @@
-/* A running job, as its own files see it. Nobody else includes this. Main thread. */
+/* A running job, as its own files see it. Besides, only the parts include this. Main thread. */
 #ifndef JOB_INTERNAL_H
 #define JOB_INTERNAL_H
 
@@ -65,8 +65,8 @@ MUST_CHECK bool job_keep_ledger_small(struct job *job, struct err *err);
 
 /* The clients are made and the ledger is open. Asks for topics, ids, configurations, the group's
  * mark, log ends; refuses (ERR_DECISION), or leaves `topics` filled, the outputs' tails looked
- * through, and an unsettled batch read back (phase READ). Waits for brokers as long as it takes,
- * unless stopped. */
+ * through, and an unsettled batch read back (phase READ_BACK). Waits for brokers as long as it
+ * takes, unless stopped. */
 MUST_CHECK bool start_run(struct job *job, struct err *err);
 
 /* The keeper of the batch in doubt, or else of today's settings. */

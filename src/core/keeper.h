@@ -28,11 +28,11 @@ struct keeper {
     /* The start begins: topics aren't known yet. ERR_DECISION: it can't go on from here. */
     bool (*start)(struct recovery *recovery, struct err *err);
 
-    /* They are known, and nothing was changed. ERR_DECISION: by the group's marks this isn't the
-     * job's ledger, or an old one. */
+    /* The topics are known, and nothing was written yet. ERR_DECISION: by the group's marks this
+     * isn't the job's ledger, or an old one. */
     bool (*check)(struct recovery *recovery, struct err *err);
 
-    /* Phase READ: the batch that an earlier process has left will be finished. It may end
+    /* Phase READ_BACK: the batch that an earlier process has left will be finished. It may end
      * earlier. */
     bool (*inherit)(struct recovery *recovery, struct err *err);
 
@@ -44,17 +44,22 @@ struct keeper {
      * outputs are read by recovery_look, which start.c calls next. */
     bool (*ready)(struct recovery *recovery, struct err *err);
 
-    /* Phase BROKEN: the same after the producer has failed. Phase READ. */
+    /* Phase BROKEN: the same after the producer has failed. Phase READ_BACK. */
     bool (*replace)(struct recovery *recovery, struct err *err);
 
     /* Nothing is under way: the group keeps its mark. */
     bool (*idle)(struct recovery *recovery, struct err *err);
 };
 
-extern const struct keeper KEEPER_LEDGER; /* keeper_ledger.c */
-extern const struct keeper KEEPER_GROUP, KEEPER_MEMBERS;
+extern const struct keeper KEEPER_LEDGER;                /* keeper_ledger.c */
+extern const struct keeper KEEPER_GROUP, KEEPER_MEMBERS; /* keeper_group.c */
 
 /* For keepers that have nothing to do at that moment. */
-bool keeper_nothing(struct recovery *recovery, struct err *err);
+static inline bool keeper_nothing(struct recovery *recovery, struct err *err)
+{
+    (void)recovery;
+    (void)err;
+    return true;
+}
 
 #endif

@@ -8,8 +8,8 @@
 /* Makes sure that the job's producer may begin a transaction. If there is none yet, or it is
  * tainted or broken, a new one is made, which fences those before it and ends their open
  * transaction. Then the group's offsets tell what of a batch under way has arrived, and where the
- * inputs go on. A batch in doubt goes to READ. ERR_DECISION: another ledger, a copy, or a person
- * was at work. */
+ * inputs go on. A batch in doubt goes to READ_BACK. ERR_DECISION: another ledger, a copy, or a
+ * person was at work. */
 MUST_CHECK bool keeper_group_ready(struct recovery *recovery, struct err *err);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* At start, the outputs being arranged and the ledger's rows known: looks through the tail of every
  * output that this process hasn't looked at (transactional: learns its end only, the mark tells the
- * rest). With an unsettled batch it waits as R3 says and reads the batch back: phase READ.
+ * rest). With an unsettled batch it waits as R3 says and reads the batch back: phase READ_BACK.
  * ERR_DECISION: a stale ledger, a copy, another ledger, an output shorter than expected. */
 MUST_CHECK bool recovery_look(struct recovery *recovery, struct err *err);
 

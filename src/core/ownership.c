@@ -105,16 +105,6 @@ bool ownership_note_foreign(struct recovery *recovery, struct err *err)
                          recovery->runtime->config->group_id);
 }
 
-/* Today's definition isn't made yet. */
-static bool is_transactional(const struct recovery *recovery)
-{
-    const struct active_batch *active = recovery->active;
-
-    return active->phase == PHASE_IDLE
-               ? recovery->runtime->config->delivery == DELIVERY_TRANSACTIONAL
-               : active_batch_is_transactional(active);
-}
-
 struct told {
     bool was_member;   /* this ledger's last process shared the job: its marks are there, */
     bool strangers;    /* … and other ledgers' that have delivered something */
@@ -166,7 +156,7 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
     case MARK_BEHIND:
         return true;
     case MARK_FOREIGN_TEXT:
-        if (is_transactional(recovery)) {
+        if (!recovery->topics->keeper->reads_outputs) {
             return true; /* judged once more when nothing is pending: there it stops the job */
         }
         return ownership_note_foreign(recovery, err);
@@ -215,11 +205,4 @@ bool ownership_check(struct recovery *recovery, struct err *err)
          mark_judge(recovery, items, count, err);
     free(items);
     return ok;
-}
-
-bool keeper_nothing(struct recovery *recovery, struct err *err)
-{
-    (void)recovery;
-    (void)err;
-    return true;
 }

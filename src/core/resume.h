@@ -9,7 +9,7 @@
 #define SETTING_PRODUCER "transactional.id"
 
 /* Our producer has ended all those before it. A batch under way learns what of it is committed, and
- * one in doubt goes to READ; between batches, marks that are old or missing are written.
+ * one in doubt goes to READ_BACK; between batches, marks that are old or missing are written.
  * ERR_DECISION: another ledger, a copy, or a person has been at work. */
 MUST_CHECK bool resume_begin(struct recovery *recovery, struct err *err);
 

@@ -123,7 +123,7 @@ static bool prepare_next(struct settling *settling, struct err *err)
             err->topic[0] != '\0');
 }
 
-/* Else the plan comes into the ledger with its outcome. */
+/* The ledger has the plan. A member of a shared job stores it only with its outcome. */
 static bool was_stored(const struct job *job)
 {
     return job->active.plan.number == job->runtime.identity->batch;
@@ -172,10 +172,10 @@ static bool commit_with_next(struct settling *settling, struct err *err)
     return err_action(err->kind) == ERR_PAUSE;
 }
 
-/* With a next plan the disk may still be writing when this returns: the producer holds that batch's
- * records until then (R0). Where the group leads, nothing but the ledger's next entry waits for the
- * disk. But before a rest it does: after a power failure the ledger then knows whether something
- * was on its way. */
+/* The disk may still be writing when this returns, if another batch follows at once. Where the
+ * ledger leads, the producer holds that batch's records until the disk has its plan (R0). Where the
+ * group leads, only the next settlement waits (T8). Before a pause the disk is always waited for:
+ * after a power failure the ledger then knows that nothing was on its way. */
 static bool commit(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;

@@ -116,7 +116,7 @@ MUST_CHECK bool topics_make_sure(struct topics *topics, struct err *err);
 
 /* ── the definition: today's settings, with the topics as they are (R0) ──────────────────────── */
 
-/* Of the batch under way, or else of the next one. */
+/* The definition of the batch under way, or else of the next one. */
 const struct definition *topics_definition_in_force(const struct topics *topics);
 
 /* The definition reads this input partition, and it is ours. The ledger also knows

@@ -16,9 +16,9 @@ MUST_CHECK bool changed_note_settings(struct job *job, bool ready, struct err *e
  * values apply, so that the batch can go on. */
 MUST_CHECK bool changed_apply_policies(struct job *job, struct err *err);
 
-/* Phase READ, and the group has told what is committed. If today's settings would copy the rest of
- * the batch otherwise, the batch ends there (T8). A SQL pipeline's stays as it is: its SQL has
- * run. */
+/* Phase READ_BACK, and the group has told what is committed. If today's settings would copy the
+ * rest of the batch otherwise, the batch ends there (T8). A SQL pipeline's stays as it is: its SQL
+ * has run. */
 MUST_CHECK bool changed_end_batch(struct recovery *recovery, struct err *err);
 
 /* ── another transactional.id (T9) ───────────────────────────────────────────────────────────── */

@@ -57,10 +57,10 @@ void held_look(struct topics *topics);
 
 /* ── held_ranges.c: the batch under way goes on without them ─────────────────────────────────── */
 
-/* Phase READ: ranges of such a topic end where they are delivered to, in memory and in the ledger.
- * The next batch that has the topic begins there. When no range has anything left or delivered, the
- * ledger forgets the batch. ERR_DECISION: later records of the range are delivered already, so that
- * it can't end there. */
+/* Phase READ_BACK: ranges of such a topic end where they are delivered to, in memory and in the
+ * ledger. The next batch that has the topic begins there. When no range has anything left or
+ * delivered, the ledger forgets the batch. ERR_DECISION: later records of the range are delivered
+ * already, so that it can't end there. */
 MUST_CHECK bool held_shorten(struct delivery *delivery, struct err *err);
 
 #endif

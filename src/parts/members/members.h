@@ -37,7 +37,7 @@ MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err)
  * group tells more.
  *
  * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours
- * any more: they are empty then. In doubt before, it is READ afterwards.
+ * any more: they are empty then. In doubt before, it is READ_BACK afterwards.
  *
  * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
 MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);

@@ -64,8 +64,8 @@ void sql_drop_next(struct job *job);
 /* At start: the staged batch's outbox, from the ledger. The outputs must be arranged. */
 MUST_CHECK bool sql_load_outbox(struct job *job, struct err *err);
 
-/* Phase READ: reads again those input records whose bytes the outbox still needs. ERR_DECISION:
- * some are gone, and neither on.data.loss nor a person accepts that. */
+/* Phase READ_BACK: reads again those input records whose bytes the outbox still needs.
+ * ERR_DECISION: some are gone, and neither on.data.loss nor a person accepts that. */
 MUST_CHECK bool sql_refill(struct job *job, struct err *err);
 
 #endif
