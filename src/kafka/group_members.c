@@ -6,26 +6,20 @@
 
 #include <string.h>
 
-enum { ANSWER_MS_MAX = 5000 };
-
 bool group_members_ask(rd_kafka_t *admin, const char *group, const struct patience *patience,
                        rd_kafka_event_t **event_out, struct err *err)
 {
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     rd_kafka_AdminOptions_t *options =
-        rd_kafka_AdminOptions_new(admin, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
-    char text[256];
+        client_group_options(admin, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
     rd_kafka_event_t *event;
     struct wait wait;
-    bool ok = true;
+    bool ok;
 
     wait_init(&wait, patience);
-    rd_kafka_AdminOptions_set_request_timeout(options, ANSWER_MS_MAX, text, sizeof(text));
     rd_kafka_DescribeConsumerGroups(admin, &group, 1, options, queue);
     rd_kafka_AdminOptions_destroy(options);
-    while (ok && (event = rd_kafka_queue_poll(queue, WAIT_SLICE_MS)) == NULL) {
-        ok = wait_check(&wait, err);
-    }
+    ok = client_group_answer(admin, queue, &wait, &event, err);
     rd_kafka_queue_destroy(queue);
     if (!ok) {
         return err_wrap(err, "asking who is in group '%s'", group);

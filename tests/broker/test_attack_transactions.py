@@ -306,7 +306,7 @@ def test_modes_change_with_a_batch_in_doubt_in_either(new_job):
         job.feed(3000, first=fed)
         fed += 3000
         job.service.start(delay_us=400)
-        until(lambda changes=turn: job.service.log().count("from now on") == changes and job.service.in_doubt(), job)
+        until(lambda first=turn == 0: (first or "from now on" in job.service.log()) and job.service.in_doubt(), job)
         time.sleep(0.4)
         job.service.kill()
         assert job.service.in_doubt()
@@ -540,7 +540,8 @@ def test_a_transaction_has_no_records_of_a_topic_that_was_hidden(new_job, peer, 
     job = new_job(at=peer.at(kafka.bootstrap), inputs=inputs, outputs={"out": 1}, settings={
         **MODE, **settings, "bootstrap.servers": kafka.proxied_bootstrap, "consumer.fetch.message.max.bytes": 100_000})
     job.feed(COUNT, topics={f"{job.name}-in": [0]})
-    job.feed(COUNT, first=COUNT, topics={f"{job.name}-more": [0]}, size=8000, style="plain")
+    for first in range(COUNT, 2 * COUNT, COUNT // 10):      # ten answers at least
+        job.feed(COUNT // 10, first=first, topics={f"{job.name}-more": [0]}, size=8000, style="plain")
     gate = threading.Event()
     fetches = proxy.add(delay(gate=gate), api=Api.FETCH, client=job.name, nth=4, times=None)
     job.service.start()

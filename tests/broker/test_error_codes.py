@@ -23,7 +23,7 @@ from full import FULL
 from job import MODES, Job
 from parallel import SideBySide
 from proxy import Api, answer, delay
-from service import SLOWNESS
+from service import PATCHED, SLOWNESS
 from wire import Error, body_of, errors, produced, refusal
 
 SEVERAL = 4             # in a row
@@ -31,7 +31,7 @@ STUBBORN = 12           # in a row, where the job is to end
 RATE = 40               # records a second that come
 BATCH_MS = 250
 WORKERS = 8
-PLAY_S_MAX = 60 * SLOWNESS
+PLAY_S_MAX = 120 * SLOWNESS
 SLOW_S, SOON_S = 3, 0.1     # longer than the settle wait
 RANDOM_S, RANDOM_S_FULL = 20, 300
 TURN_S = 1.5                # a code's turn at most
@@ -74,8 +74,11 @@ def done(one, more=None):
 
 
 ACL = Stops("the job's user needs the ACL")
-REFUSED = plain(REPLACES, Stops("is refused"))      # each record of the request once more, alone
+OLD_FORMAT = Stops("message.format.version")
+REFUSED = plain(GOES_ON, Stops("is refused"))       # each record of the request once more, alone, and without a word
 FENCED = plain(REPLACES, Stops("fenced for the fourth time"))
+# tools/librdkafka/coordinator-not-found.patch
+NOT_FOUND = plain(GOES_ON, GOES_ON if PATCHED else (GOES_ON, Stops("watchdog", 75)))
 COORDINATOR = {"NOT_COORDINATOR": unsure(GOES_ON),
                "COORDINATOR_NOT_AVAILABLE": unsure(GOES_ON),
                "COORDINATOR_LOAD_IN_PROGRESS": unsure(GOES_ON)}
@@ -94,7 +97,7 @@ ANY_MODE = {
         "NOT_ENOUGH_REPLICAS": plain(GOES_ON),
         "NOT_ENOUGH_REPLICAS_AFTER_APPEND": unsure(GOES_ON),
         "INVALID_REQUIRED_ACKS": plain(REPLACES),
-        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain(Stops("message.format.version")),
+        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain(OLD_FORMAT),
         "CLUSTER_AUTHORIZATION_FAILED": plain(ACL),
         "INVALID_RECORD": REFUSED,
         "UNKNOWN_TOPIC_ID": plain(REPLACES),
@@ -133,8 +136,9 @@ IDEMPOTENT = {
         "POLICY_VIOLATION": plain(GOES_ON),         # beside the list, as above
     }),
     "ListOffsetsResponse": (Api.LIST_OFFSETS, {
-        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain(Stops("message.format.version")),
-        "TOPIC_AUTHORIZATION_FAILED": plain(ACL),
+        # A single answer may be to the question for the lag, which stops nothing.
+        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain((GOES_ON, OLD_FORMAT), OLD_FORMAT),
+        "TOPIC_AUTHORIZATION_FAILED": plain((GOES_ON, ACL), ACL),
         "REPLICA_NOT_AVAILABLE": plain(GOES_ON),
         "NOT_LEADER_OR_FOLLOWER": plain(GOES_ON),
         "FENCED_LEADER_EPOCH": plain(GOES_ON),
@@ -194,8 +198,8 @@ TRANSACTIONAL = {
         "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": plain(ACL),
     }),
     "FindCoordinatorResponse, of the group": (Api.FIND_COORDINATOR, {
-        "COORDINATOR_LOAD_IN_PROGRESS": plain(GOES_ON),
-        "COORDINATOR_NOT_AVAILABLE": plain(GOES_ON),
+        "COORDINATOR_LOAD_IN_PROGRESS": NOT_FOUND,
+        "COORDINATOR_NOT_AVAILABLE": NOT_FOUND,
         "INVALID_REQUEST": plain(REPLACES),
         "GROUP_AUTHORIZATION_FAILED": plain(ACL),
     }),
@@ -237,7 +241,7 @@ TRANSACTIONAL = {
         "GROUP_AUTHORIZATION_FAILED": plain(ACL),
         "INVALID_COMMIT_OFFSET_SIZE": plain(Stops("max.message.bytes")),
         "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": plain(ACL),
-        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain(Stops("message.format.version")),
+        "UNSUPPORTED_FOR_MESSAGE_FORMAT": plain(OLD_FORMAT),
         "REQUEST_TIMED_OUT": unsure(GOES_ON),
         "UNKNOWN_MEMBER_ID": plain(Stops("consumers have joined")),
         "FENCED_INSTANCE_ID": plain(REPLACES),

@@ -16,6 +16,7 @@ from full import FULL, in_full_size
 from job import MODES, Job
 from parallel import SideBySide
 from proxy import Api, answer, cut_after, cut_before, delay, hold
+from service import PATCHED
 from wire import Error, refusal
 
 TIMEOUT_MS = 1000
@@ -143,7 +144,8 @@ def test_a_producer_is_replaced_when_its_last_answer_is_there(new_job, peer, pro
     slow = proxy.add(delay(request_s=1.5), api=Api.PRODUCE, client=job.name)
     job.feed(60)
     job.service.start()
-    assert slow.await_hits().connection == refused.hits[0].connection
+    # Without our patch a connection has one request at a time: the slow one is the next producer's.
+    assert (slow.await_hits().connection == refused.hits[0].connection) == PATCHED
     time.sleep(2)           # until the broker has it
     job.await_relayed(60)
     job.service.stop()

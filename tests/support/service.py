@@ -21,6 +21,7 @@ import time
 from kafka import die_with_parent
 
 PRESET = os.environ.get("ONCESINK_PRESET", "debug")
+PATCHED = PRESET != "stock"     # its librdkafka has tools/librdkafka/*.patch
 BUILD = pathlib.Path(__file__).resolve().parents[2] / "build" / PRESET
 SLOWNESS = 5 if PRESET in ("asan", "tsan", "coverage") else 1
 READY_S_MAX = EXIT_S_MAX = 120 * SLOWNESS      # of a busy machine; who is in time waits for neither

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/config_list.h"
 #include "config/config_table.h"
 #include "core/delivery_producer.h"
 #include "core/job_internal.h"
@@ -67,9 +68,11 @@ bool changed_apply_policies(struct job *job, struct err *err)
                          job->active.plan.number);
 }
 
-/* Today's definition makes the same copies of the batch's records. */
-static bool changed_copies_alike(const struct batch *batch, const struct definition *today)
+/* Today's definition makes the same copies of the batch's records. A topic that it leaves out is
+ * still in the settings, and stands still (C5). */
+static bool changed_copies_alike(const struct batch *batch, const struct topics *topics)
 {
+    const struct definition *today = &topics->definition;
     const struct definition *old = &batch->definition;
     bool alike = old->delivery == today->delivery && old->provenance == today->provenance &&
                  old->partitioner == today->partitioner && old->isolation == today->isolation &&
@@ -79,9 +82,10 @@ static bool changed_copies_alike(const struct batch *batch, const struct definit
         const struct definition_input *input = &old->inputs[batch->ranges[r].input];
         int found = definition_find_input(today, input->topic);
 
-        alike = found >= 0 && strcmp(input->error_topic, today->inputs[found].error_topic) == 0 &&
-                strcmp(old->outputs[input->output].topic,
-                       today->outputs[today->inputs[found].output].topic) == 0;
+        alike = found < 0 ? config_list_has(&topics->left_out, input->topic)
+                          : strcmp(input->error_topic, today->inputs[found].error_topic) == 0 &&
+                                strcmp(old->outputs[input->output].topic,
+                                       today->outputs[today->inputs[found].output].topic) == 0;
     }
     return alike;
 }
@@ -106,8 +110,7 @@ bool changed_end_batch(struct recovery *recovery, struct err *err)
     struct active_batch *active = recovery->active;
     struct batch *batch = &active->plan;
 
-    if (batch->is_staged || active->complete ||
-        changed_copies_alike(batch, &recovery->topics->definition)) {
+    if (batch->is_staged || active->complete || changed_copies_alike(batch, recovery->topics)) {
         return true;
     }
     for (size_t r = 0; r < batch->range_count; r++) {
