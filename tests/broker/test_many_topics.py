@@ -86,7 +86,7 @@ def test_the_others_go_on(job):
     here, there, fed = job.topics, job.outputs_at, Fed(job)
     fed.begin(topics).result()
     job.service.start()
-    job.service.await_log(r"batch \d+ settled", many.START_S_MAX)
+    job.service.await_log(r"(batch \d+|\d+ batches) settled", many.START_S_MAX)
     fed.await_all(topics, many.COPY_S_MAX)
 
     @contextlib.contextmanager
