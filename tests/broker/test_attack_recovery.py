@@ -117,7 +117,7 @@ def test_a_batch_in_doubt_is_finished_by_its_own_definition(new_job, topics, cha
     """Whatever the settings say by then (R0)."""
     job = new_job(inputs={"a": 3, "b": 2}, outputs={"out": 2}, partitioner="key",
                   settings={"isolation.level": "read_committed"})
-    a, b, out = f"{job.name}-a", f"{job.name}-b", f"{job.name}-out"
+    a, out = f"{job.name}-a", f"{job.name}-out"
     job.feed(4000, transaction=50, abort_every=4)
     job.service.start(delay_us=500)
     in_doubt_with(job, 500)

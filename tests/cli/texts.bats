@@ -7,7 +7,7 @@ load ledger
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     PATH=$root/build/${ONCESINK_PRESET:-debug}:$PATH
-    cd "$BATS_TEST_TMPDIR"
+    cd "$BATS_TEST_TMPDIR" || return
     printf '%s = %s\n' job.name orders bootstrap.servers localhost:9092 input.topics orders \
         pipeline.sql p.sql >job.conf
     echo "INSERT INTO output (value) SELECT value FROM batch WHERE value ->> 'land' = 'DE';" >p.sql
