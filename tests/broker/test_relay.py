@@ -5,6 +5,8 @@ import time
 
 import pytest
 
+from service import PATCHED
+
 # name → Job's arguments
 LAYOUTS = {
     "three_to_three": {"inputs": {"in": 3}, "outputs": {"out": 3}},
@@ -105,6 +107,16 @@ FIDELITY = {
     "eight_mebibytes": ({"value": b"\x55" * (8 * MEBI)}, {"max.message.bytes": 9 * MEBI},
                         {"max.message.bytes": 9 * MEBI}, "none"),
 }
+
+
+if not PATCHED:
+    del FIDELITY["timestamp_zero"]
+
+    def test_a_timestamp_that_the_library_would_change_is_refused(new_job, topics):
+        job = new_job(settings={"on.bad.record": "stop"})
+        topics("produce", records=[as_record(f"{job.name}-in", {"value": b"v", "timestamp": 0})])
+        assert job.service.run("--until-end") == 77 and "a timestamp of 0" in job.service.log()
+        assert job.tally()["records"] == 0
 
 
 def fidelity_job(new_job, **how):
