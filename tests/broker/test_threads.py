@@ -57,7 +57,7 @@ def test_a_service_waits_until_it_may_have_enough_threads(new_job, tmp_path, mod
         service.stop()
         service.start(ready=False, under=limit.under)
         refused = 0
-        while job.tally()["records"] < 300:
+        while service.one("SELECT total_records FROM oncesink_ledger")[0] < 300:      # until it is settled
             if mends(limit) in get(service, "/readyz")[1]:
                 refused += 1
                 limit.change(limit.limit + 6)

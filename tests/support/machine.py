@@ -19,7 +19,7 @@ import tempfile
 import time
 
 from kafka import die_with_parent
-from service import PATCHED, program
+from service import PATCHED, shared_library
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
 BOOT_S_MAX = 60
@@ -97,9 +97,7 @@ class Machine:
         try:
             self._boot()
             if not PATCHED:     # a system has its librdkafka where programs find it
-                linked = subprocess.run(["ldd", program("oncesinkd")], capture_output=True, text=True, check=True)
-                library = re.search(r"librdkafka\S* => (\S+)", linked.stdout)[1]
-                self.run(f"cp {library} /usr/local/lib/ && ldconfig")
+                self.run(f"cp {shared_library()} /usr/local/lib/ && ldconfig")
         except BaseException:
             self.__exit__()
             raise

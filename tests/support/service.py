@@ -32,6 +32,12 @@ def program(name="oncesinkd"):
     return str(BUILD / name)
 
 
+def shared_library():
+    """The file of a librdkafka without our patches. It lies where other users can't read it."""
+    linked = subprocess.run(["ldd", program()], capture_output=True, text=True, check=True)
+    return re.search(r"librdkafka\S* => (\S+)", linked.stdout)[1]
+
+
 def environment_now():
     """A copy. Pytest changes the original while other threads start programs."""
     copied = {name: os.environ.get(name) for name in list(os.environ)}
