@@ -286,13 +286,14 @@ static bool save_progress(struct delivery *delivery, struct err *err)
            checkpoint_save(delivery, err);
 }
 
-/* Idempotent mode: each record has an answer then, which may be a failure. */
+/* Idempotent mode: until each record is acknowledged. A broken producer isn't waited for: it would
+ * never send again what a broker has put off. */
 static bool await_all(struct delivery *delivery, struct err *err)
 {
     if (!failpoint("deliver-sent", err)) {
         return false;
     }
-    while (producer_in_flight(delivery->producer) > 0) {
+    while (producer_in_flight(delivery->producer) > 0 && producer_check(delivery->producer, err)) {
         int wait_ms = delivery->supply->meanwhile(delivery);
 
         if (wait_ms > 0) {

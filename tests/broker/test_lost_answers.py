@@ -152,6 +152,25 @@ def test_a_producer_is_replaced_when_its_last_answer_is_there(new_job, peer, pro
     job.assert_exactly_once(60)
 
 
+def test_a_broken_producer_is_not_waited_for_with_records_that_it_would_have_to_send_again(new_job, peer, proxied):
+    """One partition's request ends the producer. Then another's, the batch's last, is refused for a moment."""
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 2}, outputs={"out": 2},
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "recovery.settle.ms": 300})
+
+    def refuse_after(seconds, error):
+        return answer(lambda request: time.sleep(seconds) or refusal(request, error))
+
+    proxy.add(refuse_after(0.5, Error.OUT_OF_ORDER_SEQUENCE_NUMBER), api=Api.PRODUCE, client=job.name)
+    again = proxy.add(refuse_after(1.5, Error.NOT_ENOUGH_REPLICAS), api=Api.PRODUCE, client=job.name)
+    job.feed(60)
+    job.service.start()
+    job.await_relayed(60, timeout_s=30)
+    job.service.stop()
+    assert again.hits
+    job.assert_exactly_once(60)
+
+
 @pytest.mark.parametrize("end", ["killed", "replaced"])
 def test_what_a_producer_had_on_its_way_is_waited_for(new_job, peer, proxied, end):
     """R3, the settle wait: the request reaches the broker when recovery has begun."""
