@@ -161,11 +161,11 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
                                                                        : PRODUCER_BROKEN;
     }
     drop_headers(headers);
-    delivery->lone = NULL; /* still on its way: released when it comes back */
+    delivery->lone = NULL;                      /* still on its way: released when it comes back */
+    delivery->supply->sent(delivery, is_there); /* looks at what the cookie holds */
     if (is_back) {
         delivery->supply->release(delivery, record->cookie);
     }
-    delivery->supply->sent(delivery, is_there);
     if (!is_there) {
         return PRODUCER_BROKEN;
     }
