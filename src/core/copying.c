@@ -248,8 +248,8 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
             return SUPPLIED_ERROR;
         }
         if (!delivery->is_made) {
-            rd_kafka_message_destroy(copying->messages[copying->at]);
             leave_behind(delivery);
+            rd_kafka_message_destroy(copying->messages[copying->at - 1]);
             return SUPPLIED_NONE;
         }
         copying->refusal.certainty = REFUSAL_NONE;

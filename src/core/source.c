@@ -377,19 +377,24 @@ bool source_take(struct source *source, struct source_reading *reading,
     struct source_partition *partition = reading->partition;
     int64_t until = reading->range.until;
     bool ok = take(source, reading, messages, max, &taken, err);
+    bool done = ok && source_partition_done(partition, until);
+    int64_t next;
+    int32_t epoch;
 
-    reading->done = ok && source_partition_done(partition, until);
-    if (reading->done && partition->next < until) {
+    if (done && partition->next < until) {
         partition->next = until;
         partition->epoch = reading->range.end_epoch; /* no record stands at the end */
     }
-    reading->next = reading->done ? until : partition->next;
-    reading->epoch = partition->epoch;
-    if (!ok || (reading->done && !range_done(source, partition, err))) {
-        source_partition_drop(messages, taken.count);
+    next = done ? until : partition->next;
+    epoch = partition->epoch;
+    if (!ok || (done && !range_done(source, partition, err))) {
+        source_partition_drop(messages, taken.count); /* the reading stays before them */
         source->has_failed = true;
         return false;
     }
+    reading->done = done;
+    reading->next = next;
+    reading->epoch = epoch;
     *taken_out = taken;
     return true;
 }
