@@ -159,19 +159,11 @@ static bool renew_marks(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-/* A plain copy has nothing but its offsets to lose in a power failure (T8). A SQL pipeline's tables
- * would lack a batch. */
-static bool start_alone(struct recovery *recovery, struct err *err)
-{
-    recovery->may_follow = !config_is_sql(recovery->runtime->config);
-    return changed_keep_last_id(recovery, err);
-}
-
 const struct keeper KEEPER_GROUP = {
     .mode = "transactional",
     .asks = "the mark",
     .stores_plans = true,
-    .start = start_alone,
+    .start = changed_keep_last_id,
     .check = ownership_check,
     .inherit = changed_end_batch,
     .begin = changed_take_todays_id,

@@ -166,9 +166,6 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
         }
         return ownership_refuse(recovery, verdict, &found.text, err);
     case MARK_AHEAD:
-        return (recovery->may_follow && found.incarnation_known &&
-                found.text.delivery == DELIVERY_TRANSACTIONAL) ||
-               ownership_refuse(recovery, verdict, &found.text, err);
     case MARK_COPY:
         return ownership_refuse(recovery, verdict, &found.text, err);
     }

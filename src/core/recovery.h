@@ -17,10 +17,7 @@ struct recovery {
     struct delivery *delivery;
     struct output_reader *reader; /* made when it is needed, ended when it isn't */
     struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
-    /* keeper_group.c: if the group is ahead of the ledger, a power failure has cost that its newest
-     * batches, and the job goes on without them (T8). */
-    bool may_follow;
-    int64_t headers_checked; /* watch.c: the definition that was checked last; 0 = none */
+    int64_t headers_checked;      /* watch.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
     bool is_told;

@@ -12,8 +12,6 @@
 #include "core/keeper_ledger.h"
 #include "core/ownership.h"
 #include "core/topics.h"
-#include "core/topics_inputs.h"
-#include "ledger/ledger_repair.h"
 #include "protocol/takeover.h"
 
 #include <inttypes.h>
@@ -77,12 +75,6 @@ static void resume_deinit(struct resume *resume)
     free(resume->ranges);
 }
 
-static bool may_be_behind(const struct resume *resume)
-{
-    return resume->recovery->may_follow &&
-           !definition_is_sql(topics_definition_in_force(resume->recovery->topics));
-}
-
 /* Which answers count: one transaction commits all partitions, so the newest mark is everywhere but
  * where a range had ended before, or somebody has written over it. */
 static void resume_sum_up(struct resume *resume)
@@ -110,6 +102,8 @@ static void resume_sum_up(struct resume *resume)
         if (place->text.batch == resume->newest->batch &&
             (place->text.slice == resume->newest->slice || place->offset == place->until)) {
             resume->begun += resume->ranges[i] >= 0;
+        } else if (resume->newest->slices > 0 && place->offset != place->until) {
+            resume->answers[i] = TAKEOVER_MOVED; /* whole, but not as this ledger has planned it */
         } else {
             resume->answers[i] = TAKEOVER_UNTOLD;
         }
@@ -143,7 +137,7 @@ static bool resume_read(struct resume *resume, const char *group,
                                                      &place->incarnation_known, err)) {
             return false;
         }
-        resume->answers[i] = takeover_judge(&self, by_transaction, may_be_behind(resume), place);
+        resume->answers[i] = takeover_judge(&self, by_transaction, place);
     }
     resume_sum_up(resume);
     return true;
@@ -367,57 +361,6 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
         batch->number, active->slices, active->complete ? ", and that it is whole" : "");
 }
 
-/* A power failure has cost the ledger its newest batches: it learns where the group is. */
-static bool follow_steps(void *arg, struct err *err)
-{
-    const struct resume *resume = arg;
-    struct runtime *runtime = resume->recovery->runtime;
-    int64_t last = 0;
-    bool ok;
-
-    for (size_t i = 0; i < resume->count; i++) {
-        if (resume->answers[i] == TAKEOVER_KNOWN && resume->places[i].text.batch > last) {
-            last = resume->places[i].text.batch;
-        }
-    }
-    ok = ledger_renumber(runtime->ledger, last, err);
-    for (size_t i = 0; ok && i < resume->count; i++) {
-        const struct ledger_input *input = topics_inputs_find(
-            resume->recovery->topics, resume->items[i].topic, resume->items[i].partition);
-
-        ok = resume->answers[i] != TAKEOVER_KNOWN ||
-             input->next_offset == resume->places[i].offset ||
-             topics_inputs_follow(runtime, input, resume->places[i].offset,
-                                  "this process, and not noted", err);
-    }
-    return ok;
-}
-
-/* A mark of a batch that the ledger lacks; NULL = none. */
-static const struct mark_text *resume_find_ahead(const struct resume *resume)
-{
-    for (size_t i = 0; i < resume->count; i++) {
-        if (resume->answers[i] == TAKEOVER_KNOWN &&
-            resume->places[i].text.batch > resume->recovery->runtime->identity->batch) {
-            return &resume->places[i].text;
-        }
-    }
-    return NULL;
-}
-
-static bool resume_follow(struct resume *resume, struct err *err)
-{
-    log_notice("the ledger lacks the last batches, as after a power failure: going on where the "
-               "group '%s' is",
-               resume->recovery->runtime->config->group_id);
-    if (!runtime_transaction(resume->recovery->runtime, follow_steps, resume, err)) {
-        return false;
-    }
-    active_batch_deinit(resume->recovery->active); /* it was whole */
-    resume->recovery->runtime->loop.batch_active = false;
-    return topics_inputs_load(resume->recovery->topics, err);
-}
-
 /* The ledger decides: its offsets are written over others'. */
 static bool note_foreign(const struct resume *resume, struct err *err)
 {
@@ -433,19 +376,12 @@ static bool take_inputs(struct resume *resume, struct err *err)
 {
     struct recovery *recovery = resume->recovery;
     bool is_idle = recovery->active->phase == PHASE_IDLE;
-    const struct mark_text *ahead;
 
     if (!resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) ||
         (resume->told == 0 && recovery->active->phase == PHASE_IN_DOUBT &&
          !ask_last_group(resume, err)) ||
         !resume_check(resume, err)) {
         return false;
-    }
-    ahead = resume_find_ahead(resume);
-    if (ahead != NULL) { /* where no mark tells, the ledger's offset may be too low */
-        return resume->answers[resume_worst(resume)] == TAKEOVER_UNTOLD
-                   ? ownership_refuse(recovery, MARK_AHEAD, ahead, err)
-                   : resume_follow(resume, err);
     }
     if (must_ask_outputs(resume) && ((resume->told == 0 && !note_absent(recovery, err)) ||
                                      !recovery_ask_outputs(recovery, err))) {

@@ -172,27 +172,25 @@ static bool commit_with_next(struct settling *settling, struct err *err)
     return err_action(err->kind) == ERR_PAUSE;
 }
 
-/* The disk may still be writing when this returns, if another batch follows at once. Where the
- * ledger leads, the producer holds that batch's records until the disk has its plan (R0). Where the
- * group leads, only the next settlement waits (T8). Before a pause the disk is always waited for:
- * after a power failure the ledger then knows that nothing was on its way. */
+/* If another batch follows at once, the disk may still be writing its plan when this returns: the
+ * delivery waits for that (R0, T8). For a ledger that is only a diary, the next entry does. */
 static bool commit(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
     const struct keeper *keeper = job->topics.keeper;
-    bool group_leads = !keeper->reads_outputs;
-    bool ahead = !keeper->stores_plans ||
-                 (settling->next.range_count > 0 && (group_leads || client_can_hold_sending()));
+    bool is_diary = !keeper->stores_plans;
+    bool ahead = is_diary || (settling->next.range_count > 0 &&
+                              (!keeper->reads_outputs || client_can_hold_sending()));
     bool synced;
 
-    if (group_leads && !ledger_synced(job->runtime.ledger, true, &synced, err)) {
+    if (is_diary && !ledger_synced(job->runtime.ledger, true, &synced, err)) {
         return false;
     }
     if (!(ahead ? runtime_transaction_unsynced(&job->runtime, settle_steps, settling, err)
                 : runtime_transaction(&job->runtime, settle_steps, settling, err))) {
         return false;
     }
-    job->delivery.unsynced |= ahead && !group_leads;
+    job->delivery.unsynced |= ahead && !is_diary;
     if (settling->next.range_count == 0 && !delivery_producer_sync(&job->delivery, true, err)) {
         return false;
     }

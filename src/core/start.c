@@ -17,6 +17,7 @@
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "parts/lost/lost.h"
+#include "parts/changed/changed.h"
 #include "parts/clusters/clusters.h"
 #include "parts/held/held.h"
 
@@ -134,7 +135,7 @@ bool start_run(struct job *job, struct err *err)
     rates_warn_of_caps(&job->planner);
     /* The inputs' reader connects while the settle wait passes. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
-           recovery_look(&job->recovery, err);
+           recovery_look(&job->recovery, err) && changed_note_settings(job, false, err);
 }
 
 /* ---- while running ---- */

@@ -3,30 +3,18 @@
 
 #include <string.h>
 
-/* The ledger knows of the mark's batch; or it has lost its newest ones. */
-static bool is_batch_known(const struct verdict_self *self, bool may_be_behind,
-                           const struct takeover_place *place)
-{
-    int64_t last = self->in_doubt > 0 ? self->in_doubt : self->settled;
-
-    return place->text.batch <= last || (may_be_behind && place->incarnation_known &&
-                                         place->text.delivery == DELIVERY_TRANSACTIONAL);
-}
-
 /* The offset is one that the mark's batch can have committed. */
 static bool is_where_it_was(const struct verdict_self *self, const struct takeover_place *place)
 {
-    int64_t batch = place->text.batch;
-
-    if (batch > self->settled && batch != self->in_doubt) {
-        return true; /* the ledger can't say */
+    if (self->in_doubt == 0 || place->text.batch != self->in_doubt) {
+        return place->offset == place->from;
     }
-    return place->offset >= place->from &&
-           place->offset <= (batch == self->in_doubt ? place->until : place->from);
+    return place->text.slices > 0 ? place->offset == place->until
+                                  : place->offset >= place->from && place->offset <= place->until;
 }
 
 enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
-                                    bool may_be_behind, const struct takeover_place *place)
+                                    const struct takeover_place *place)
 {
     const struct mark_text *text = &place->text;
     bool is_other = place->ours && strcmp(text->uuid, self->uuid) != 0;
@@ -37,7 +25,7 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
     if (is_other) {
         return TAKEOVER_OTHER_LEDGER;
     }
-    if (place->ours && !is_batch_known(self, may_be_behind, place)) {
+    if (place->ours && text->batch > self->settled && text->batch != self->in_doubt) {
         return TAKEOVER_AHEAD;
     }
     if (place->ours && !place->incarnation_known) {

@@ -26,10 +26,9 @@ struct takeover_place {
     int64_t from, until;
 };
 
-/* `by_transaction`: the last batch of the ledger was one. `may_be_behind`: a power failure can have
- * cost the ledger its newest batches, and the job goes on without them. */
+/* `by_transaction`: the last batch of the ledger was one. */
 enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
-                                    bool may_be_behind, const struct takeover_place *place);
+                                    const struct takeover_place *place);
 
 /* ── a partition that the group has just given to this process (G2) ──────────────────────────── */
 

@@ -297,6 +297,16 @@ def test_a_killed_copy_goes_on_with_todays_settings(new_job, topics, slices):
     assert recover("verify", job.service.ledger) == 0
 
 
+def test_the_group_is_changed_twice_while_one_batch_is_in_doubt(new_job):
+    job = new_job(inputs={"in": 1}, outputs={"out": 1}, settings=SLICED)
+    job.feed(9000)
+    for group in ("second", "third"):   # each start's first transaction only writes marks
+        assert job.service.run(delay_us=1000, failpoint="transaction-before-commit:kill@4") == -9
+        job.service.settings["group.id"] = f"{job.name}-{group}"
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(9000)
+
+
 def test_modes_change_with_a_batch_in_doubt_in_either(new_job):
     job = new_job(settings={"recovery.settle.ms": 300, "producer.transaction.timeout.ms": 4000})
     fed = 0

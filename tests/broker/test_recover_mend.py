@@ -271,6 +271,23 @@ def test_mend_finds_out_which_command_is_meant(new_job, topics):
     assert "to decide: a record is too large" in recover("mend", job.service.file).text
 
 
+def test_a_backup_from_before_the_first_transaction_of_the_same_start_is_stale(new_job):
+    job = new_job(settings={"delivery.mode": "transactional"})
+    job.service.start()
+    while not job.topics("group_offsets", group=job.name):      # its first mark
+        assert job.service.running(), job.service.log_tail()
+    kept = job.service.folder / "kept.db"
+    assert recover("backup", job.service.ledger, kept).code == 0
+    job.feed(300)
+    job.await_relayed(300)
+    job.service.stop()
+    put_away(job.service)
+    shutil.copy(kept, job.service.ledger)
+    assert job.service.run("--until-end") == 77 and "stale" in job.service.log(), job.service.log_tail()
+    assert recover("mend", job.service.file, "--yes").code == 0
+    finish(job, 300)
+
+
 def test_a_backup_of_a_running_ledger_is_whole_and_a_way_back(new_job):
     job = new_job(settings={"batch.interval.ms": 50})
     job.feed(300)

@@ -5,7 +5,7 @@ dies, and the disk has lost what was committed last: the settlement of the batch
 the batch may have been sent, and the next start, which knows nothing of it, goes on as from a batch whose
 settlement was never begun.
 
-A transactional copy's records don't wait for the disk: its group knows what is committed.
+Of a transactional copy only the commit waits for the disk.
 """
 
 import struct
@@ -15,7 +15,6 @@ import pytest
 
 from job import MODES
 from kills import assert_counts_agree
-from recover import follow
 from service import PATCHED
 
 COUNT = 6000
@@ -24,8 +23,8 @@ STANDS_S = 1
 WAL_HEADER, FRAME_HEADER = 32, 24
 
 
-def lose_last_commits(ledger, count=1):
-    """The ledger's files as if the last transactions had never come to the disk."""
+def lose_last_commit(ledger):
+    """The ledger's files as if the last transaction had never come to the disk."""
     wal = ledger.with_name(ledger.name + "-wal")
     content = wal.read_bytes()
     page_size, = struct.unpack_from(">I", content, 8)
@@ -37,8 +36,8 @@ def lose_last_commits(ledger, count=1):
         at += FRAME_HEADER + page_size
         if pages_then > 0:
             commits.append(at)
-    assert len(commits) > count
-    wal.write_bytes(content[:commits[-1 - count]])
+    assert len(commits) >= 2
+    wal.write_bytes(content[:commits[-2]])
     ledger.with_name(ledger.name + "-shm").unlink()
 
 
@@ -66,7 +65,7 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, nth):
     settled = service.one("SELECT sum(records) AS records FROM batches WHERE batch < ?", planned)["records"]
     assert job.tally()["records"] == settled > 0, f"batch {planned} was sent before its plan was on the disk"
     service.close_ledger()
-    lose_last_commits(service.ledger)
+    lose_last_commit(service.ledger)
     assert service.in_doubt()["batch"] == planned - 1
     service.close_ledger()
     service.start()
@@ -76,50 +75,22 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, nth):
     assert_counts_agree(job)
 
 
-def test_of_a_transaction_after_a_pause_only_the_commit_waits_for_the_disk(new_job):
-    job = new_job(settings={**MODES["transactional"], "batch.max.records": BATCH})
+@pytest.mark.parametrize("nth", [1, 4])
+def test_of_a_transactional_copy_only_the_commit_waits_for_the_disk(new_job, nth):
+    """The first batch is planned by itself, the fourth with the settlement before it."""
+    job = new_job(settings={**MODES["transactional"], "batch.interval.ms": 0, "batch.max.records": BATCH})
     service = job.service
     job.feed(COUNT)
-    service.start(failpoint="settle-before-sync:hang")
-    await_standstill(service)
+    service.start(failpoint=f"settle-before-sync:hang@{nth}")
+    service.await_log("failpoint settle-before-sync")
     service.kill()
-    assert job.tally_raw()["records"] == BATCH and job.tally()["records"] == 0
+    assert service.in_doubt()["batch"] == nth
+    job.await_committed((nth - 1) * BATCH)
+    assert job.tally_raw()["records"] == nth * BATCH and job.tally()["records"] == (nth - 1) * BATCH
     service.close_ledger()
-    lose_last_commits(service.ledger)
-    assert service.in_doubt() is None
+    lose_last_commit(service.ledger)
+    assert service.one("SELECT batch FROM oncesink_ledger")[0] == nth - 1
     service.close_ledger()
     assert service.run("--until-end") == 0, service.log_tail()
     job.assert_exactly_once(COUNT)
     assert_counts_agree(job)
-
-
-def copy_behind_its_group(new_job, lost):
-    """A transactional job whose ledger has lost its last batches."""
-    job = new_job(settings={**MODES["transactional"], "batch.interval.ms": 0, "batch.max.records": BATCH})
-    service = job.service
-    job.feed(COUNT)
-    assert service.run(failpoint="transaction-after-commit:kill@7") == -9, service.log_tail()
-    known = service.in_doubt()["batch"]
-    service.close_ledger()
-    lose_last_commits(service.ledger, lost)
-    assert service.in_doubt()["batch"] == known - lost
-    service.close_ledger()
-    return job
-
-
-@pytest.mark.parametrize("lost", [1, 3])
-def test_a_transactional_copy_goes_on_where_its_group_is(new_job, lost):
-    job = copy_behind_its_group(new_job, lost)
-    assert job.service.run("--until-end") == 0, job.service.log_tail()
-    assert "the ledger lacks the last batches" in job.service.log()
-    job.assert_exactly_once(COUNT)
-
-
-def test_a_ledger_that_is_behind_does_not_stand_in_for_an_offset_that_the_group_has_lost(new_job, topics):
-    job = copy_behind_its_group(new_job, 3)
-    job.await_committed(6 * BATCH)
-    topics("alter_group", group=job.name, offsets={f"{job.name}-in": {1: -1}})
-    assert job.service.run("--until-end") == 77, job.service.log_tail()
-    follow(job.service, "reconcile")
-    assert job.service.run("--until-end") == 0, job.service.log_tail()
-    job.assert_exactly_once(COUNT)

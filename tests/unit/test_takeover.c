@@ -83,7 +83,17 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
 
 enum { SETTLED = 7, DOUBT = 8, FROM = 100, UNTIL = 200 };
 
-enum text { NONE, FOREIGN, OURS, IDEMPOTENT, STRANGE_START, OTHER_LEDGER, OTHER_NEW, OTHER_MEMBER };
+enum text {
+    NONE,
+    FOREIGN,
+    OURS,
+    WHOLE,
+    IDEMPOTENT,
+    STRANGE_START,
+    OTHER_LEDGER,
+    OTHER_NEW,
+    OTHER_MEMBER
+};
 
 struct row {
     enum text text;
@@ -97,6 +107,7 @@ static struct takeover_place make_place(const struct row *row, bool is_read)
         .offset = row->offset,
         .ours = row->text > FOREIGN,
         .text = {.batch = row->batch,
+                 .slices = row->text == WHOLE,
                  .delivery = row->text == IDEMPOTENT ? DELIVERY_IDEMPOTENT : DELIVERY_TRANSACTIONAL,
                  .hold = row->text == OTHER_MEMBER ? MARK_HELD : MARK_ALONE},
         .incarnation_known = row->text != STRANGE_START,
@@ -108,15 +119,14 @@ static struct takeover_place make_place(const struct row *row, bool is_read)
     return place;
 }
 
-static void judge_rows(const struct row *rows, size_t count, bool in_doubt, bool by_transaction,
-                       bool may_be_behind)
+static void judge_rows(const struct row *rows, size_t count, bool in_doubt, bool by_transaction)
 {
     const struct verdict_self self = {
         .uuid = SELF, .settled = SETTLED, .in_doubt = in_doubt ? DOUBT : 0, .by_mark = in_doubt};
 
     for (size_t i = 0; i < count; i++) {
         struct takeover_place place = make_place(&rows[i], in_doubt);
-        enum takeover_answer answer = takeover_judge(&self, by_transaction, may_be_behind, &place);
+        enum takeover_answer answer = takeover_judge(&self, by_transaction, &place);
 
         if (answer != rows[i].answer) {
             fail_msg("row %zu: %d instead of %d", i, (int)answer, (int)rows[i].answer);
@@ -140,7 +150,7 @@ static void between_batches_the_offset_is_the_ledgers(void **state)
     };
 
     (void)state;
-    JUDGE(ROWS, false, true, true);
+    JUDGE(ROWS, false, true);
 }
 
 static void in_doubt_the_offset_is_within_the_batch(void **state)
@@ -151,6 +161,8 @@ static void in_doubt_the_offset_is_within_the_batch(void **state)
         {OURS, FROM, DOUBT, TAKEOVER_KNOWN},
         {OURS, 150, DOUBT, TAKEOVER_KNOWN},
         {OURS, UNTIL, DOUBT, TAKEOVER_KNOWN},
+        {WHOLE, UNTIL, DOUBT, TAKEOVER_KNOWN},
+        {WHOLE, 150, DOUBT, TAKEOVER_MOVED}, /* a newer copy of the ledger has shortened it */
         {OURS, UNTIL + 1, DOUBT, TAKEOVER_MOVED},
         {OURS, FROM - 1, DOUBT, TAKEOVER_MOVED},
         {FOREIGN, 150, 0, TAKEOVER_UNTOLD},
@@ -159,7 +171,7 @@ static void in_doubt_the_offset_is_within_the_batch(void **state)
     };
 
     (void)state;
-    JUDGE(ROWS, true, true, true);
+    JUDGE(ROWS, true, true);
 }
 
 static void others_and_copies_of_the_ledger_are_told(void **state)
@@ -169,25 +181,14 @@ static void others_and_copies_of_the_ledger_are_told(void **state)
         {OTHER_NEW, FROM, MARK_BATCH_NONE, TAKEOVER_UNTOLD}, /* it has delivered nothing */
         {OTHER_MEMBER, FROM, MARK_BATCH_NONE, TAKEOVER_OTHER_LEDGER},
         {STRANGE_START, FROM, SETTLED, TAKEOVER_COPY},
+        {OURS, 500, SETTLED + 5, TAKEOVER_AHEAD}, /* a backup that was made during this start */
         {STRANGE_START, 500, SETTLED + 5, TAKEOVER_AHEAD},
     };
 
     (void)state;
-    JUDGE(ROWS, false, true, true);
-    JUDGE(ROWS, false, false, true);
-    JUDGE(ROWS, true, true, false);
-}
-
-static void a_copy_follows_its_group_when_the_ledger_has_lost_its_newest_batches(void **state)
-{
-    static const struct row FOLLOWS[] = {{OURS, 500, DOUBT + 3, TAKEOVER_KNOWN},
-                                         {IDEMPOTENT, 500, DOUBT + 3, TAKEOVER_AHEAD}};
-    static const struct row STOPS[] = {{OURS, 500, DOUBT + 3, TAKEOVER_AHEAD}};
-
-    (void)state;
-    JUDGE(FOLLOWS, false, true, true);
-    JUDGE(FOLLOWS, true, true, true);
-    JUDGE(STOPS, false, true, false);
+    JUDGE(ROWS, false, true);
+    JUDGE(ROWS, false, false);
+    JUDGE(ROWS, true, true);
 }
 
 static void after_idempotent_batches_the_ledger_decides(void **state)
@@ -200,7 +201,7 @@ static void after_idempotent_batches_the_ledger_decides(void **state)
     };
 
     (void)state;
-    JUDGE(ROWS, false, false, true);
+    JUDGE(ROWS, false, false);
 }
 
 int main(void)
@@ -209,7 +210,6 @@ int main(void)
         cmocka_unit_test(between_batches_the_offset_is_the_ledgers),
         cmocka_unit_test(in_doubt_the_offset_is_within_the_batch),
         cmocka_unit_test(others_and_copies_of_the_ledger_are_told),
-        cmocka_unit_test(a_copy_follows_its_group_when_the_ledger_has_lost_its_newest_batches),
         cmocka_unit_test(after_idempotent_batches_the_ledger_decides),
         cmocka_unit_test(the_mark_tells_whose_transaction_may_be_open),
         cmocka_unit_test(without_an_offset_the_outputs_tell_where_to_begin),

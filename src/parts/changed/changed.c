@@ -27,7 +27,7 @@ bool changed_note_settings(struct job *job, bool ready, struct err *err)
 
         if (!ready &&
             (strcmp(row->name, SETTING_PRODUCER) == 0 ||
-             (strcmp(row->name, SETTING_GROUP) == 0 && job->active.phase != PHASE_IDLE))) {
+             (strcmp(row->name, SETTING_GROUP) == 0 && job->active.phase == PHASE_IN_DOUBT))) {
             continue; /* what is under way may belong to the last start's (O4, T9) */
         }
         settings[count++] = (struct ledger_setting){
@@ -164,7 +164,6 @@ bool changed_can_do_without_last_id(struct recovery *recovery, const struct err 
                "left open ends by itself",
                recovery->runtime->transactional_id);
     forget_last_id(recovery);
-    recovery->may_follow = false;
     return true;
 }
 
