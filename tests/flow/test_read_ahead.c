@@ -134,6 +134,27 @@ static void an_empty_rest_is_left_to_the_batchs_turn(void **state)
     end(&reading);
 }
 
+/* The error stands behind records in the queue, and is taken together with the last of them. */
+static void records_that_an_error_takes_along_are_left_to_the_batchs_turn(void **state)
+{
+    enum { FETCH = 1, FETCHED_MS = 1500 };
+    struct mock *mock = *state;
+    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    struct reading reading;
+
+    begin(mock, &reading, RECORDS + 10, PLENTY);
+    poll(NULL, 0, FETCHED_MS);
+    rd_kafka_mock_push_request_errors(mock->cluster, FETCH, 1,
+                                      RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
+    poll(NULL, 0, FETCHED_MS);
+    while (reading.ahead.source != NULL) {
+        step(&reading, end_ms);
+    }
+    read_ahead_take(&reading.ahead, reading.from, reading.epochs, &reading.records);
+    assert_int_equal(reading.from[0] - 100 + reading.from[1] - 300, reading.records.count);
+    end(&reading);
+}
+
 static int set_up(void **state)
 {
     struct mock *mock = mock_new(2);
@@ -155,6 +176,7 @@ int main(void)
         cmocka_unit_test(all_of_a_small_batch_is_read),
         cmocka_unit_test(a_large_batch_takes_no_more_memory_than_it_may),
         cmocka_unit_test(an_empty_rest_is_left_to_the_batchs_turn),
+        cmocka_unit_test(records_that_an_error_takes_along_are_left_to_the_batchs_turn),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);
