@@ -7,6 +7,7 @@ import pytest
 
 from job import MODES
 from recover import recover
+from service import PATCHED
 
 COUNT = 300         # records of a topic at a time
 LARGE = "QUFB" * 5000
@@ -127,6 +128,9 @@ def test_a_topic_that_is_made_anew_or_deleted_stops_alone(two_topics, topics):
     job.service.await_log(f"input '{a}' stands still.* is another topic than the one that was read", 20)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT)
+    if not PATCHED:     # librdkafka 2.8 would crash when it forgets the topic (topic-made-anew.patch)
+        job.service.stop()
+        job.service.start()
     topics("delete_topics", topics=[a])
     feed(job, "b", 2 * COUNT)
     await_size(job, "b", 3 * COUNT)
@@ -161,6 +165,20 @@ def test_a_batch_in_doubt_ends_without_a_topic_that_was_deleted_since(two_topics
     job.service.await_log(f"input '{job.name}-a' stands still", 30)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT)
+    job.service.stop()
+    assert recover("verify", job.service.ledger).code == 0
+
+
+def test_a_batch_in_doubt_ends_without_a_deleted_topic_that_the_settings_no_longer_have(two_topics, topics):
+    job = two_topics(**{"batch.max.records": 100_000})
+    for topic in "ab":
+        feed(job, topic, 0)
+    assert job.service.run(failpoint="plan-after-commit:kill") == -9, job.service.log_tail()
+    topics("delete_topics", topics=[f"{job.name}-a"])
+    job.service.settings["input.topics"] = f"{job.name}-b"
+    job.service.start()
+    await_size(job, "b", COUNT)
+    job.service.await_log("batch 1 settled")
     job.service.stop()
     assert recover("verify", job.service.ledger).code == 0
 

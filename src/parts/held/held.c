@@ -1,10 +1,9 @@
 #include "parts/held/held.h"
 
-#include "core/keeper.h"
-
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "core/keeper.h"
 #include "kafka/client.h"
 #include "parts/acls/acls.h"
 #include "parts/create/create.h"
@@ -23,6 +22,7 @@ struct held_topic {
     char *topic; /* an input's; owned, as the next */
     char *why;
     int cause;        /* struct err's */
+    bool is_former;   /* only the batch under way reads it */
     int64_t pause_ms; /* how long it stands still, */
     int64_t again_ms; /* … and until when (job clock) */
 };
@@ -121,6 +121,13 @@ bool held_add_one(struct topics *topics, const struct err *why)
             held_begin(topics, input, why);
             is_one_more = true;
         }
+    }
+    /* A batch in doubt may have an input that today's settings lack. */
+    if (!held_has(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
+        definition_find_input(&topics->active->plan.definition, why->topic) >= 0) {
+        held_begin(topics, why->topic, why);
+        held_find(topics, why->topic)->is_former = true;
+        is_one_more = true;
     }
     topics->access_judged = false;
     topics_recheck_soon(topics);
@@ -239,8 +246,10 @@ void held_settled(struct topics *topics, const struct batch *batch)
     for (size_t i = topics->held_count; i-- > 0;) {
         struct held_topic *held = &topics->held[i];
 
-        if (!held_has(topics, held->topic) && held_has_records(batch, held->topic)) {
-            log_notice("input '%s' is read again", held->topic);
+        if (held->is_former ||
+            (!held_has(topics, held->topic) && held_has_records(batch, held->topic))) {
+            log_notice("input '%s' %s", held->topic,
+                       held->is_former ? "is no input any more" : "is read again");
             held_free(held);
             *held = topics->held[--topics->held_count];
         }
