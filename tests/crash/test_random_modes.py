@@ -231,11 +231,12 @@ class Copies(Life):
         """From one process to several, 1 and 2: with transactions, until it copies, and stopped in order."""
         service = self.owner
         if service.settings["delivery.mode"] == "idempotent" or service.process.returncode != 0:
-            self.run_until_it_copies(service, {**ALONE, "delivery.mode": "transactional"})
+            self.run_until_it_copies({**ALONE, "delivery.mode": "transactional"})
 
-    def run_until_it_copies(self, service, how):
+    def run_until_it_copies(self, how):
         deadline = time.monotonic() + STEP_S_MAX
         while True:
+            service = self.owner        # a message may have named another ledger
             self.choose_settings(how, everything=True)
             self.start(service)
             self.feed(10)
