@@ -30,7 +30,7 @@ int64_t tick_wait(const struct tick *tick, int64_t now_ms);
  * now_ms. */
 int64_t tick_take(struct tick *tick, int64_t now_ms, int64_t *collapsed_out);
 
-/* The batch of the tick just taken is settled. With `at_once` (plan_limits.h) the next one belongs
+/* The batch of the tick just taken is settled. With `at_once` (plan.h) the next one belongs
  * to the same tick and is due now: a backlog waits for no ticks. */
 void tick_settled(struct tick *tick, bool at_once);
 
