@@ -663,7 +663,8 @@ def test_brokers_that_die_in_every_phase(new_job, kafka):
 # ---- owners
 
 def test_a_copy_that_runs_beside_its_original_doubles_nothing(new_job, tmp_path):
-    """Each fences the other, until a mark of the one ends the other."""
+    """Each fences the other, until a mark of the one ends the other. A process that was fenced four
+    times stops, too, also the one that is ahead: it is started again."""
     job = new_job(settings={**MODE, "batch.interval.ms": 100})
     job.feed(300)
     job.service.start()
@@ -672,28 +673,28 @@ def test_a_copy_that_runs_beside_its_original_doubles_nothing(new_job, tmp_path)
     copy = Service(tmp_path / "copy", {**job.service.settings, "ledger.path": tmp_path / "copy.db"})
     with sqlite3.connect(job.service.ledger) as from_, sqlite3.connect(tmp_path / "copy.db") as to:
         from_.backup(to)
-    fed = 300
+    fed, both = 300, [job.service, copy]
+    deadline = time.monotonic() + 240 * SLOWNESS
     try:
         copy.start()
-        deadline = time.monotonic() + 120 * SLOWNESS
-        while job.service.running() and copy.running():
-            assert time.monotonic() < deadline, job.service.log_tail() + copy.log_tail()
-            job.feed(300, first=fed)
-            fed += 300
+        while len(both) == 2 or job.tally()["records"] < fed:
+            assert both and time.monotonic() < deadline, job.service.log_tail() + copy.log_tail()
+            if len(both) == 2:
+                job.feed(300, first=fed)
+                fed += 300
             time.sleep(0.3)
-        ended, other = (copy, job.service) if not copy.running() else (job.service, copy)
-        assert ended.wait() == 77, ended.log_tail()
-        assert "copy of this ledger" in ended.log() or "stale" in ended.log(), ended.log_tail()
-        until(lambda: job.tally()["records"] >= fed, job if other is job.service else SimpleJob(other))
-        other.stop()
+            for ended in [each for each in both if not each.running()]:
+                assert ended.wait() == 77, ended.log_tail()
+                if "fenced for the fourth time" in ended.log():
+                    ended.start()
+                else:
+                    assert "copy of this ledger" in ended.log() or "stale" in ended.log(), ended.log_tail()
+                    both.remove(ended)
+        assert len(both) == 1, job.service.log_tail() + copy.log_tail()
+        both[0].stop()
     finally:
         copy.close()
     job.assert_exactly_once(fed)
-
-
-class SimpleJob:
-    def __init__(self, service):
-        self.service = service
 
 
 @in_full_size
