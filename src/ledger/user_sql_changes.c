@@ -305,11 +305,11 @@ static int changes_column(sqlite3_vtab_cursor *base, sqlite3_context *context, i
                               : column == VALUE ? &cursor->value
                                                 : NULL;
 
+    cursor->sql->last = record;
     if (content != NULL && !content->is_known) {
         content_read(column == KEY ? &record->key : &record->value, content);
     }
     if (content != NULL && !content->is_whole) {
-        cursor->sql->last = record;
         sqlite3_result_text(context, content->text, -1, SQLITE_TRANSIENT);
     } else if (column == IS_LAST) {
         sqlite3_result_int(context, change->is_last);

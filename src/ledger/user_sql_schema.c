@@ -150,7 +150,8 @@ bool user_sql_find(struct ledger *ledger, const char *name, char **type_out, cha
 {
     sqlite3_stmt *row = ledger_rows(ledger, err,
                                     "SELECT type, sql FROM sqlite_schema "
-                                    "WHERE name = ? COLLATE NOCASE AND sql IS NOT NULL",
+                                    "WHERE name = ? COLLATE NOCASE AND sql IS NOT NULL "
+                                    "AND type <> 'trigger'", /* it may have a table's name */
                                     name);
     bool ok = true;
 

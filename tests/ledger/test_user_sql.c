@@ -436,6 +436,14 @@ static void another_definition_is_refused(void **state)
                 "change the text, or begin with a new one: sqlite3 ");
 }
 
+static void a_trigger_with_the_name_of_a_table_is_not_taken_for_it(void **state)
+{
+    (void)state;
+    try_it("CREATE TABLE t (a INT)", VALUES("a"));
+    tell(&place, "CREATE TRIGGER t AFTER INSERT ON t BEGIN SELECT 1; END");
+    assert_string_equal(try_it("CREATE TABLE t (a INT)", VALUES("a")), "");
+}
+
 /* A deployment that added a column is rolled back, and comes again. */
 static void a_table_may_have_more_columns_than_the_text(void **state)
 {
@@ -543,6 +551,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(an_index_of_a_large_table_can_be_stopped, setup, teardown),
         cmocka_unit_test_setup_teardown(another_definition_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_trigger_with_the_name_of_a_table_is_not_taken_for_it,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_table_may_have_more_columns_than_the_text, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_new_table_says_what_it_lacks, setup, teardown),
