@@ -364,3 +364,13 @@ def test_a_mended_ledger_has_records_that_were_set_aside_as_their_input_has_them
     do("reconcile", job.service.ledger, job.service.file)
     rows = job.service.rows("SELECT headers FROM oncesink_set_aside")
     assert [bytes(row[0]) for row in rows] == [b"\0\0\0\3was\xff\xff\xff\xff"]
+
+
+def test_mend_finds_nothing_wrong_with_a_sql_job_or_after_a_kill(new_job):
+    job = begin(new_job)
+    job.feed(3000, first=300)
+    kill_in_mid_batch(job, 500)
+    for each in job, begin(new_job, settings={"output.table": "t"}):
+        each.service.close_ledger()
+        said = recover("mend", each.service.file)
+        assert said.code == 0 and "nothing has to be decided" in said.text, said

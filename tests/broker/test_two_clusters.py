@@ -134,6 +134,17 @@ def test_two_jobs_that_copy_in_a_circle_between_clusters_are_noticed(new_job, to
     assert_a_circle_is_noticed(there, back, orders)
 
 
+def test_a_copy_with_the_name_of_an_error_topic_is_not_taken_for_one(new_job, peer, berlin):
+    both = {"orders": 1, "orders_error": 1}
+    job = new_job(inputs=both, outputs=both, route="{topic}", outputs_at=peer.at(berlin.bootstrap))
+    job.feed(COUNT)
+    assert job.service.run("--until-end", failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
+    for file in job.service.folder.glob("ledger.db*"):
+        file.unlink()
+    assert recover("rebuild", job.service.file, "--yes").code == 0
+    assert job.service.rows("SELECT * FROM set_aside_records") == []
+
+
 def test_every_shape_of_record_arrives_on_the_other_cluster(new_job, peer, berlin):
     assert_every_shape_arrives(fidelity_job(new_job, outputs_at=peer.at(berlin.bootstrap)))
 

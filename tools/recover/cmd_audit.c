@@ -199,15 +199,27 @@ static bool choose_start(struct reading *reading, struct survey_place *output, i
     return true;
 }
 
+/* `err` has ended a reading, since retention has deleted its next records. */
+static bool is_overtaken(struct reading *reading, const struct survey_place *output,
+                         const struct err *err)
+{
+    struct err trouble;
+
+    return err->kind == ERR_DECISION &&
+           survey_ask_log(reading->survey, SIDE_OUTPUTS, OFFSET_LOG_START, &trouble) &&
+           output->log[OFFSET_LOG_START] > output->from;
+}
+
 /* Retention may delete records that weren't read yet: goes on behind them. */
 static bool read_output(struct reading *reading, struct survey_place *output, struct err *err)
 {
-    struct err trouble;
     int64_t from;
     bool cut; /* its first records, some of which may have been needed, are gone */
 
-    if (!choose_start(reading, output, &from, err)) {
-        return false;
+    while (!choose_start(reading, output, &from, err)) {
+        if (!is_overtaken(reading, output, err)) {
+            return false;
+        }
     }
     cut = from == output->log[OFFSET_LOG_START] && from > 0;
     for (;;) {
@@ -220,9 +232,7 @@ static bool read_output(struct reading *reading, struct survey_place *output, st
         if (read_records(reading, output, from, output->log[OFFSET_LOG_END], on_record, err)) {
             return true;
         }
-        if (err->kind != ERR_DECISION ||
-            !survey_ask_log(reading->survey, SIDE_OUTPUTS, OFFSET_LOG_START, &trouble) ||
-            output->log[OFFSET_LOG_START] <= output->from) {
+        if (!is_overtaken(reading, output, err)) {
             return false;
         }
         from = output->log[OFFSET_LOG_START];

@@ -328,6 +328,7 @@ static bool run_mend(struct survey *survey, struct err *err)
         return err_set(err, ERR_FAILED, errno, "no memory for an answer");
     }
     survey->is_quiet = true;
+    survey->line.to_cut = true;
     survey->line.to_last_copied = survey->config->group_share;
     ok = mend_job(&it, err);
     fclose(it.findings);

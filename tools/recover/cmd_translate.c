@@ -70,11 +70,10 @@ static bool judge_settings(const struct survey *survey, struct err *err)
 static const char *find_companion(const struct survey *survey, const char *topic,
                                   const char *output)
 {
-    for (size_t i = 0; i < survey->inputs.count; i++) {
-        const char *other = survey->inputs.items[i].topic;
+    for (size_t i = 0; i < survey->config->input_topics.count; i++) {
+        const char *other = survey->config->input_topics.items[i];
         char *to = config_topic_name(survey->config->output_topic, other);
-        bool same = strcmp(other, topic) != 0 && strcmp(to, output) == 0 &&
-                    config_inputs_has(survey->config, other);
+        bool same = strcmp(other, topic) != 0 && strcmp(to, output) == 0;
 
         free(to);
         if (same) {

@@ -176,15 +176,17 @@ static void add_topic(struct survey *survey, enum side side, char *topic)
     topic_sides_add(&survey->metadata, side, mem_text(topic));
 }
 
-/* Takes the name. With on.bad.record=stop nobody uses it, and it may be too long for a topic. */
-static void add_error_topic(struct survey *survey, char *topic)
+/* Takes the name; the outputs of the settings are added already. With on.bad.record=stop nobody
+ * uses it: it may be too long for a topic, or be an output's name. `ask`: brokers are asked. */
+static void add_error_topic(struct survey *survey, char *topic, bool ask)
 {
-    if (config_topic_is_valid(topic)) {
+    if (config_topic_is_valid(topic) && !config_list_has(&survey->names[SIDE_OUTPUTS], topic)) {
         config_list_add(&survey->errors, mem_text(topic));
-        add_topic(survey, SIDE_OUTPUTS, topic);
-    } else {
-        free(topic);
+        if (ask) {
+            add_topic(survey, SIDE_OUTPUTS, mem_text(topic));
+        }
     }
+    free(topic);
 }
 
 static void add_topics(struct survey *survey, bool errors)
@@ -197,15 +199,14 @@ static void add_topics(struct survey *survey, bool errors)
 
         add_topic(survey, SIDE_INPUTS, mem_text(topic));
         add_topic(survey, SIDE_OUTPUTS, config_topic_name(config->output_topic, topic));
-        if (errors) {
-            add_error_topic(survey, config_topic_name(config->error_topic, topic));
-        }
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        add_error_topic(
+            survey, config_topic_name(config->error_topic, config->input_topics.items[i]), errors);
     }
     for (size_t i = 0; i < definition->input_count; i++) {
         add_topic(survey, SIDE_INPUTS, mem_text(definition->inputs[i].topic));
-        if (errors) {
-            add_error_topic(survey, mem_text(definition->inputs[i].error_topic));
-        }
+        add_error_topic(survey, mem_text(definition->inputs[i].error_topic), errors);
     }
     for (size_t i = 0; i < definition->output_count; i++) {
         add_topic(survey, SIDE_OUTPUTS, mem_text(definition->outputs[i].topic));
