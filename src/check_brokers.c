@@ -1,6 +1,6 @@
 /* Each part asks and prints on its own:
  *
- *     brokers, log-in → topics: partitions, settings, permissions → records → schema registry
+ *     brokers, log-in → topics: partitions, settings, permissions → codec → schema registry
  *     → group → ledger
  *
  * Warnings begin with "?" (the job runs, but look), faults with "!" (it won't run, or it will
@@ -72,7 +72,7 @@ static bool uses_errors(const struct config *config)
     return config->on_bad_record == ON_BAD_RECORD_SET_ASIDE;
 }
 
-/* The ledger knows outputs that no longer have the form of the settings. */
+/* The ledger knows outputs that no longer have the form of the settings, and the codec. */
 static bool find_topics(struct check *check, struct config *config, struct err *err)
 {
     struct ledger *ledger = NULL;
@@ -83,6 +83,8 @@ static bool find_topics(struct check *check, struct config *config, struct err *
         !ledger_open_to_read(config->ledger_path, &ledger, &trouble)) {
         ledger = NULL;
     }
+    snprintf(check->codec, sizeof(check->codec), "%s",
+             ledger == NULL ? "lz4" : ledger_identity(ledger)->codec);
     ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
     ledger_close(ledger);
     if (ok && config->input_topics.count == 0) {
@@ -147,26 +149,32 @@ static void check_rights(struct check *check, enum side side, const struct topic
     }
 }
 
-/* How many records its log may have. False: not told. */
-static bool count_records(const struct check *check, const struct topic_info *info,
-                          int64_t *count_out)
+/* How many records its log may have; notes the fullest partition. False: not told. */
+static bool count_records(struct check *check, const struct topic_info *info, int64_t *count_out)
 {
-    struct listed_offset *items = mem_array((size_t)info->partitions, sizeof(*items));
+    size_t count = (size_t)info->partitions;
+    struct listed_offset *starts = mem_array(2 * count, sizeof(*starts));
+    struct listed_offset *ends = starts + count;
+    rd_kafka_t *admin = check->admin[SIDE_INPUTS];
     struct err err;
-    bool ok = true;
+    bool ok;
 
+    for (int32_t p = 0; p < info->partitions; p++) {
+        starts[p] = ends[p] = (struct listed_offset){.topic = info->topic, .partition = p};
+    }
+    ok = list_offsets_get(admin, OFFSET_LOG_START, starts, count, &check->patience, &err) &&
+         list_offsets_get(admin, OFFSET_LOG_END, ends, count, &check->patience, &err);
     *count_out = 0;
-    for (int end = 0; end < 2 && ok; end++) {
-        for (int32_t p = 0; p < info->partitions; p++) {
-            items[p] = (struct listed_offset){.topic = info->topic, .partition = p};
-        }
-        ok = list_offsets_get(check->admin[SIDE_INPUTS], end ? OFFSET_LOG_END : OFFSET_LOG_START,
-                              items, (size_t)info->partitions, &check->patience, &err);
-        for (int32_t p = 0; p < info->partitions && ok; p++) {
-            *count_out += end ? items[p].offset : -items[p].offset;
+    for (size_t p = 0; ok && p < count; p++) {
+        int64_t offsets = ends[p].offset - starts[p].offset;
+
+        *count_out += offsets;
+        if (offsets > check->fullest_offsets) {
+            check->fullest = ends[p];
+            check->fullest_offsets = offsets;
         }
     }
-    free(items);
+    free(starts);
     return ok;
 }
 
@@ -223,28 +231,6 @@ static void compare(struct check *check, const struct topic_info *from, const st
     }
 }
 
-/* The topic's own codec: brokers compress whatever comes. */
-static bool compresses(const struct topic_info *info)
-{
-    return info->configured && strcmp(info->compression, "producer") != 0 &&
-           strcmp(info->compression, "uncompressed") != 0;
-}
-
-/* A consumer isn't told whether records were compressed. So those of the input may be, with
- * compression.type=producer, the default. */
-static void compare_compression(struct check *check, const struct topic_info *from,
-                                const struct topic_info *to)
-{
-    if (!config_compresses(check->config) && !compresses(to) &&
-        strcmp(from->compression, "uncompressed") != 0) {
-        check_warn(
-            check,
-            "gets its records uncompressed: %sthe copy is larger than '%s'. Add to the settings: "
-            "producer.compression.type = lz4",
-            compresses(from) ? "" : "if the input's are compressed, ", from->topic);
-    }
-}
-
 /* Each partition of the output has the records of one input partition at most. */
 static bool fills_alone(const struct check *check, const struct topic_info *from,
                         const struct topic_info *to, bool is_copy)
@@ -281,9 +267,6 @@ static void check_target(struct check *check, bool is_copy, const char *topic,
               to->replicas);
     check_rights(check, SIDE_OUTPUTS, to);
     compare(check, from, to);
-    if (is_copy) {
-        compare_compression(check, from, to);
-    }
     if (to->configured && to->compacted && !fills_alone(check, from, to, is_copy)) {
         check_warn(check,
                    "is compacted, and has records of several input partitions: it may lose some "
@@ -433,6 +416,9 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         }
         if (uses_errors(config)) {
             check_targets(&check, false, config->error_topic);
+        }
+        if (!config_is_sql(config) || sends_rows) {
+            check_codec(&check);
         }
         if (config->group_share) {
             check_shared_ids(&check);

@@ -3,7 +3,9 @@
 #define CHECK_INTERNAL_H
 
 #include "config/config.h"
+#include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
+#include "ledger/ledger.h"
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
@@ -16,6 +18,9 @@ struct check {
     struct patience patience;
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
+    char codec[CODEC_SIZE];       /* the ledger's, or that of a new one */
+    struct listed_offset fullest; /* the end of the input partition with the most offsets, */
+    int64_t fullest_offsets;      /* … and how many it has; 0 = all are empty */
     unsigned faults;
 };
 
@@ -29,6 +34,9 @@ void check_warn(struct check *check, const char *format, ...) __attribute__((for
 /* Below it: the job won't run, or it will stop. */
 void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
+void check_codec(struct check *check);
 
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);

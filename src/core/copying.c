@@ -62,7 +62,8 @@ static void copying_begin(struct delivery *delivery)
     };
 
     copying->relay = relay_new(batch, &topics->outputs, &job);
-    copying->view.compressed = config_compresses(runtime->config);
+    copying->view.compressed = config_compresses(runtime->config, runtime->identity->codec);
+    copying->view.is_lz4 = config_is_lz4(runtime->config, runtime->identity->codec);
     copying->positions = mem_array(batch->range_count, sizeof(*copying->positions));
     for (size_t i = 0; i < batch->range_count; i++) {
         int64_t lowest = find_missing(delivery, i);

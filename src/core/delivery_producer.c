@@ -61,6 +61,7 @@ static bool make(struct delivery *delivery, bool transactional, struct err *err)
         .config = delivery->runtime->config,
         .outputs = &delivery->topics->outputs,
         .batch_bytes_max = largest_request(delivery->topics),
+        .codec = delivery->runtime->identity->codec,
         .transactional = transactional,
         .transactional_id = delivery->runtime->transactional_id,
         .careful = delivery->active->producers_replaced > 1,

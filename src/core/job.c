@@ -30,6 +30,7 @@
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
 #include "parts/changed/changed.h"
+#include "parts/codec/codec.h"
 #include "parts/goals/goals.h"
 #include "parts/held/held.h"
 #include "parts/members/members.h"
@@ -110,6 +111,7 @@ static bool open_ledger(struct job *job, struct err *err)
         .path = runtime->config->ledger_path,
         .job = runtime->config->job_name,
         .create = true,
+        .compresses = !job->topics.keeper->shares_inputs,
         .stopped = patience.stopped,
         .stopped_arg = patience.arg,
     };
@@ -214,7 +216,7 @@ static bool replace_producer(struct job *job, bool is_held, struct err *err)
     struct patience patience = loop_patience(&job->runtime.loop, -1);
     bool is_missing = !is_held && client_errors_is_missing((rd_kafka_resp_err_t)err->cause);
 
-    if (is_held ||
+    if (is_held || codec_is_refused(err) ||
         (job->delivery.producer != NULL && producer_is_broken_by_content(job->delivery.producer))) {
         log_debug("%s; replacing the producer", err->text);
     } else {
@@ -252,8 +254,10 @@ static bool has_lost_all(const struct job *job)
  * without a topic. */
 static bool can_go_on(struct job *job, struct err *err)
 {
-    bool is_held = hold_topic(job, err);
+    bool is_held;
 
+    codec_give_way(&job->runtime, err);
+    is_held = hold_topic(job, err);
     if (!is_held && err_action(err->kind) != ERR_REPLACE) {
         return false;
     }

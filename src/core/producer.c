@@ -46,6 +46,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     struct client_options client = {
         .purpose = options->transactional ? CLIENT_TRANSACTIONAL_PRODUCER : CLIENT_PRODUCER,
         .batch_bytes_max = options->batch_bytes_max,
+        .codec = options->codec,
         .delivered = producer_on_delivered,
         .opaque = producer,
         .transactional_id = options->transactional_id,

@@ -50,6 +50,7 @@ struct producer_options {
     const struct config *config;
     struct outputs *outputs;      /* borrowed; may grow, but what it has keeps its index */
     size_t batch_bytes_max;       /* the largest request that every output accepts; 0 = unknown */
+    const char *codec;            /* the ledger's (config_codec); NULL = none */
     bool transactional;           /* records are added within transactions only (transaction.h) */
     const char *transactional_id; /* then; NULL = that of the settings */
     bool careful; /* the producers before this one got nothing through: begin slowly */

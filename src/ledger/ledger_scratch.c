@@ -139,7 +139,7 @@ bool ledger_scratch_open(const char *path, const char *job, bool whole, struct l
 
     if ((sqlite3_open_v2(":memory:", &ledger->db, flags, NULL) != SQLITE_OK &&
          !ledger_error(ledger, err, "cannot be tried in memory")) ||
-        !ledger_schema_prepare(ledger, job, NULL, err) ||
+        !ledger_schema_prepare(ledger, &(struct ledger_options){.job = job}, err) ||
         (is_there(path) && !copy_tables(ledger, job, whole, err))) {
         ledger_close(ledger);
         return false;

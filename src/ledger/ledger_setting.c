@@ -1,5 +1,5 @@
-/* What a start needs to know of the ones before it: the settings, the clusters, and what a schema
- * registry has answered. */
+/* What a start needs to know of the ones before it: the settings, the clusters, the codec, and what
+ * a schema registry has answered. */
 #include "ledger/ledger_internal.h"
 
 #include "base/log.h"
@@ -95,6 +95,18 @@ bool ledger_cluster_put(struct ledger *ledger, enum side side, const char *id, s
     return ledger_run(ledger, err,
                       "INSERT OR REPLACE INTO oncesink_cluster (side, id) VALUES (?, ?)",
                       SIDE_WORDS[side], id);
+}
+
+/* ---- the codec ---- */
+
+bool ledger_codec_put(struct ledger *ledger, const char *codec, struct err *err)
+{
+    assert(ledger->in_transaction);
+    if (!ledger_run(ledger, err, "UPDATE oncesink_ledger SET codec = ?", codec)) {
+        return false;
+    }
+    snprintf(ledger->identity.codec, sizeof(ledger->identity.codec), "%s", codec);
+    return true;
 }
 
 /* ---- a schema registry's answers ---- */

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from full import FULL, in_full_size
+from job import noise
 from service import PATCHED, Service
 
 DAY_MS = 86_400_000
@@ -149,7 +150,7 @@ def test_a_stop_at_a_bad_record_is_got_over_with_another_policy(new_job, topics)
     job.feed(3 * BAD)
     for partition in range(3):
         topics("produce", records=[{"topic": topic, "partition": partition, "key": None, "headers": [],
-                                    "value": base64.b64encode(b"x" * 30_000).decode()}])
+                                    "value": noise(30_000)}])
     job.feed(3000, first=1000)
     assert job.service.run("--until-end") == 77, job.service.log_tail()
     job.service.settings["on.bad.record"] = "set-aside"
@@ -309,7 +310,7 @@ def test_an_error_topic_that_refuses_stops_the_job_until_it_takes(new_job, topic
                                                 "configs": {"max.message.bytes": 10_000}}})
     job.feed(200)
     topics("produce", records=[{"topic": topic, "partition": 1, "key": None, "headers": [],
-                                "value": base64.b64encode(b"x" * 30_000).decode()}])
+                                "value": noise(30_000)}])
     job.feed(2000, first=1000)
     assert job.service.run("--until-end", timeout_s=120) == 77, job.service.log_tail()
     assert error in job.service.log()

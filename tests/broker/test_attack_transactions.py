@@ -11,6 +11,7 @@ import time
 import pytest
 
 from full import FULL, in_full_size
+from job import noise
 from kills import assert_counts_agree
 from members import SHARED
 from proxy import Api, alter, delay, hold
@@ -431,7 +432,7 @@ def test_many_refused_records(new_job, topics):
     for turn in range(turns):
         job.feed(5000, first=5000 * turn, size=50)
         absent.append([topic, turn % 2, topics("produce", records=[
-            {"topic": topic, "partition": turn % 2, "value": "QUFB" * 5000}])["offsets"][0]])
+            {"topic": topic, "partition": turn % 2, "value": noise(15_000)}])["offsets"][0]])
     began = time.monotonic()
     assert job.service.run("--until-end", timeout_s=200) == 0, job.service.log_tail()
     print(f"\n{len(absent)} refused in {time.monotonic() - began:.1f} s")
@@ -445,7 +446,7 @@ def test_a_stop_for_a_decision_frees_the_readers(new_job, topics):
     job = new_job(inputs={"in": 1}, outputs={"out": 1}, configs={"out": {"max.message.bytes": 10_000}},
                   settings={**MODE, "on.bad.record": "stop"})
     job.feed(200)
-    topics("produce", records=[{"topic": f"{job.name}-in", "partition": 0, "value": "QUFB" * 5000}])
+    topics("produce", records=[{"topic": f"{job.name}-in", "partition": 0, "value": noise(15_000)}])
     assert job.service.run("--until-end") == 77, job.service.log_tail()
     assert_nothing_open(job)
     assert job.tally()["records"] == 0

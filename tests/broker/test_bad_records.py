@@ -16,7 +16,7 @@ COUNT, MANY = 1500, 30
 ASIDE = re.compile(r"record '(\S+)'\[(\d+)\] offset (\d+) is refused and put aside for '\S+'\[\d+\]: (.*)")
 
 
-def large(content=b"x" * 30_000):
+def large(content=os.urandom(30_000)):
     return {"value": base64.b64encode(content).decode()}
 
 
@@ -27,7 +27,7 @@ def at(hours):
 # name → (the bad record's part, configs of input and output, what the settings say, what the broker says)
 KINDS = {
     "large": (large, {}, {"max.message.bytes": 10_000},
-              r"it has 30\d\d\d bytes and isn't compressed, and max.message.bytes is 10000", "size too large"),
+              r"it has 30\d\d\d bytes that lz4 can't shrink enough, and max.message.bytes is 10000", "size too large"),
     "no key": (lambda: {"key": None}, {}, {"cleanup.policy": "compact"},
                r"it has no key, and cleanup.policy is compact", "failed to validate record"),
     "ahead": (lambda: at(24), {AHEAD: 240 * HOUR_MS}, {AHEAD: HOUR_MS},
@@ -87,10 +87,11 @@ def test_bad_records_have_a_line_each(new_case, judge, kind):
     assert job.tally_errors(f"{job.name}-error") == MANY
 
 
-def test_a_large_record_is_sent_if_it_may_become_small_enough(new_case):
-    job = new_case(outputs={"max.message.bytes": 10_000}, **{"producer.compression.type": "lz4"})
+@pytest.mark.parametrize("codec", ["lz4", "zstd"])
+def test_a_large_record_is_sent_if_it_may_become_small_enough(new_case, codec):
+    job = new_case(outputs={"max.message.bytes": 10_000}, **{"producer.compression.type": codec})
     job.feed(COUNT)
-    small, bad = feed_bad(job, large(), large(os.urandom(30_000)))
+    small, bad = feed_bad(job, large(b"x" * 30_000), large())
     assert small[2] + 1 == bad[2]
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     assert [list(record) for record in set_aside(job)] == [bad]

@@ -99,19 +99,22 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
     assert "#|" not in said     # --check prints the table's SQL
 
 
-@pytest.mark.parametrize("inputs, outputs, settings, words", [
-    ("producer", "producer", {}, "if the input's are compressed, the copy is larger than"),
-    ("gzip", "producer", {}, "uncompressed: the copy is larger than"),
-    ("uncompressed", "producer", {}, None),
-    ("gzip", "zstd", {}, None),
-    ("gzip", "producer", {"producer.compression.type": "lz4"}, None)])
-def test_a_copy_that_loses_its_compression_is_told(new_job, inputs, outputs, settings, words):
-    job = new_job(configs={"in": {"compression.type": inputs}, "out": {"compression.type": outputs}},
-                  settings=settings)
+NO_CODEC = {"producer.compression.type": "none"}
+
+
+@pytest.mark.parametrize("style, outputs, settings, line, warned", [
+    ("json", "producer", {}, r"lz4 +lz4 saves [5-9]\d % of the 100 newest records", False),
+    ("json", "producer", NO_CODEC, r"none +lz4 would save [5-9]\d %", True),
+    ("json", "zstd", NO_CODEC, r"none +lz4 would save [5-9]\d %", False),
+    ("plain", "producer", NO_CODEC, r"none +lz4 would save \d %", False),
+    (None, "producer", NO_CODEC, "none +there are no records", False)])
+def test_what_compression_saves_is_told(new_job, style, outputs, settings, line, warned):
+    job = new_job(configs={"out": {"compression.type": outputs}}, settings=settings)
+    if style:
+        job.feed(300, style=style, size=800)
     said = check(job)
-    told = re.findall("(?m)^ +[?] (.*uncompressed.*)", said.stdout)
-    assert said.returncode == 0 and len(told) == (words is not None), said
-    assert words is None or (words in told[0] and "producer.compression.type = lz4" in told[0]), told
+    assert said.returncode == 0 and re.search(f"(?m)^codec +{line}", said.stdout), said
+    assert bool(re.search("(?m)^ +[?] .*producer.compression.type = lz4", said.stdout)) == warned, said
 
 
 def test_brokers_that_do_not_answer_are_named(new_job):

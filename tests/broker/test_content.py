@@ -28,7 +28,7 @@ def job_with_a_bad_record(new_job, topics, refusal, policy):
     job = new_job(configs={"in": inputs, "out": outputs}, settings={"on.bad.record": policy})
     topic = f"{job.name}-in"
     topics("create_topics", topics={f"{job.name}-error": {"partitions": 3, "configs": errors}})
-    job.service.settings["error.topic"] = f"{job.name}-error"
+    job.service.settings.update({"error.topic": f"{job.name}-error", "producer.compression.type": "none"})
     job.feed(3 * BAD)
     topics("produce", records=[{"topic": topic, "partition": 1, "key": None, "value": None,
                                 "headers": [["was", None]], **bad}])
@@ -84,7 +84,8 @@ def test_a_refused_record_is_set_aside_when_told(new_job, topics, refusal):
 def test_an_output_that_loses_our_headers_stops_the_job_behind_the_first_batch(new_job, peer, proxied):
     """After a crash such a batch would be sent a second time (rule C3)."""
     kafka, proxy = proxied
-    job = new_job(at=peer.at(kafka.bootstrap), settings={"bootstrap.servers": kafka.proxied_bootstrap})
+    job = new_job(at=peer.at(kafka.bootstrap),
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "producer.compression.type": "none"})
     proxy.add(alter(lambda answer: rename_headers(answer, b"oncesink", b"stranger")),
               api=Api.FETCH, client=job.name, times=None)
     job.feed(30)

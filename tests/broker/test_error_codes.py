@@ -306,7 +306,8 @@ class Play:
     def __init__(self, topics, kafka, proxy, folder, name, mode):
         self.mode, self.proxy = mode, proxy
         self.job = Job(topics, folder, f"{name}.", inputs={"in": 2}, outputs={"out": 2}, settings={
-            **MODES[mode], "bootstrap.servers": kafka.proxied_bootstrap, "batch.interval.ms": BATCH_MS})
+            **MODES[mode], "bootstrap.servers": kafka.proxied_bootstrap, "batch.interval.ms": BATCH_MS,
+            "producer.compression.type": "lz4"})    # the default would give way: test_codec.py
         self.service = self.job.service
         self.executed = []      # requests that were, and that the job knows nothing of
         self.feed = topics.begin("feed", topics=self.job.all_inputs(), count=10**9, rate=RATE, seed=3)

@@ -5,12 +5,12 @@ import time
 
 import pytest
 
-from job import MODES
+from job import MODES, noise
 from recover import recover
 from service import PATCHED
 
 COUNT = 300         # records of a topic at a time
-LARGE = "QUFB" * 5000
+LARGE = noise(15_000)
 
 
 @pytest.fixture

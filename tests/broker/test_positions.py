@@ -7,12 +7,13 @@ import shlex
 import time
 
 import pytest
+from job import noise
 from proxy import Api, answer
 from recover import recover
 from wire import Error, refusal
 
 POSITIONS = {"output.provenance": "positions", "recovery.settle.ms": 200}
-BAD = base64.b64encode(b"x" * 30_000).decode()
+BAD = noise(30_000)
 FOREIGN = base64.b64encode(b"somebody else's").decode()
 
 

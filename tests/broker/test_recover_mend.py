@@ -1,7 +1,6 @@
 """The ways out of a refused ledger, followed to the letter: reconcile, rebuild, backup. Each refusal is
 made for real, then mended, then the job runs to its end and every record is there once."""
 
-import base64
 import contextlib
 import itertools
 import re
@@ -13,6 +12,7 @@ import time
 
 import pytest
 from full import FULL
+from job import noise
 from recover import content, do, recover, refused
 
 KEY = {"partitioner": "key", "inputs": {"in": 3}, "outputs": {"out": 3}}
@@ -358,7 +358,7 @@ def test_a_mended_ledger_has_records_that_were_set_aside_as_their_input_has_them
     run_to_end(job)
     kept = copy_of(job.service)
     topics("produce", records=[{"topic": f"{job.name}-in", "partition": 1, "key": None, "headers": [["was", None]],
-                                "value": base64.b64encode(b"x" * 30_000).decode()}])
+                                "value": noise(30_000)}])
     assert job.service.run("--until-end", failpoint="settle-before-commit:kill") == -9, job.service.log_tail()
     put_back(job.service, kept)
     do("reconcile", job.service.ledger, job.service.file)

@@ -214,7 +214,8 @@ def test_a_stop_interrupts_the_sql(new_orders, steps, moment):
 
 def test_an_output_record_that_is_refused_stops_the_job(new_orders, topics):
     job = new_orders(pipeline="INSERT INTO output (key, value) SELECT key, printf('%.*c', "
-                              "iif(offset = 3 AND partition = 0, 3000000, 3), 'x') FROM batch;")
+                              "iif(offset = 3 AND partition = 0, 3000000, 3), 'x') FROM batch;",
+                     **{"producer.compression.type": "none"})
     job.feed(100)
     for _ in range(2):
         assert job.service.run() == 77

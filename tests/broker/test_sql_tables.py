@@ -143,7 +143,8 @@ def test_a_start_says_what_a_table_lacks(new_case):
 # ---- output.create.topics ----
 
 def test_a_copy_makes_its_topics(new_case, topics):
-    case = new_case({"in": 1, "other": 3}, **{"output.create.topics": "true", "on.bad.record": "set-aside"})
+    case = new_case({"in": 1, "other": 3}, **{"output.create.topics": "true", "on.bad.record": "set-aside",
+                                              "producer.compression.type": "none"})
     output, error = f"{case.name}-out", f"{case.name}-error"
     case.feed(("a", "b"))
     case.until_end()

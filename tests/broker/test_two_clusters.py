@@ -6,6 +6,7 @@ import pytest
 
 import prometheus_text
 from full import in_full_size
+from job import noise
 from kafka import Kafka
 from recover import do, recover, refused
 from test_recover_loss import wait_until
@@ -58,7 +59,7 @@ def test_a_copy_under_the_same_name_outlives_kills_and_a_replaced_cluster(job, t
     # Each cluster has its own: the outputs' settings and error topic, the inputs' group.
     job.outputs_at("alter_configs", topic=orders,
                    configs={"max.message.bytes": 10_000})
-    topics("produce", records=[{"topic": orders, "partition": 1, "value": "QUFB" * 5000}])
+    topics("produce", records=[{"topic": orders, "partition": 1, "value": noise(15_000)}])
     assert job.service.run("--until-end") == 0
     job.assert_exactly_once(3 * COUNT, absent=[[orders, 1, COUNT]])
     assert job.tally_errors(errors) == 1
@@ -178,7 +179,7 @@ def test_consumers_that_move_to_the_copy_miss_and_repeat_nothing(new_job, peer, 
 
     def put(partition, *sizes):
         return here("produce", records=[{"topic": topic, "partition": partition, "key": f"key{size:05}",
-                                         "value": "QUFB" * size} for size in sizes])["offsets"]
+                                         "value": noise(3 * size)} for size in sizes])["offsets"]
 
     def move(at, offsets):
         at("alter_group", group=group, offsets={topic: offsets})

@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from job import MODES, Job
+from job import MODES, Job, noise
 from kills import assert_counts_agree
 from parallel import SideBySide
 from service import PATCHED, failpoints
@@ -81,7 +81,7 @@ def batch_in_doubt(job):
 def refused_record(job):
     job.feed(COUNT)
     job.topics("produce", records=[
-        {"topic": f"{job.name}-in", "partition": 1, "value": "QUFB" * 5000}])
+        {"topic": f"{job.name}-in", "partition": 1, "value": noise(15_000)}])
     job.feed(COUNT, first=COUNT)
 
 

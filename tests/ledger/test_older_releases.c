@@ -94,6 +94,7 @@ static void open_whole(const struct release *release)
     assert_int_equal(ledger_identity(ledger)->batch, release->batch);
     assert_int_equal(ledger_identity(ledger)->settled, release->settled);
     assert_true(ledger_identity(ledger)->from_schema_3);
+    assert_string_equal(ledger_identity(ledger)->codec, "none");
     assert_int_equal(ask_integer(&place, "SELECT records FROM totals"), release->records);
     assert_int_equal(ask_integer(&place, "SELECT sum(next_offset) FROM lag"), release->next);
     assert_int_equal(ask_integer(&place, "SELECT coalesce(sum(planned), 0) FROM in_doubt"),

@@ -1,7 +1,9 @@
 """A job under test: its topics on the real broker, its service, and the outside view of both."""
 
+import base64
 import itertools
 import pathlib
+import random
 import time
 
 from service import SLOWNESS, Service
@@ -15,6 +17,11 @@ MODES = {
     "idempotent": {"delivery.mode": "idempotent"},
     "transactional": {"delivery.mode": "transactional"},
 }
+
+
+def noise(size):
+    """A value for the peer's `produce` that no codec makes smaller."""
+    return base64.b64encode(random.Random(size).randbytes(size)).decode()
 
 
 class Job:

@@ -157,7 +157,7 @@ def errors(request, answer):
 
 
 def produced(request):
-    """Of a Produce request with one partition: {topic, partition, producer, epoch, sequence, count}."""
+    """Of a Produce request with one partition: {topic, partition, producer, epoch, sequence, count, codec}."""
     body = body_of(request)
     body.text()             # transactional id
     body.number("h")        # acks
@@ -169,7 +169,7 @@ def produced(request):
     batch = body.bytes()
     producer, epoch, sequence, count = struct.unpack_from(">qhii", batch, 43)
     return {"topic": topic, "partition": partition, "producer": producer, "epoch": epoch,
-            "sequence": sequence, "count": count}
+            "sequence": sequence, "count": count, "codec": ("none", "gzip", "snappy", "lz4", "zstd")[batch[22] & 7]}
 
 
 def _fields(request):

@@ -190,7 +190,7 @@ static void advice_is_for_the_reason_and_names_compression_where_there_is_none(v
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         struct config *config = config_case_good(CASES[i].settings);
-        char *advice = refusal_advice(config, "out", CASES[i].cause, 5000);
+        char *advice = refusal_advice(config, "none", "out", CASES[i].cause, 5000);
 
         assert_string_equal(advice, CASES[i].advice);
         free(advice);

@@ -46,8 +46,11 @@ bool replay_sender_open(struct replay *replay, struct replay_sender **sender_out
 {
     struct replay_sender *sender = mem_zero(sizeof(*sender));
     struct config *config = replay->survey->config;
-    const struct producer_options options = {
-        .config = config, .outputs = &sender->outputs, .transactional = true};
+    const struct producer_options options = {.config = config,
+                                             .outputs = &sender->outputs,
+                                             .codec =
+                                                 ledger_identity(replay->survey->ledger)->codec,
+                                             .transactional = true};
     char *id = mem_print("%s.replay", config->transactional_id);
 
     free(config->transactional_id);

@@ -166,8 +166,9 @@ static bool check_given_up(const struct refused *refused, const struct definitio
     if (skipped) {
         return true;
     }
-    advice = refusal_advice(runtime->config, definition->outputs[input->output].topic,
-                            refused->reason->cause, bytes_of(refused->message));
+    advice = refusal_advice(runtime->config, runtime->identity->codec,
+                            definition->outputs[input->output].topic, refused->reason->cause,
+                            bytes_of(refused->message));
     err_set(err, ERR_DECISION, 0,
             "record '%s'[%d] offset %" PRId64 " is refused: %s; let the output take it (%s), or "
             "set on.bad.record=set-aside, which keeps it in the ledger and sends it to '%s'; then "
@@ -211,8 +212,8 @@ static bool put_refused(struct delivery *delivery, size_t range, rd_kafka_messag
         .delivery = delivery, .range = range, .message = message, .reason = refusal};
 
     if (batch_find_set_aside(batch, range, message->offset) != NULL) {
-        char *advice = refusal_advice(delivery->runtime->config, input->error_topic, refusal->cause,
-                                      bytes_of(message));
+        char *advice = refusal_advice(delivery->runtime->config, delivery->runtime->identity->codec,
+                                      input->error_topic, refusal->cause, bytes_of(message));
 
         err_set(err, ERR_DECISION, 0,
                 "record '%s'[%d] offset %" PRId64

@@ -15,6 +15,7 @@
 #include "protocol/provenance.h"
 
 #include <inttypes.h>
+#include <lz4.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,6 +60,24 @@ __attribute__((format(printf, 3, 4))) static void speak(struct refusal *refusal,
     va_end(args);
 }
 
+/* librdkafka compresses in other pieces, and with the rest of the record: an eighth is allowed for
+ * that. */
+static bool lz4_leaves_too_much(const struct output_record *record, int64_t most)
+{
+    int64_t room = most + most / 8;
+    char *smaller;
+    bool too_much;
+
+    if (room >= (int64_t)record->value_size || record->value_size > LZ4_MAX_INPUT_SIZE) {
+        return false;
+    }
+    smaller = mem_grow(NULL, (size_t)room + 1, 1);
+    too_much =
+        LZ4_compress_default(record->value, smaller, (int)record->value_size, (int)room) == 0;
+    free(smaller);
+    return too_much;
+}
+
 static void judge_size(const struct output_record *record, const struct refusal_view *view,
                        struct refusal *refusal)
 {
@@ -66,9 +85,13 @@ static void judge_size(const struct output_record *record, const struct refusal_
     int64_t bytes = least_size(record);
 
     if (most >= 0 && bytes > most) {
-        speak(refusal, view->compressed ? REFUSAL_OPEN : REFUSAL_SURE,
-              "it has %" PRId64 " bytes%s, and max.message.bytes is %" PRId64, bytes,
-              view->compressed ? "" : " and isn't compressed", most);
+        const char *why = !view->compressed ? " and isn't compressed"
+                          : view->is_lz4 && lz4_leaves_too_much(record, most)
+                              ? " that lz4 can't shrink enough"
+                              : "";
+
+        speak(refusal, *why != '\0' ? REFUSAL_SURE : REFUSAL_OPEN,
+              "it has %" PRId64 " bytes%s, and max.message.bytes is %" PRId64, bytes, why, most);
     }
 }
 
@@ -129,7 +152,8 @@ bool refusal_is_sure(const struct refusal *refusal, const struct refusal_clock *
             now_ms - clock->agreed_ms < CLOCK_MS);
 }
 
-char *refusal_advice(const struct config *config, const char *topic, int cause, size_t bytes)
+char *refusal_advice(const struct config *config, const char *codec, const char *topic, int cause,
+                     size_t bytes)
 {
     char *reach;
     char *advice;
@@ -141,7 +165,7 @@ char *refusal_advice(const struct config *config, const char *topic, int cause, 
         reach = config_tools_reach(config, SIDE_OUTPUTS);
         advice = mem_print("%skafka-configs.sh %s --alter --topic %s --add-config "
                            "max.message.bytes=%zu",
-                           config_compresses(config)
+                           config_compresses(config, codec)
                                ? ""
                                : "producer.compression.type=lz4, as the output isn't compressed; "
                                  "or ",

@@ -17,7 +17,8 @@ enum refusal_certainty {
 /* What the judgement needs besides the record. */
 struct refusal_view {
     const struct topic_info *topic; /* the output's; NULL = nothing is known */
-    bool compressed;                /* the producer compresses */
+    bool compressed;                /* the producer compresses, */
+    bool is_lz4;                    /* … with lz4 at its usual level */
     int64_t wall_ms;
 };
 
@@ -49,8 +50,10 @@ void refusal_clock_note(struct refusal_clock *clock, const struct refusal *refus
 bool refusal_is_sure(const struct refusal *refusal, const struct refusal_clock *clock,
                      int64_t now_ms);
 
-/* What a person can change so that the topic takes the record: for a message. `cause`: librdkafka's
- * code of the broker's refusal. `bytes`: of the record. The text is the caller's to free. */
-char *refusal_advice(const struct config *config, const char *topic, int cause, size_t bytes);
+/* What a person can change so that the topic takes the record: for a message. `codec`: the
+ * ledger's. `cause`: librdkafka's code of the broker's refusal. `bytes`: of the record. The text is
+ * the caller's to free. */
+char *refusal_advice(const struct config *config, const char *codec, const char *topic, int cause,
+                     size_t bytes);
 
 #endif

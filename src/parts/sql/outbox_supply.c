@@ -92,8 +92,8 @@ static bool refuse_record(struct delivery *delivery, rd_kafka_headers_t *headers
     const struct outbox_record *record = &delivery->active->outbox.items[delivery->outbox_at];
     const struct output *output = &delivery->topics->outputs.items[record->output];
     struct err why = *err;
-    char *advice =
-        refusal_advice(delivery->runtime->config, output->topic, why.cause, bytes_of(record));
+    char *advice = refusal_advice(delivery->runtime->config, delivery->runtime->identity->codec,
+                                  output->topic, why.cause, bytes_of(record));
 
     (void)by_broker;
     err_set(err, ERR_DECISION, why.cause,

@@ -12,6 +12,7 @@ import org.apache.kafka.common.header.internals.RecordHeader;
  *
  * Style "plain": a binary value of the size asked for, a key out of a thousand, no headers.
  * Style "flat": the same, with a value that compresses to next to nothing.
+ * Style "json": the same, with a value like an order in JSON, which lz4 makes three times smaller.
  * Style "mixed": every shape that must arrive unchanged: keys null, empty, binary, repeating;
  * values null, empty, binary; no headers, one, or repeated, null-valued and empty ones in order.
  * Timestamps count up from the base by one a record, so that neighbours always differ.
@@ -21,6 +22,7 @@ final class Sample {
     private final int size;
     private final boolean mixed;
     private final boolean flat;
+    private final boolean json;
     private final long baseTimestamp;
 
     Sample(long seed, int size, String style, long baseTimestamp) {
@@ -28,17 +30,19 @@ final class Sample {
         this.size = Math.max(size, 16);
         this.mixed = switch (style) {
             case "mixed" -> true;
-            case "plain", "flat" -> false;
+            case "plain", "flat", "json" -> false;
             default -> throw new IllegalArgumentException("no style '" + style + "'");
         };
         this.flat = style.equals("flat");
+        this.json = style.equals("json");
         this.baseTimestamp = baseTimestamp;
     }
 
     ProducerRecord<byte[], byte[]> record(long number, String topic, int partition) {
         SplittableRandom random = new SplittableRandom(seed * 1_000_003 + number);
         byte[] key = mixed ? mixedKey(number, random) : text("k" + random.nextInt(1000));
-        byte[] value = mixed ? mixedValue(number, random) : binary(number, random);
+        byte[] value = mixed ? mixedValue(number, random)
+            : json ? order(number, random) : binary(number, random);
         List<Header> headers = mixed ? mixedHeaders(number, random) : List.of();
         return new ProducerRecord<>(topic, partition, baseTimestamp + number, key, value, headers);
     }
@@ -76,6 +80,20 @@ final class Sample {
         byte[] digits = text(String.format("%016x", number));
         System.arraycopy(digits, 0, value, 0, digits.length);
         return value;
+    }
+
+    /** As many items as fit, and blanks up to the size. */
+    private byte[] order(long number, SplittableRandom random) {
+        StringBuilder order = new StringBuilder("{\"id\":" + number + ",\"items\":[{}");
+        while (true) {
+            String item = ",{\"article\":\"article-" + random.nextInt(200) + "\",\"cents\":"
+                + (100 * random.nextInt(50) + 99) + ",\"currency\":\"EUR\",\"count\":"
+                + (1 + random.nextInt(3)) + "}";
+            if (order.length() + item.length() + 2 > size) {
+                return text(order + "]}" + " ".repeat(Math.max(0, size - order.length() - 2)));
+            }
+            order.append(item);
+        }
     }
 
     private static List<Header> mixedHeaders(long number, SplittableRandom random) {
