@@ -9,7 +9,7 @@ import time
 import pytest
 from job import noise
 from proxy import Api, answer
-from recover import recover
+from recover import follow, recover
 from wire import Error, refusal
 
 POSITIONS = {"output.provenance": "positions", "recovery.settle.ms": 200}
@@ -164,3 +164,9 @@ def test_a_topic_that_is_gone_cannot_leave_a_batch_of_which_some_is_there(counte
     topics("delete_topics", topics=[f"{job.name}-a"])
     assert job.service.run() == 77
     assert f"later records of '{job.name}-a'[0] are delivered already" in job.service.log()
+    assert "create it again" in job.service.log()
+    topics("create_topics", topics={f"{job.name}-a": {"partitions": 1}})
+    assert job.service.run() == 77
+    follow(job.service, "forget")
+    assert "set output.provenance = headers" in run(job, 77)    # nothing tells any more how many of its records are there
+    assert job.output_ends()[f"{job.name}-b_out", 0] == 500

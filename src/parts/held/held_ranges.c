@@ -49,7 +49,8 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     if (!may_end_at(delivery, r, until)) {
         return err_set(err, ERR_DECISION, 0,
                        "%s. The others can't go on without it: later records of '%s'[%" PRId32
-                       "] are delivered already",
+                       "] are delivered already. If the topic is deleted for good, create it again "
+                       "with as many partitions: the next start then tells how to go on",
                        held_why(delivery->topics, topic), topic, range->partition);
     }
     log_debug("batch %" PRId64 ": '%s'[%" PRId32 "] ends at offset %" PRId64 " instead of %" PRId64,
