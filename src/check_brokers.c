@@ -1,7 +1,7 @@
 /* Each part asks and prints on its own:
  *
  *     brokers, log-in → topics: partitions, settings, permissions → codec → schema registry
- *     → group → ledger
+ *     → database → group → ledger
  *
  * Warnings begin with "?" (the job runs, but look), faults with "!" (it won't run, or it will
  * stop). */
@@ -425,6 +425,9 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         }
         if (config_is_sql(config) && config_format_asks_registry(config)) {
             check_registry(&check);
+        }
+        if (config->database != NULL) {
+            check_database(&check);
         }
         check_ledger(&check);
         ok = check.faults == 0 || err_set(err, ERR_DECISION, 0,

@@ -38,6 +38,9 @@ void check_fault(struct check *check, const char *format, ...)
 /* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
 void check_codec(struct check *check);
 
+/* Log-in, tables, permissions, and which batch it has. */
+void check_database(struct check *check);
+
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);
 

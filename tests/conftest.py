@@ -17,8 +17,10 @@ from kafka import SHORT_LIVED, Kafka, jvm_options      # noqa: E402
 from members import Members  # noqa: E402
 from orders import OrdersJob  # noqa: E402
 from peer import Peer       # noqa: E402
+from postgres import Postgres  # noqa: E402
 from proxy import Proxy     # noqa: E402
 from service import Service  # noqa: E402
+from sql_case import Case   # noqa: E402
 
 jvm_options.append(SHORT_LIVED)
 
@@ -112,6 +114,30 @@ def new_orders(topics, tmp_path, name):
     yield make
     for job in jobs:
         job.service.close()
+
+
+@pytest.fixture
+def new_case(topics, tmp_path, name):
+    cases = []
+
+    def make(inputs, **how):
+        cases.append(Case(topics, tmp_path, f"{name}-{len(cases)}", inputs, **how))
+        return cases[-1]
+    yield make
+    for case in cases:
+        case.service.close()
+
+
+@pytest.fixture(scope="session")
+def postgres():
+    with Postgres() as running:
+        yield running
+
+
+@pytest.fixture
+def database(postgres, name):
+    """An empty database at the run's PostgreSQL."""
+    return postgres.create(name)
 
 
 @pytest.fixture(scope="session")

@@ -31,6 +31,7 @@
 #include "kafka/membership.h"
 #include "parts/changed/changed.h"
 #include "parts/codec/codec.h"
+#include "parts/database/database.h"
 #include "parts/goals/goals.h"
 #include "parts/held/held.h"
 #include "parts/members/members.h"
@@ -268,6 +269,9 @@ static bool can_go_on(struct job *job, struct err *err)
 /* Until every record is acknowledged, through as many producers as that takes. */
 static bool deliver_batch(struct job *job, struct err *err)
 {
+    if (job->active.outbox.rows.stamp[0] != '\0' && !database_deliver(job, err)) {
+        return false;
+    }
     for (;;) {
         if (job->active.phase == PHASE_READ_BACK &&
             !(job->active.plan.is_staged
@@ -367,7 +371,8 @@ static bool begin_ticks(struct job *job, struct err *err)
     tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
     topics_recheck_soon(&job->topics);
     if (!start_refresh(job, err) || !job->topics.keeper->begin(&job->recovery, err) ||
-        !changed_note_settings(job, true, err)) {
+        !changed_note_settings(job, true, err) ||
+        (job->database != NULL && !database_prepare(job->database, err))) {
         return false;
     }
     if (!job->planner.until_end) {

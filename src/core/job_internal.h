@@ -24,6 +24,7 @@ struct job {
 
     struct user_sql *sql;          /* the pipeline; NULL = records are relayed as they are */
     struct translator *translator; /* of keys and values; NULL = SQL sees them as they are */
+    struct database *database;     /* NULL = output.database isn't set */
     struct staging *staging;       /* its batch that isn't staged yet; NULL = none */
     struct active_batch next;      /* that one, while the batch before is delivered; always IDLE */
     struct read_ahead ahead;       /* reads its input */

@@ -51,10 +51,10 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
 
 const char *ownership_use_that(const struct config *config)
 {
-    return config_is_sql(config) ? USE_THAT
+    return config_is_sql(config) && config->database == NULL ? USE_THAT
                "put a backup of it into this one's place and reconcile that; without one, "
                "begin anew, with empty tables: oncesink-recover restart-from-beginning"
-                                 : USE_THAT
+                                                             : USE_THAT
                "move this one away and make it anew: oncesink-recover rebuild";
 }
 

@@ -78,15 +78,23 @@ char *user_sql_field_names(const struct input_record *record)
 
 /* ---- a batch ---- */
 
-/* Those that get a field of the value. */
-static bool columns_read(struct ledger *ledger, const char *table, struct columns *columns,
-                         struct err *err)
+/* Those that get a field of the value. A table of the database is made in memory for this; its
+ * columns with a default may be meant to get nothing else. */
+static bool columns_read(struct ledger *ledger, const struct user_sql_target *target,
+                         struct columns *columns, struct err *err)
 {
-    sqlite3_stmt *row = ledger_rows(
-        ledger, err,
-        "SELECT name FROM pragma_table_info(?) WHERE pk = 0 AND lower(name) NOT IN " KAFKA_COLUMNS,
-        table);
-    bool ok = true;
+    bool is_in_database = target->columns != NULL;
+    sqlite3 *db = is_in_database ? NULL : ledger->db;
+    char *definition = sqlite3_mprintf("CREATE TABLE t (%s)", target->columns);
+    char *sql =
+        sqlite3_mprintf("SELECT name FROM pragma_table_info(%Q) WHERE pk = 0 AND lower(name) "
+                        "NOT IN " KAFKA_COLUMNS " AND NOT (%d AND dflt_value IS NOT NULL)",
+                        is_in_database ? "t" : target->table, is_in_database);
+    sqlite3_stmt *row = NULL;
+    bool ok = ((!is_in_database || (sqlite3_open(":memory:", &db) == SQLITE_OK &&
+                                    sqlite3_exec(db, definition, NULL, NULL, NULL) == SQLITE_OK)) &&
+               sqlite3_prepare_v2(db, sql, -1, &row, NULL) == SQLITE_OK) ||
+              ledger_error(ledger, err, "cannot read the columns of %s", target->table);
 
     while (ledger_next(ledger, row, &ok, err)) {
         const char *name = ledger_text(row, 0);
@@ -95,6 +103,10 @@ static bool columns_read(struct ledger *ledger, const char *table, struct column
             config_list_add(&columns->names, mem_text(name));
         }
     }
+    sqlite3_finalize(row);
+    sqlite3_close(is_in_database ? db : NULL);
+    sqlite3_free(definition);
+    sqlite3_free(sql);
     return ok;
 }
 
@@ -141,12 +153,13 @@ static char *columns_complain(const struct columns *columns, const char *table, 
 }
 
 bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run, size_t from,
-                         size_t until, const char *table, char **complaint_out, struct err *err)
+                         size_t until, const struct user_sql_target *target, char **complaint_out,
+                         struct err *err)
 {
     struct columns columns = {0};
     yyjson_doc *last = NULL;
     size_t looked = 0;
-    bool ok = columns_read(ledger, table, &columns, err);
+    bool ok = columns_read(ledger, target, &columns, err);
 
     *complaint_out = NULL;
     for (size_t i = from; i < until && looked < SAMPLE_MAX && columns.names.count > 0; i++) {
@@ -165,7 +178,7 @@ bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run, 
     columns_compare(&columns, yyjson_doc_get_root(last));
     if (ok && last != NULL && columns.names.count > 0 &&
         (columns.found == 0 || columns.is_spelt || looked == SAMPLE_MAX)) {
-        *complaint_out = columns_complain(&columns, table, yyjson_doc_get_root(last));
+        *complaint_out = columns_complain(&columns, target->table, yyjson_doc_get_root(last));
     }
     yyjson_doc_free(last);
     config_list_deinit(&columns.names);

@@ -50,6 +50,9 @@ const char *user_sql_hint(const char *words)
         const char *words, *hint;
     } HINTS[] = {
         {"near \"DO\"", "after INSERT … SELECT write WHERE true before ON CONFLICT"},
+        {"UPSERT not implemented", "leave out ON CONFLICT: in the database, a row takes the place "
+                                   "of the one with its primary key"},
+        {"no such table: db.", "the database only takes rows: INSERT INTO db.TABLE (COLUMN, …)"},
         {"near \"CREATE\"", "is there no semicolon before it?"},
         {"near \"INSERT\"", "is there no semicolon before it?"},
         {"near \"UPDATE\"", "is there no semicolon before it?"},
@@ -132,7 +135,7 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
     if (user_sql_is_ours(table)) {
         return forbid(sql, "%s is the ledger's own table", table);
     }
-    if (takes_rows(table)) {
+    if (takes_rows(table) || user_sql_is_stand_in(sql, table)) {
         sql->sends = sql->sends || strcasecmp(table, "output") == 0;
         return action == SQLITE_INSERT
                    ? SQLITE_OK
@@ -258,8 +261,9 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
     sql->changes_tables = false;
     sql->refusal[0] = '\0';
     sql->phase = USER_SQL_RUNNING;
-    code = sqlite3_prepare_v3(sql->ledger->db, statement.at, (int)(statement.end - statement.at),
-                              SQLITE_PREPARE_PERSISTENT, &prepared, NULL);
+    code = sqlite3_prepare_v3(sql->ledger->db, user_sql_compiled(sql, statement),
+                              (int)(statement.end - statement.at), SQLITE_PREPARE_PERSISTENT,
+                              &prepared, NULL);
     sql->phase = USER_SQL_OFF;
     if (code != SQLITE_OK) {
         return user_sql_error(sql, ERR_SETTINGS, statement, err);
@@ -328,7 +332,8 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     sql->text = mem_text(text->text);
     sql->made_from = text->made_from;
     sql->settings = text->settings;
-    if (!user_sql_add_tables(sql, err) || !ledger_begin(ledger, err)) {
+    if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err) ||
+        !ledger_begin(ledger, err)) {
         user_sql_close(sql);
         return false;
     }
@@ -352,6 +357,16 @@ bool user_sql_sends(const struct user_sql *sql)
     return sql->sends;
 }
 
+const struct rows *user_sql_shape(const struct user_sql *sql)
+{
+    return &sql->shape;
+}
+
+bool user_sql_is_for_database(const struct user_sql *sql)
+{
+    return sql->shape.table_count > 0 && !sql->sends && sql->filled.count == 0;
+}
+
 void user_sql_close(struct user_sql *sql)
 {
     if (sql == NULL) {
@@ -367,6 +382,8 @@ void user_sql_close(struct user_sql *sql)
     free(sql->statements);
     free(sql->file);
     free(sql->text);
+    free(sql->compiled);
+    rows_deinit(&sql->shape);
     free(sql);
 }
 
@@ -406,6 +423,7 @@ void user_sql_drop_asides(struct user_sql_run *run)
 static void run_begin(struct user_sql *sql, struct user_sql_run *run)
 {
     outbox_clear(run->outbox);
+    rows_begin(&run->outbox->rows, &sql->shape);
     forget_asides(run);
     for (size_t i = run->first; i < run->limit; i++) {
         if (run->records->items[i].place != RECORD_GIVEN_UP) {

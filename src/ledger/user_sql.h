@@ -4,7 +4,8 @@
  *     user_sql_open → (ledger_begin → user_sql_run → … → ledger_commit)… → user_sql_close
  *
  * The statements see three tables that are none: they read `batch`, and insert into `output` and
- * `set_aside`. oncesink-sql(7) has the rules. Main thread. */
+ * `set_aside`. They may also insert into tables of a database, as db.TABLE. oncesink-sql(7) has the
+ * rules. Main thread. */
 #ifndef USER_SQL_H
 #define USER_SQL_H
 
@@ -30,7 +31,15 @@ MUST_CHECK bool user_sql_open(struct ledger *ledger, const struct user_sql_text 
 struct user_sql_target {
     const char *table;
     const char *topic; /* an input: only its records; NULL = all */
+    /* Of a table of the database, whose name is that of user_sql_database_name: as in a CREATE
+     * TABLE of SQLite, with the types TEXT, BLOB, and ANY for JSON. NULL = it is a table of the
+     * ledger. */
+    const char *columns;
 };
+
+/* As PostgreSQL reads it, and as struct rows_table has it; the caller frees it. `schema` may be
+ * NULL. */
+char *user_sql_database_name(const char *schema, const char *table);
 
 /* The SQL that writes the records into the targets: `text`, which must have CREATE statements only,
  * and behind it what the tables' definitions lead to. These are in the text or in the ledger's file
@@ -45,6 +54,12 @@ const char *user_sql_source(const struct user_sql *sql);
 
 /* A statement inserts into `output`. */
 bool user_sql_sends(const struct user_sql *sql);
+
+/* The tables of the database that statements insert into, without rows. */
+const struct rows *user_sql_shape(const struct user_sql *sql);
+
+/* They fill nothing but these, and error topics. */
+bool user_sql_is_for_database(const struct user_sql *sql);
 
 /* Before ledger_close. Accepts NULL. */
 void user_sql_close(struct user_sql *sql);
@@ -82,7 +97,7 @@ struct user_sql_run {
     size_t aside_count;
     size_t forced;
 
-    struct outbox *outbox; /* gets the output records */
+    struct outbox *outbox; /* gets the output records, and the rows for the database */
     int64_t rows_changed;  /* in the user's tables */
     size_t last; /* the record that a statement read last: if it failed, mostly the cause */
 };
@@ -103,7 +118,7 @@ void user_sql_drop_asides(struct user_sql_run *run);
  * to `until` have no fields of their names? *complaint_out says so, and is the caller's to free;
  * NULL = no. */
 MUST_CHECK bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run,
-                                    size_t from, size_t until, const char *table,
+                                    size_t from, size_t until, const struct user_sql_target *target,
                                     char **complaint_out, struct err *err);
 
 /* The names of the fields that the record's value has, in a text that the caller frees. */

@@ -6,8 +6,10 @@
  *                       DELETE                   the rows of records without a value
  *                       INSERT                   the others
  *
- * Types and NOT NULL are checked beforehand. A record that breaks a CHECK or another UNIQUE makes
- * the INSERT fail, and the record is looked for then (parts/sql/bad_records.c). */
+ * A table of the database gets each record as a row that says whether it deletes. PostgreSQL judges
+ * its types and constraints. In the ledger, types and NOT NULL are checked beforehand. A record
+ * that breaks a CHECK or another UNIQUE makes the INSERT fail, and the record is looked for then
+ * (parts/sql/bad_records.c). */
 #include "ledger/user_sql_internal.h"
 
 #include "base/log.h"
@@ -54,6 +56,7 @@ struct table {
     size_t keys;                           /* columns that the record's key tells */
     bool has_key_fields, has_value_fields; /* columns that are JSON fields */
     bool needs_value;                      /* one of the latter is NOT NULL */
+    bool is_in_database;
     struct table_facts facts;
 };
 
@@ -100,6 +103,7 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
 {
     enum { NAME, PART, TYPE, NOT_NULL, DEFAULT, STRICT, IN_KEY, KEYS, PATH };
     const char *of;
+    bool stays_json;
 
     *column = (struct column){
         .name = ledger_text(row, NAME),
@@ -109,7 +113,7 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
         .in_key = sqlite3_column_int(row, IN_KEY) != 0,
     };
     of = column->in_key ? "key" : "value";
-    if (column->in_key) {
+    if (column->in_key || table->is_in_database) {
         column->fallback = NULL;
     }
     column->is_required =
@@ -120,12 +124,17 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
         column->part = of;
     }
     column->is_field = column->part == NULL;
-    column->source = !column->is_field ? sqlite3_mprintf("%s", column->part)
-                     : name_is_plain(column->name)
-                         ? sqlite3_mprintf("%s ->> '%q'", of, column->name)
-                         : sqlite3_mprintf("%s ->> %Q", of, ledger_text(row, PATH));
+    stays_json = table->is_in_database && column->is_field && strcmp(column->type, "ANY") == 0;
+    column->source =
+        !column->is_field
+            ? sqlite3_mprintf("%s", column->part)
+            : sqlite3_mprintf("%s %s %Q", of, stays_json ? "->" : "->>",
+                              name_is_plain(column->name) ? column->name : ledger_text(row, PATH));
     column->source =
         table_source(&table->facts, column->name, column->type, column->is_field, column->source);
+    if (stays_json) {
+        column->source = sqlite3_mprintf("nullif(%z, 'null')", column->source);
+    }
 }
 
 /* Only key and value can lack something. */
@@ -177,7 +186,7 @@ static void add_column(struct table *table, sqlite3_stmt *row)
     char *value;
 
     read_column(table, row, &column);
-    name = quoted(column.name);
+    name = table->is_in_database ? sqlite3_mprintf("\"%w\"", column.name) : quoted(column.name);
     value = column_value(&column);
     piece_add(table->pieces[NAMES], name);
     piece_add(table->pieces[VALUES], value);
@@ -384,15 +393,34 @@ static bool find_elsewhere(struct ledger *ledger, const struct user_sql_text *te
     return ok;
 }
 
+static bool add_database_target(sqlite3_str *sql, const struct user_sql_target *target,
+                                const char *where, struct err *err)
+{
+    struct table table = {.is_in_database = true};
+    char *definition = sqlite3_mprintf("CREATE TABLE t (%s) STRICT", target->columns);
+    bool ok = table_read(&table, NULL, "", "t", definition, err);
+
+    if (ok) {
+        write_set_aside(sql, &table, where);
+        sqlite3_str_appendf(
+            sql, "INSERT INTO db.%s (%s, " ROWS_DELETES ")\nSELECT %s, %s FROM batch_changes%s;\n",
+            target->table, piece_text(&table, NAMES), piece_text(&table, VALUES),
+            table.keys > 0 ? "value IS NULL" : "0", where);
+    }
+    table_deinit(&table);
+    sqlite3_free(definition);
+    return ok || err_wrap(err, "the table %s of the database", target->table);
+}
+
 /* `alone`: no other target may be what the text's tables are for. */
 static bool add_target(sqlite3_str *sql, struct ledger *ledger, const struct user_sql_text *text,
-                       const struct user_sql_target *target, bool alone, struct err *err)
+                       const struct user_sql_target *target, const char *where, bool alone,
+                       struct err *err)
 {
     struct table table = {0};
     struct sql_piece own = {0};
     char *definition = NULL;
     char *other = NULL;
-    char *where = sqlite3_mprintf(target->topic == NULL ? "" : " WHERE topic = %Q", target->topic);
     bool ok = find_in_text(text, target->table, &own, &other, err);
 
     if (ok && own.at != NULL) {
@@ -408,7 +436,6 @@ static bool add_target(sqlite3_str *sql, struct ledger *ledger, const struct use
     table_deinit(&table);
     free(other);
     sqlite3_free(definition);
-    sqlite3_free(where);
     return ok;
 }
 
@@ -438,7 +465,14 @@ bool user_sql_fill(struct ledger *ledger, const struct user_sql_text *text,
                         : text->text[0] != '\0' ? "\n"
                                                 : "");
     for (size_t i = 0; ok && i < count; i++) {
-        ok = add_target(sql, ledger, text, &targets[i], count == 1, err);
+        const struct user_sql_target *target = &targets[i];
+        char *where =
+            sqlite3_mprintf(target->topic == NULL ? "" : " WHERE topic = %Q", target->topic);
+
+        ok = target->columns != NULL
+                 ? add_database_target(sql, target, where, err)
+                 : add_target(sql, ledger, text, target, where, count == 1, err);
+        sqlite3_free(where);
     }
     whole = sqlite3_str_finish(sql);
     assert(whole != NULL); /* there is memory */

@@ -22,8 +22,10 @@ struct user_sql {
     struct ledger *ledger;
     char *file;
     char *text;
-    const char *settings;              /* their path, for commands in messages; may be NULL */
-    size_t made_from;                  /* in the text: the rest isn't the file's */
+    char *compiled;       /* the same for SQLite (user_sql_database.c) */
+    struct rows shape;    /* the tables of the database that it inserts into, without rows */
+    const char *settings; /* their path, for commands in messages; may be NULL */
+    size_t made_from;     /* in the text: the rest isn't the file's */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
 
@@ -76,6 +78,20 @@ char *user_sql_row_text(const struct bytes *bytes);
 
 /* A field of the envelopes that `batch_changes` takes off. */
 bool user_sql_is_envelope_name(const char *name, size_t size);
+
+/* ---- user_sql_database.c ---- */
+
+/* Fills `compiled` and `shape`, and adds a table for each INSERT INTO db.TABLE. */
+MUST_CHECK bool user_sql_database_add(struct user_sql *sql, struct err *err);
+
+/* It is one of these. */
+bool user_sql_is_stand_in(const struct user_sql *sql, const char *table);
+
+/* Where a piece of the text begins for SQLite. */
+static inline const char *user_sql_compiled(const struct user_sql *sql, struct sql_piece piece)
+{
+    return sql->compiled + (piece.at - sql->text);
+}
 
 /* ---- table_sql.c ---- */
 

@@ -42,7 +42,8 @@ static const char *settings_of(const struct user_sql *sql)
 
 static bool create_execute(struct user_sql *sql, struct sql_piece statement, struct err *err)
 {
-    char *text = mem_print("%.*s", (int)(statement.end - statement.at), statement.at);
+    char *text =
+        mem_print("%.*s", (int)(statement.end - statement.at), user_sql_compiled(sql, statement));
     bool ok;
 
     sql->refusal[0] = '\0';

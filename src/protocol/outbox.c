@@ -21,6 +21,7 @@ enum { ROOM_FIRST = 65536 };
 void outbox_clear(struct outbox *outbox)
 {
     arena_free(&outbox->bytes);
+    rows_deinit(&outbox->rows);
     outbox->count = 0;
 }
 
@@ -95,7 +96,7 @@ void outbox_add(struct outbox *outbox, const struct outbox_record *record)
 
 size_t outbox_size(const struct outbox *outbox)
 {
-    return outbox->bytes.taken + outbox->count * sizeof(*outbox->items);
+    return outbox->bytes.taken + outbox->count * sizeof(*outbox->items) + rows_size(&outbox->rows);
 }
 
 /* ---- writing ---- */

@@ -11,6 +11,7 @@
 
 #include "protocol/outputs.h"
 #include "protocol/records.h"
+#include "protocol/rows.h"
 
 /* Parts of an output record that are those of its input record. */
 enum { OUTBOX_KEY = 1, OUTBOX_VALUE = 2, OUTBOX_HEADERS = 4, OUTBOX_PARTS = 7 };
@@ -41,11 +42,12 @@ struct outbox {
     size_t last_topic;  /* that outbox_topic gave; most records go where the one before went */
     size_t lost;        /* how many records are lost */
     struct arena bytes; /* of the items, without the parts that are the same */
+    struct rows rows;   /* for the database; they have a blob of their own */
 };
 
 void outbox_deinit(struct outbox *outbox);
 
-/* Forgets the records, and keeps the topics. */
+/* Forgets records and rows, and keeps the topics. */
 void outbox_clear(struct outbox *outbox);
 
 /* Index of the topic, which is added if it isn't there. */
@@ -58,7 +60,7 @@ bool outbox_topic_is_last(const struct outbox *outbox, const char *topic);
  * outbox. */
 void outbox_add(struct outbox *outbox, const struct outbox_record *record);
 
-/* How much memory its records take, without the parts that are the same. */
+/* How much memory its records and rows take, without the parts that are the same. */
 size_t outbox_size(const struct outbox *outbox);
 
 /* The blob for the ledger, the caller's to free. `batch` has the ranges. `whole`: per input topic

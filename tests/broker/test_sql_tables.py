@@ -1,83 +1,14 @@
 """A job without SQL of the user's fills tables (output.table), makes its topics (output.create.topics), and runs
 its SQL once when nothing comes (pipeline.idle.ms)."""
 
-import base64
 import contextlib
-import json
-import pathlib
 import sqlite3
 import time
 
 import pytest
 
 from job import MODES
-from service import SLOWNESS, Service
-
-
-def encoded(value):
-    text = value if isinstance(value, str) or value is None else json.dumps(value)
-    return None if text is None else base64.b64encode(text.encode()).decode()
-
-
-def decoded(value):
-    return None if value is None else base64.b64decode(value).decode()
-
-
-class Case:
-    """A service with SQL, and its input topics."""
-
-    def __init__(self, topics, folder, name, inputs, sql=None, **settings):
-        self.topics, self.name = topics, name
-        self.inputs = {f"{name}-{topic}": partitions for topic, partitions in inputs.items()}
-        topics("create_topics", topics={topic: {"partitions": partitions}
-                                        for topic, partitions in self.inputs.items()})
-        folder = pathlib.Path(folder) / name
-        folder.mkdir()
-        if sql:
-            (folder / "pipeline.sql").write_text(sql.replace("NAME", name))
-            settings["pipeline.sql"] = "pipeline.sql"
-        self.service = Service(folder, {
-            "job.name": name, "bootstrap.servers": topics.bootstrap, "input.topics": ",".join(self.inputs),
-            "output.topic": f"{name}-out", "error.topic": f"{name}-error", "batch.interval.ms": 100,
-            **settings})
-
-    def feed(self, *records, topic="in", partition=0):
-        """(KEY, VALUE): texts, None, or what becomes JSON."""
-        self.topics("produce", records=[{"topic": f"{self.name}-{topic}", "partition": partition,
-                                         "key": encoded(key), "value": encoded(value)} for key, value in records])
-
-    def read(self, topic):
-        """[(KEY, VALUE)], as a reader of committed records sees it."""
-        topic = f"{self.name}-{topic}"
-        ends = self.topics("ends", topics=[topic])[topic]
-        records = self.topics("fetch", isolation="read_committed",
-                              to={topic: {number: each["high"] for number, each in ends.items()}})["records"]
-        return [(decoded(record["key"]), decoded(record["value"])) for record in records]
-
-    def rows(self, query):
-        return [tuple(row) for row in self.service.rows(query)]
-
-    def until_end(self, code=0):
-        assert self.service.run("--until-end") == code, self.service.log_tail()
-
-    def await_rows(self, query, expected, timeout_s=120):
-        deadline = time.monotonic() + timeout_s * SLOWNESS
-        while self.rows(query) != expected:
-            assert self.service.running() and time.monotonic() < deadline, (
-                f"{self.rows(query)}\n{self.service.log_tail()}")
-            time.sleep(0.05)
-
-
-@pytest.fixture
-def new_case(topics, tmp_path, name):
-    cases = []
-
-    def make(inputs, **how):
-        cases.append(Case(topics, tmp_path, f"{name}-{len(cases)}", inputs, **how))
-        return cases[-1]
-    yield make
-    for case in cases:
-        case.service.close()
+from service import SLOWNESS
 
 
 # ---- output.table ----

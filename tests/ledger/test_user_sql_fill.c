@@ -394,7 +394,8 @@ static void a_missing_field_gets_the_default(void **state)
 
 static void each_topic_may_have_a_table(void **state)
 {
-    static const struct user_sql_target TARGETS[] = {{"orders", "orders"}, {"refunds", "refunds"}};
+    static const struct user_sql_target TARGETS[] = {{"orders", "orders", NULL},
+                                                     {"refunds", "refunds", NULL}};
     static const struct sql_input INPUTS[] = {ORDER("1", "{\"a\":1}"), REFUND("1", "{\"a\":2}"),
                                               ORDER("2", "x"), REFUND("2", "x")};
     char *whole = made(ledger, "CREATE TABLE refunds (id INT PRIMARY KEY, a)", TARGETS, 2);

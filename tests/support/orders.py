@@ -1,6 +1,7 @@
 """The orders of peer/Orders.java once more: what the tables must hold after any of them, and a job over them."""
 
 import collections
+import json
 import pathlib
 import time
 
@@ -98,12 +99,14 @@ class OrdersJob:
                 return result
             time.sleep(0.2)
 
-    def assert_complete(self, count):
-        """Topics and tables hold exactly what the first `count` orders give."""
+    def assert_complete(self, count, refused=()):
+        """Topics and tables hold exactly what the first `count` orders give. `refused`: the ids of those whose rows a
+        database refuses."""
         good = count - sum(map(is_bad, range(count)))
         bad = 0 if self.behind else count - good
         result = self.check(count)
+        assert sorted(json.loads(row)["is"]["id"] for row in result.pop("rows", [])) == sorted(refused)
         assert result == {"output": good, "error": bad, "doubled": 0, "missing": 0, "wrong": 0}, (
             f"{result}\n{self.service.log_tail()}")
         assert dict(map(tuple, self.service.rows("SELECT shop, cents FROM revenue"))) == revenue(count)
-        assert self.service.one("SELECT count(*) FROM set_aside_records")[0] == bad
+        assert self.service.one("SELECT count(*) FROM set_aside_records")[0] == bad + len(refused)

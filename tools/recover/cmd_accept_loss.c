@@ -10,12 +10,16 @@
  * An output has lost records that Kafka had acknowledged: the output's place moves back to where
  * the log was cut, and the topic's id becomes that of today. If a batch is in doubt, the next start
  * reads the output back from there, and sends what isn't there of that batch. What the batch's last
- * checkpoint had accounted for is lost, too. */
+ * checkpoint had accounted for is lost, too.
+ *
+ * The database lacks batches: its last one counts as the last that was written (D3). */
 #include "recover/losses.h"
 #include "recover/moved_inputs.h"
 
+#include "ledger/ledger_database.h"
 #include "ledger/ledger_repair.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 static const struct command_line_usage USAGE = {
@@ -23,7 +27,8 @@ static const struct command_line_usage USAGE = {
         "Lets the job go on after Kafka has deleted input records before the job read them. Or "
         "after an output has lost records that Kafka had acknowledged: its log was cut by an "
         "unclean leader election, or its topic was deleted and created again; replay sends those "
-        "again. The next loss stops the job again. CONF is the service's settings file. The "
+        "again. Or after a database has lost batches. The next loss stops the job again. CONF is "
+        "the service's settings file. The "
         "service must not run.\v"
         "Without --yes nothing is changed. Exit: 0 shown, or done; 75 the service runs, or no "
         "broker answers; 77 an output isn't there; 65, 78 ledger or settings can't be used.",
@@ -89,13 +94,34 @@ static bool find_inputs(struct survey *survey, struct err *err)
     return true;
 }
 
+/* ---- the database ---- */
+
+static bool find_batches(struct survey *survey, struct err *err)
+{
+    const struct database_place *database = &survey->database;
+
+    if (!survey_ask_database(survey, false, err)) {
+        return false;
+    }
+    if (database->verdict == ROWS_BEHIND) {
+        answer_add(&survey->answer,
+                   "The database %s lacks the rows of the batches %" PRId64 " to %" PRId64
+                   ". The job goes on without them.",
+                   postgres_name(survey->postgres), database->found.place.batch + 1,
+                   database->written.batch);
+    }
+    return true;
+}
+
 /* ---- the command ---- */
 
 static bool put_losses(const struct survey *survey, const struct losses *of_outputs,
                        struct err *err)
 {
     const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
-    bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err);
+    bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
+              (survey->database.verdict != ROWS_BEHIND ||
+               ledger_database_put(survey->ledger, &survey->database.found.place, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_place *place = &inputs->items[i];
@@ -110,7 +136,8 @@ bool run_accept_loss(struct survey *survey, struct err *err)
 {
     struct losses losses = {0};
     bool ok = losses_find(survey, &losses, "The job goes on without these records.", err) &&
-              find_inputs(survey, err) && (!survey->line.yes || put_losses(survey, &losses, err));
+              find_inputs(survey, err) && find_batches(survey, err) &&
+              (!survey->line.yes || put_losses(survey, &losses, err));
 
     free(losses.items);
     if (ok) {

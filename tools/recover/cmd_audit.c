@@ -19,7 +19,8 @@ static const struct command_line_usage USAGE = {
     .doc = "Reads the outputs back, and proves by the records' headers that each settled batch is "
            "there exactly once. FILE is the job's settings. The service may run.\v"
            "Names the first record that is missing, there twice, or in the wrong place. Batches of "
-           "which outputs have deleted records can't be told.\n\n"
+           "which outputs have deleted records can't be told. A database must have the last batch "
+           "that went there.\n\n"
            "Exit: 0 all is there; 2 something differs; 75 no broker answers; 77 nothing can be "
            "told; 64, 65, 78 command line, ledger or settings can't be used.",
     .takes = TAKES_BATCHES,
@@ -288,7 +289,8 @@ struct result {
     int64_t there, records; /* batches that are there, and their records */
     int64_t untold, last_untold;
     int64_t different, first_different;
-    char *difference; /* owned; NULL = none */
+    char *difference;       /* owned; NULL = none */
+    int64_t database_batch; /* −1 = the job has no database, or that differs */
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
@@ -354,6 +356,24 @@ static bool judge_batches(struct survey *survey, const struct audit *audit, stru
     return find_missing(survey, result->first_different, &result->difference, err);
 }
 
+/* Each batch is there with the job's row or not at all. So the last one stands for all before it;
+ * what others have done to the rows since isn't looked at. */
+static bool judge_database(struct survey *survey, struct result *result, struct err *err)
+{
+    struct err why;
+
+    if (!survey_ask_database(survey, true, err) || !survey_ask_sql(survey, err)) {
+        return false;
+    }
+    if (survey_check_database(survey, &why)) {
+        result->database_batch = survey->postgres != NULL ? survey->database.found.place.batch : -1;
+    } else if (result->different++ == 0) {
+        result->first_different = survey->database.found.place.batch + 1;
+        result->difference = mem_text(why.text);
+    }
+    return true;
+}
+
 /* ---- the answer ---- */
 
 static void print_result(const struct audit *audit, const struct result *result)
@@ -378,6 +398,10 @@ static void print_result(const struct audit *audit, const struct result *result)
         printf("%s differ, the first is batch %" PRId64 "\n",
                command_line_number(result->different, number), result->first_different);
     }
+    if (result->database_batch >= 0) {
+        printf("the database has the rows up to batch %" PRId64 ", as the ledger says\n",
+               result->database_batch);
+    }
     if (result->untold > 0) {
         printf("%s can't be told, the last is batch %" PRId64
                ": outputs don't have all their records any more, or the records have no headers\n",
@@ -401,14 +425,18 @@ static void print_json_result(const struct audit *audit, const struct result *re
     } else {
         command_line_print_json_text(stdout, result->difference);
     }
+    if (result->database_batch >= 0) {
+        printf(",\"database_batch\":%" PRId64, result->database_batch);
+    }
     puts("}");
 }
 
 static bool audit_outputs(struct survey *survey, struct err *err)
 {
     struct audit audit = {0};
-    struct result result = {0};
-    bool ok = find_batches(survey, &audit, err) && judge_batches(survey, &audit, &result, err);
+    struct result result = {.database_batch = -1};
+    bool ok = find_batches(survey, &audit, err) && judge_batches(survey, &audit, &result, err) &&
+              judge_database(survey, &result, err);
 
     survey->is_told = true;
     if (ok) {

@@ -201,7 +201,9 @@ static bool rebuild_file(struct survey *survey, struct err *err)
 /* Opens the ledger, or makes it anew. If there is none, survey->ledger stays NULL. */
 static bool mend_file(struct mending *it, struct err *err)
 {
-    static const struct mend_step REBUILD = {.run = rebuild_file};
+    static const struct mend_step REBUILD = {
+        .run = rebuild_file,
+        .choices = {{.effect = "to make the ledger anew", .command = "rebuild", .options = ""}}};
     struct survey *survey = it->survey;
     int64_t faults = 0;
 

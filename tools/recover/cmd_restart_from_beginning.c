@@ -14,6 +14,7 @@
 
 #include "core/topics_inputs.h"
 #include "ledger/filled_tables.h"
+#include "ledger/ledger_database.h"
 #include "ledger/ledger_repair.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/sql/pipeline.h"
@@ -161,6 +162,12 @@ static void tell_inputs_and_tables(const struct restarting *it)
                    command_line_number(table->rows, rows),
                    table->has_changed ? ", and is made anew, as its definition has changed" : "");
     }
+    if (it->survey->database.found.place.batch > 0) {
+        answer_add(&it->survey->answer,
+                   "The tables of the database %s keep their rows. One without a primary key gets "
+                   "them a second time, unless you empty it.",
+                   postgres_name(it->survey->postgres));
+    }
 }
 
 /* A lost ledger knew how many records the job had sent: the output topics have as many or more. */
@@ -253,6 +260,7 @@ static bool put_all(const struct restarting *it, struct err *err)
 
     return name_start(survey->ledger, err) && ledger_begin_anew(survey->ledger, err) &&
            put_inputs(survey, err) && put_outputs(survey, err) &&
+           ledger_database_put(survey->ledger, &(struct rows_place){0}, err) &&
            filled_tables_empty(survey->ledger, &it->tables, err) &&
            survey_take_cluster(survey, SIDE_INPUTS, err) &&
            survey_take_cluster(survey, SIDE_OUTPUTS, err) &&
@@ -277,7 +285,9 @@ static bool begin_anew(struct restarting *it, struct err *err)
     struct mark_text mark;
 
     survey_settle(survey);
-    if ((it->is_lost && !make_ledger(survey, err)) ||
+    if ((survey->postgres != NULL &&
+         !postgres_job_delete(survey->postgres, survey->config->job_name, err)) ||
+        (it->is_lost && !make_ledger(survey, err)) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
         !ledger_begin(survey->ledger, err) ||
         !ledger_finish(survey->ledger, put_all(it, err), err)) {
@@ -291,7 +301,8 @@ static bool restart_job(struct survey *survey, struct err *err)
 {
     struct restarting it = {.survey = survey};
     bool ok = survey_refuse_shared(survey, err) && open_ledger(&it, err) &&
-              survey_ask_topics(survey, err) && find_beginnings(&it, err) && find_tables(&it, err);
+              survey_ask_topics(survey, err) && find_beginnings(&it, err) &&
+              find_tables(&it, err) && survey_ask_database(survey, false, err);
 
     if (ok) {
         tell_ledger(&it);

@@ -11,9 +11,14 @@
  *
  * --to-cut is the way out when an unclean leader election has cut an input (I1, the leader epoch).
  * The job goes back to where others have the offsets of records that it has read. The batch in
- * doubt was planned behind them, so it doesn't read the partition any more. */
+ * doubt was planned behind them, so it doesn't read the partition any more.
+ *
+ * A SQL pipeline can go back to a batch if it fills nothing but a database. That is the way out
+ * when the database lacks batches (D3). A staged batch is given up then: the database hasn't got
+ * it. */
 #include "recover/moved_inputs.h"
 
+#include "ledger/ledger_database.h"
 #include "ledger/ledger_repair.h"
 
 #include <inttypes.h>
@@ -25,18 +30,43 @@ static const struct command_line_usage USAGE = {
            "lost its newest records. FILE is the job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job has no such batch "
            "or input; 75 the service runs, or no broker answers; 77 a batch must be finished "
-           "first, or the job has a SQL pipeline; 65, 78 ledger or settings can't be used.",
+           "first, or the job has a SQL pipeline that fills more than a database; 65, 78 ledger or "
+           "settings can't be used.",
     .takes = TAKES_YES | TAKES_TARGET,
 };
 
 /* ---- what may be rewound ---- */
 
-static bool check_job(const struct survey *survey, struct err *err)
+/* The database gets again all batches that it lacks. */
+static bool refills_database(const struct survey *survey)
 {
-    if (!survey_refuse_shared(survey, err)) {
+    const struct database_place *database = &survey->database;
+
+    return database->is_alone && database->verdict == ROWS_BEHIND &&
+           survey->line.to_batch <= database->found.place.batch + 1;
+}
+
+static bool check_job(struct survey *survey, struct err *err)
+{
+    bool is_to_batch = survey->line.to_batch != INT64_MAX;
+
+    if (!survey_refuse_shared(survey, err) ||
+        (is_to_batch &&
+         (!survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err)))) {
         return false;
     }
-    if (survey->is_sql && !survey->line.to_cut) {
+    if (refills_database(survey)) {
+        return true;
+    }
+    if (is_to_batch && survey->database.is_alone) {
+        if (!survey_check_database(survey, err)) {
+            return false;
+        }
+    } else if (survey->config->database != NULL && survey->config->output_table != NULL &&
+               !survey->line.to_cut) {
+        return err_set(err, ERR_DECISION, 0,
+                       "a job that fills a database can only go back to a batch: use --to-batch");
+    } else if (survey->is_sql && !survey->line.to_cut) {
         return err_set(
             err, ERR_DECISION, 0,
             "the tables of a SQL pipeline have counted these records, and can't go back. To begin "
@@ -100,6 +130,14 @@ static bool choose_targets(struct survey *survey, struct err *err)
     if (line->to_cut) {
         return moved_inputs_find_cut(survey, err);
     }
+    if (survey->database.is_alone && !survey_tell_retried(survey, line->to_batch - 1, err)) {
+        return false;
+    }
+    /* An earlier rewind may have taken back the batches that the ledger has behind that one. */
+    if (refills_database(survey) && line->to_batch > 1 &&
+        line->to_batch == survey->database.found.place.batch + 1) {
+        return survey_follow_database(survey, err);
+    }
     survey->time_ms = line->to_time_ms;
     if (line->to_time_ms >= 0 && !survey_ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, err)) {
         return false;
@@ -154,13 +192,38 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
 
 /* ---- doing it ---- */
 
+/* It counts as one more batch that the database lacks. */
+static bool give_up_batch(struct survey *survey, struct err *err)
+{
+    const struct ledger_settlement settlement = {.batch = survey->batch.number,
+                                                 .ended_ms = survey->batch.started_ms,
+                                                 .settled_wall_ms = survey_wall_ms(),
+                                                 .records = survey->batch.sql.records,
+                                                 .recovered = true,
+                                                 .was_staged = true};
+    bool ok = ledger_begin(survey->ledger, err) && ledger_settle(survey->ledger, &settlement, err);
+
+    batch_deinit(&survey->batch);
+    survey->in_doubt = false;
+    return ledger_finish(survey->ledger, ok, err);
+}
+
 /* The batch in doubt was planned with offsets that the partition had before it was cut. */
 static bool put_targets(struct survey *survey, struct err *err)
 {
-    const struct mark_text mark = survey_mark(survey);
-    bool ok = survey_write_marks(survey, &mark, err) && ledger_begin(survey->ledger, err) &&
-              moved_inputs_put(survey, err) && survey_note_answer(survey, err);
+    bool has_database = survey->database.is_alone && !survey->line.to_cut;
+    struct mark_text mark;
+    bool ok;
 
+    if (survey->batch.is_staged && !give_up_batch(survey, err)) {
+        return false;
+    }
+    mark = survey_mark(survey);
+    ok = survey_write_marks(survey, &mark, err) && ledger_begin(survey->ledger, err) &&
+         moved_inputs_put(survey, err) && survey_note_answer(survey, err) &&
+         (!has_database ||
+          (ledger_database_put(survey->ledger, &survey->database.found.place, err) &&
+           ledger_database_go_back(survey->ledger, survey->line.to_batch - 1, err)));
     return ledger_finish(survey->ledger, ok, err);
 }
 
@@ -186,6 +249,10 @@ bool run_rewind(struct survey *survey, struct err *err)
                    ? "The records there are others than those that the job had read."
                    : "Up to %s records are sent again. What is in the outputs stays.",
                command_line_number(offsets, number));
+    if (inputs->count > 0 && survey->database.is_alone &&
+        survey->line.to_batch <= survey->database.found.place.batch) {
+        answer_add(&survey->answer, "A table without a primary key gets rows a second time.");
+    }
     survey->must_decide = true;
     return true;
 }

@@ -69,6 +69,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
+    postgres_free(survey.postgres);
     output_reader_free(survey.reader);
     forget_topics(&survey);
     client_free_admins(survey.admin);

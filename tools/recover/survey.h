@@ -4,6 +4,7 @@
  *
  *     survey_run          the settings, and clients for both sides, which ask nothing yet
  *     survey_open_ledger  the ledger as its owner, with the batch in doubt
+ *     survey_ask_database which batch output.database has
  *     survey_ask_topics   a place for each partition that the ledger or the settings name
  *     survey_keep         only the places that the command is about; the calls below ask for these
  *     survey_ask_log      where their logs begin, end, or were at a time
@@ -20,6 +21,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
+#include "parts/database/database_place.h"
 #include "protocol/provenance.h"
 #include "recover/command_line.h"
 
@@ -67,6 +69,9 @@ struct survey {
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
 
+    struct postgres *postgres;      /* NULL = not asked, or the job has no database */
+    struct database_place database; /* without one, it is ROWS_LEVEL */
+
     struct survey_places places[SIDES];
     struct output_reader *reader;
     enum client_purpose reader_purpose;
@@ -106,6 +111,25 @@ int64_t survey_wall_ms(void);
 
 /* The range in which the batch in doubt reads the partition; NULL = it doesn't. */
 const struct range *survey_range(const struct survey *survey, const char *topic, int32_t partition);
+
+/* ---- the database ---- */
+
+/* Does nothing without the setting. `beside`: the service may run. Without a ledger, only what the
+ * database has is filled. */
+MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct err *err);
+
+/* Sets database.is_alone, by today's SQL. */
+MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
+
+/* Warns of what going back behind that batch doesn't bring again. */
+MUST_CHECK bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err *err);
+
+/* ERR_DECISION: the service would refuse it, with these words. */
+MUST_CHECK bool survey_check_database(const struct survey *survey, struct err *err);
+
+/* Sets `to` of each input to where it went on after the database's last batch. ERR_DECISION: that
+ * was another topic. */
+MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 
 /* ---- topics and clusters ---- */
 

@@ -126,15 +126,21 @@ static bool set_aside_steps(void *arg, struct err *err)
     return ok;
 }
 
+/* The ledger has the error partition's place. */
+static void note_reached(struct delivery *delivery, struct output *output)
+{
+    output->stored = output->reached ? output->stored : output->place;
+    output->reached = true;
+    delivered_widen(&delivery->active->delivered, delivery->topics->outputs.count);
+}
+
 /* The ledger has it: the batch learns of it. */
 static void note(const struct refused *refused)
 {
     struct delivery *delivery = refused->delivery;
     struct output *output = &delivery->topics->outputs.items[refused->output];
 
-    output->stored = output->reached ? output->stored : output->place;
-    output->reached = true;
-    delivered_widen(&delivery->active->delivered, delivery->topics->outputs.count);
+    note_reached(delivery, output);
     batch_add_set_aside(&delivery->active->plan, refused->range, refused->message->offset,
                         output->topic, output->partition);
     active_batch_progressed(delivery->active);
@@ -281,4 +287,33 @@ bool aside_put_unsent(struct delivery *delivery, struct err *err)
 void aside_note_taken(struct delivery *delivery)
 {
     refusal_clock_note(&delivery->copying.clock, &delivery->copying.refusal, false, wait_now_ms());
+}
+
+/* ---- rows of a staged batch ---- */
+
+static bool store_error_place(void *arg, struct err *err)
+{
+    const struct refused *refused = arg;
+    const struct topics *topics = refused->delivery->topics;
+
+    return topics_outputs_store_one(topics, &topics->outputs.items[refused->output], err);
+}
+
+bool aside_reach(struct delivery *delivery, const char *error_topic, int32_t input_partition,
+                 size_t *output_out, struct err *err)
+{
+    struct refused refused = {.delivery = delivery};
+    struct output *output;
+
+    if (!error_place(delivery, error_topic, input_partition, &refused.output, err)) {
+        return false;
+    }
+    output = &delivery->topics->outputs.items[refused.output];
+    if (!output->reached && output->place != output->stored &&
+        !runtime_transaction(delivery->runtime, store_error_place, &refused, err)) {
+        return false;
+    }
+    note_reached(delivery, output);
+    *output_out = refused.output;
+    return true;
 }

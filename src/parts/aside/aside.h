@@ -29,6 +29,12 @@ MUST_CHECK bool aside_put_unsent(struct delivery *delivery, struct err *err);
 MUST_CHECK bool aside_put(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_broker,
                           struct err *err);
 
+/* For what is set aside of a staged batch: the partition of the error topic that belongs to that
+ * input partition. When this returns true, the ledger has its place, and the batch may send to
+ * it. */
+MUST_CHECK bool aside_reach(struct delivery *delivery, const char *error_topic,
+                            int32_t input_partition, size_t *output_out, struct err *err);
+
 /* A broker has taken it, though the settings spoke against it. */
 void aside_note_taken(struct delivery *delivery);
 

@@ -33,7 +33,8 @@ bool changed_note_settings(struct job *job, bool ready, struct err *err)
         settings[count++] = (struct ledger_setting){
             .name = row->name, .value = config_row_shown(runtime->config, row)};
     }
-    if (job->sql != NULL) { /* the file may have the same name and another text */
+    /* The file may have the same name and another text. A table of a database tells of itself. */
+    if (job->sql != NULL && (job->database == NULL || runtime->config->output_table == NULL)) {
         char hash[PROVENANCE_JOB_SIZE];
 
         provenance_job(user_sql_source(job->sql), hash);

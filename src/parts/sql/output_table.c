@@ -2,10 +2,54 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+/* Stand for those of a table of the database that wasn't asked yet. No batch is staged with
+ * them. */
+#define UNKNOWN_COLUMNS "kafka_key TEXT, kafka_value TEXT"
+
+/* In the database, a dot in the setting itself stands behind a schema. One in a topic's name
+ * doesn't. */
+static char *target_name_in_database(const char *pattern, const char *topic)
+{
+    const char *dot = strchr(pattern, '.');
+    char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
+    char *schema = config_topic_name(before, topic);
+    char *table = config_topic_name(dot == NULL ? pattern : dot + 1, topic);
+    char *name = user_sql_database_name(dot == NULL ? NULL : schema, table);
+
+    free(before);
+    free(schema);
+    free(table);
+    return name;
+}
+
+/* The table of that input topic. */
+static bool target_init(struct user_sql_target *target, const struct config *config,
+                        struct ledger *ledger, const char *topic, struct err *err)
+{
+    char *columns = NULL;
+    bool ok;
+
+    if (config->database == NULL) {
+        target->table = config_topic_name(config->output_table, topic);
+        return true;
+    }
+    target->table = target_name_in_database(config->output_table, topic);
+    ok = database_columns_load(ledger, target->table, &columns, err);
+    target->columns = columns != NULL ? columns : mem_text(UNKNOWN_COLUMNS);
+    return ok;
+}
+
+static void target_deinit(struct user_sql_target *target)
+{
+    free((char *)(uintptr_t)target->table);
+    free((char *)(uintptr_t)target->columns);
+}
 
 /* One table for all input topics, or one for each. */
 static bool fill(const struct config *config, struct ledger *ledger,
@@ -14,21 +58,18 @@ static bool fill(const struct config *config, struct ledger *ledger,
     const struct config_list *inputs = &config->input_topics;
     size_t count = strstr(config->output_table, "{topic}") == NULL ? 1 : inputs->count;
     struct user_sql_target *targets = mem_array(count, sizeof(*targets));
-    char **names = mem_array(count, sizeof(*names));
-    bool ok;
+    bool ok = true;
 
-    for (size_t i = 0; i < count; i++) {
-        names[i] = i < inputs->count /* else a pattern has found none yet */
-                       ? config_topic_name(config->output_table, inputs->items[i])
-                       : mem_text(config->output_table);
-        targets[i] = (struct user_sql_target){.table = names[i],
-                                              .topic = count > 1 ? inputs->items[i] : NULL};
+    for (size_t i = 0; ok && i < count; i++) {
+        /* A pattern may have found no topic yet. */
+        ok = target_init(&targets[i], config, ledger, i < inputs->count ? inputs->items[i] : "",
+                         err);
+        targets[i].topic = count > 1 ? inputs->items[i] : NULL;
     }
-    ok = user_sql_fill(ledger, own, targets, count, text_out, err);
+    ok = ok && user_sql_fill(ledger, own, targets, count, text_out, err);
     for (size_t i = 0; i < count; i++) {
-        free(names[i]);
+        target_deinit(&targets[i]);
     }
-    free(names);
     free(targets);
     return ok;
 }
@@ -84,17 +125,18 @@ static bool warn_of_empty_columns(const struct config *config, struct ledger *le
     looks += looks < LOOKS_MAX;
     for (size_t at = 0, end; ok && looks < LOOKS_MAX && at < run->limit; at = end) {
         const struct range *range = &run->batch->ranges[run->records->items[at].range];
-        char *table = config_topic_name(config->output_table,
-                                        run->batch->definition.inputs[range->input].topic);
+        struct user_sql_target target = {0};
 
         end = table_end(config, run, at);
-        ok = user_sql_find_empty(ledger, run, at, end, table, &complaint, err);
+        ok = target_init(&target, config, ledger, run->batch->definition.inputs[range->input].topic,
+                         err) &&
+             user_sql_find_empty(ledger, run, at, end, &target, &complaint, err);
         if (complaint != NULL) {
             log_warning("output.table: %s", complaint);
             looks = LOOKS_MAX;
         }
         free(complaint);
-        free(table);
+        target_deinit(&target);
     }
     return ok;
 }

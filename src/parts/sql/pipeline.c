@@ -70,6 +70,22 @@ char *pipeline_text(const struct config *config, struct ledger *ledger,
     return text;
 }
 
+static bool pipeline_check_database(const struct config *config, const char *file,
+                                    const struct user_sql *sql, struct err *err)
+{
+    const struct rows *shape = user_sql_shape(sql);
+
+    if (shape->table_count > 0 && config->database == NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
+                       shape->tables[0].name);
+    }
+    return shape->table_count > 0 || config->database == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
+                   "(COLUMN, …), or leave the setting out",
+                   file);
+}
+
 bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
                    struct user_sql **sql_out, struct err *err)
 {
@@ -84,6 +100,11 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
                      source.file);
     }
     ok = ok && user_sql_open(ledger, &source, wall_ms, sql_out, err);
+    if (ok && !pipeline_check_database(config, source.file, *sql_out, err)) {
+        user_sql_close(*sql_out);
+        *sql_out = NULL;
+        ok = false;
+    }
     free(text);
     return ok;
 }

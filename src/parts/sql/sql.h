@@ -43,6 +43,9 @@ void sql_plan_next(struct job *job);
 /* Does some work for it. Returns how many ms later there may be more; 0 = there is. */
 int sql_work_ahead(struct job *job);
 
+/* If its SQL has run, that is undone: it runs again when the batch has its turn. */
+void sql_undo_next(struct job *job);
+
 /* Whatever is waited for, others get the ledger's lock after a second. */
 void sql_make_room(struct job *job);
 

@@ -19,6 +19,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "kafka/client.h"
+#include "parts/database/database.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/batch_load.h"
 #include "parts/sql/pipeline.h"
@@ -57,6 +58,7 @@ bool sql_open(struct job *job, struct err *err)
         !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
         return false;
     }
+    job->database = database_new(job);
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);
 }
@@ -215,6 +217,7 @@ bool staging_store(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
     struct batch *batch = &staging->active->plan;
+    struct rows *rows = &staging->active->outbox.rows;
     bool *compacted = list_compacted(staging);
     struct ledger_staging row = {
         .batch = batch->number,
@@ -231,7 +234,9 @@ bool staging_store(struct staging *staging, struct err *err)
     list_inputs(staging);
     row.inputs = staging->inputs;
     row.outbox = outbox;
-    ok = plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
+    row.rows = job->database != NULL ? rows : NULL;
+    ok = (row.rows == NULL || ledger_draw_digits(rows->stamp, STAMP_SIZE, err)) &&
+         plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
          ledger_stage(job->runtime.ledger, &row, err) &&
          (staging->retry == NULL || retry_store(staging, err));
     free(outbox);
@@ -260,7 +265,8 @@ bool staging_run(struct staging *staging, struct err *err)
     }
     sql->run_ms = wait_now_ms() - began_ms;
     sql->set_aside = (int64_t)staging->run.aside_count;
-    sql->rows_changed = staging->run.rows_changed;
+    sql->rows_changed =
+        staging->run.rows_changed + (int64_t)rows_count(&staging->active->outbox.rows);
     return staging_find_outputs(staging, err);
 }
 
@@ -350,7 +356,8 @@ bool sql_stage(struct job *job, struct err *err)
     if (job->staging == NULL) {
         job->staging = staging_new(job, &job->active);
     }
-    if ((!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) ||
+    if ((job->database != NULL && !database_prepare(job->database, err)) ||
+        (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) ||
         !run_until_committed(job->staging, err)) {
         return false;
     }
@@ -365,6 +372,8 @@ void sql_close(struct job *job)
     }
     staging_free(job->staging);
     job->staging = NULL;
+    database_free(job->database);
+    job->database = NULL;
     translator_close(job->translator);
     job->translator = NULL;
     active_batch_deinit(&job->next);

@@ -111,11 +111,17 @@ static void run(struct staging *staging)
     staging->ran_ms = wait_now_ms();
 }
 
+void sql_undo_next(struct job *job)
+{
+    if (is_ahead(job) && ledger_take_open(job->runtime.ledger)) {
+        forget_run(job->staging);
+    }
+}
+
 void sql_make_room(struct job *job)
 {
-    if (is_ahead(job) && wait_now_ms() - job->staging->ran_ms >= OPEN_MS_MAX &&
-        ledger_take_open(job->runtime.ledger)) {
-        forget_run(job->staging);
+    if (is_ahead(job) && wait_now_ms() - job->staging->ran_ms >= OPEN_MS_MAX) {
+        sql_undo_next(job);
     }
 }
 

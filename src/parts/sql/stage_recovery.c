@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/topics_inputs.h"
+#include "ledger/ledger_database.h"
 #include "parts/sql/batch_load.h"
 
 #include <inttypes.h>
@@ -29,10 +30,11 @@ bool sql_load_outbox(struct job *job, struct err *err)
     ok = outbox_unpack(blob, size, &active->plan, &active->outbox) &&
          outbox_find_outputs(&active->outbox, &job->topics.outputs);
     free(blob);
-    return ok || err_set(err, ERR_LEDGER, 0,
-                         "the outbox of batch %" PRId64
-                         " in the ledger is damaged; see oncesink-recover verify",
-                         active->plan.number);
+    return ok ? ledger_database_rows(job->runtime.ledger, &active->outbox.rows, err)
+              : err_set(err, ERR_LEDGER, 0,
+                        "the outbox of batch %" PRId64
+                        " in the ledger is damaged; see oncesink-recover verify",
+                        active->plan.number);
 }
 
 /* The input partition that a range of the batch reads, as the ledger has it. */

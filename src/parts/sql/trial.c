@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "ledger/ledger_scratch.h"
 #include "ledger/record_json.h"
+#include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/pipeline.h"
 #include "parts/sql/translator.h"
@@ -75,6 +76,7 @@ static bool trial_open(struct trial *trial, bool whole, struct err *err)
 
     return ledger_scratch_open(config->ledger_path, config->job_name, whole, &trial->ledger, err) &&
            pipeline_open(config, trial->ledger, 0, &trial->sql, err) &&
+           (!whole || database_columns_learn(config, trial->ledger, &trial->sql, err)) &&
            translator_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL,
                            &trial->translator, err);
 }
@@ -102,6 +104,11 @@ static bool print_text(const struct trial *trial, FILE *out, struct err *err)
     char *rest = text;
     const char *line;
 
+    if (trial->config->database != NULL) {
+        fputs("#| -- With the columns that the last start has found in the database, if there was "
+              "one.\n",
+              out);
+    }
     while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
         fprintf(out, "#| %s\n", line);
     }
@@ -291,6 +298,26 @@ static bool run_once(struct trial *trial, struct err *err)
     return ledger_commit(trial->ledger, err);
 }
 
+/* As they are sent: which of them PostgreSQL takes, and which row of a key is the last, isn't
+ * tried. */
+static void print_database_rows(struct trial *trial)
+{
+    const struct rows *rows = &trial->outbox.rows;
+
+    for (size_t i = 0; i < rows->table_count; i++) {
+        struct bytes *lines = rows_lines(&rows->tables[i]);
+
+        for (size_t row = 0; row < rows->tables[i].count; row++) {
+            char *json = rows_json(&rows->tables[i], lines[row], NULL);
+
+            fprintf(trial->out, "%s\n", json);
+            free(json);
+        }
+        free(lines);
+    }
+    trial->rows_changed += (int64_t)rows_count(rows);
+}
+
 static bool run_batch(struct trial *trial, struct err *err)
 {
     trial->run.limit = trial->records.count;
@@ -316,6 +343,7 @@ static bool run_batch(struct trial *trial, struct err *err)
             return false;
         }
     }
+    print_database_rows(trial);
     trial->read += (int64_t)trial->records.count;
     trial->rows_changed += trial->run.rows_changed;
     return true;

@@ -33,12 +33,16 @@ final class Orders {
     }
 
     static String value(long number) {
+        return value(number, isBad(number));
+    }
+
+    private static String value(long number, boolean bad) {
         String id = String.format("{\"id\":\"o-%010d\"", number);
         String shop = String.format(",\"shop\":\"shop-%03d\"", number % SHOPS);
         String cents = ",\"cents\":" + number * 7919 % 10_000;
         String rest = ",\"currency\":\"EUR\",\"customer\":{\"id\":" + number % 9973
             + ",\"country\":\"DE\"},\"note\":\"leave it with the neighbours, please\"}";
-        if (!isBad(number)) {
+        if (!bad) {
             return id + shop + cents + rest;
         }
         return switch ((int) (number / BAD_EVERY % 4)) {
@@ -53,17 +57,23 @@ final class Orders {
         return text == null ? null : text.getBytes(StandardCharsets.UTF_8);
     }
 
-    /** {"topic": NAME, "partitions": N, "first": I, "count": N} → {"sent": N}. */
+    /**
+     * {"topic": NAME, "partitions": N, "first": I, "count": N} → {"sent": N}. With "keys": N all are
+     * good, and have so many keys, each in one partition.
+     */
     static ObjectNode feed(Peer.Call call) throws Exception {
         String topic = call.text("topic", "");
         int partitions = (int) call.number("partitions", 1);
         long first = call.number("first", 0);
         long count = call.number("count", 0);
+        long keys = call.number("keys", 0);
         try (KafkaProducer<byte[], byte[]> producer =
             Clients.producer(call.bootstrap(), "none", null)) {
             for (long i = first; i < first + count; i++) {
-                producer.send(new ProducerRecord<>(topic, (int) (i % partitions), bytes(key(i)),
-                    bytes(value(i))));
+                long key = keys > 0 ? i * 7919 % keys : i;
+                producer.send(new ProducerRecord<>(topic, (int) (key % partitions),
+                    bytes(keys > 0 ? "order-" + key : key(i)),
+                    bytes(value(i, keys == 0 && isBad(i)))));
             }
             producer.flush();
         }
@@ -88,7 +98,8 @@ final class Orders {
     /**
      * {"output": NAME, "error": NAME, "count": N, "isolation": ...} → {"output": N, "error": N,
      * "doubled": N, "missing": N, "wrong": N}: are exactly the good ones of the first N orders in the
-     * output, and the bad ones in the error topic, as they were sent?
+     * output, and the bad ones in the error topic, as they were sent? If that also has rows which a
+     * database has refused, "rows" lists their values.
      */
     static ObjectNode check(Peer.Call call) throws Exception {
         String output = call.text("output", "");
@@ -102,9 +113,14 @@ final class Orders {
         Map<TopicPartition, Long> ends = Topics.listed(admin, places, OffsetSpec.latest(),
             isolation.equals("read_committed"));
         Set<String> refused = new HashSet<>();
+        ObjectNode result = Peer.JSON.createObjectNode();
         Reading.range(call.bootstrap(), isolation, Map.of(), ends, record -> {
             String value = record.value() == null ? null
                 : new String(record.value(), StandardCharsets.UTF_8);
+            if (record.topic().equals(error) && record.key() == null) {
+                result.withArray("rows").add(value);
+                return;
+            }
             if (record.topic().equals(error)) {
                 bad[0]++;
                 String key = new String(record.key(), StandardCharsets.UTF_8) + "/" + value + "/"
@@ -122,7 +138,7 @@ final class Orders {
                 && new String(record.key(), StandardCharsets.UTF_8).equals(key(number)));
         });
         long expected = LongStream.range(0, count).filter(i -> !isBad(i)).count();
-        return Peer.JSON.createObjectNode().put("output", good.numbers.cardinality())
+        return result.put("output", good.numbers.cardinality())
             .put("error", bad[0]).put("doubled", good.doubled)
             .put("missing", expected - good.numbers.cardinality())
             .put("wrong", good.wrong + bad[1]);

@@ -1,0 +1,66 @@
+/* What the ledger knows of the database of output.database. ledger_stage stores a batch's rows, and
+ * ledger_settle notes that the database has them. Calls marked [txn] belong between ledger_begin
+ * and ledger_commit. Main thread. */
+#ifndef LEDGER_DATABASE_H
+#define LEDGER_DATABASE_H
+
+#include "ledger/ledger.h"
+#include "protocol/outbox.h"
+
+/* The last settled batch that went there, and the stamp of the staged one; "" = none goes there. */
+MUST_CHECK bool ledger_database_load(struct ledger *ledger, struct rows_place *written_out,
+                                     char staged_out[STAMP_SIZE], struct err *err);
+
+/* [txn] A person has decided that the job goes on from what the database has. */
+MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_place *found,
+                                    struct err *err);
+
+/* [txn] The job reads again what the batches after that one have read. So it meets the records
+ * again that they have set aside, and none of those may be retried. */
+MUST_CHECK bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch,
+                                        struct err *err);
+
+/* The error topics of records that were set aside up to that batch and retried after it, each as "
+ * --record NAME". The caller frees it; NULL = there are none. */
+MUST_CHECK bool ledger_database_retried(struct ledger *ledger, int64_t after_batch, char **text_out,
+                                        struct err *err);
+
+/* [txn] How people shall see it. */
+MUST_CHECK bool ledger_database_name(struct ledger *ledger, const char *name, struct err *err);
+
+/* Adds the staged batch's stamp and rows to zero `rows`. */
+MUST_CHECK bool ledger_database_rows(struct ledger *ledger, struct rows *rows, struct err *err);
+
+/* What the batches after that one, up to the last written one, have read: for a message. The caller
+ * frees it; NULL = the ledger has none of them any more. */
+MUST_CHECK bool ledger_database_offsets(struct ledger *ledger, int64_t after_batch, char **text_out,
+                                        struct err *err);
+
+/* ---- rows that it refuses (D4) ---- */
+
+struct ledger_refused_row {
+    size_t position;   /* among the batch's rows */
+    const char *topic; /* of its record; NULL = unknown */
+    int32_t partition;
+    int64_t offset;
+    char *value; /* of rows_json */
+    char *reason;
+    const char *error_topic; /* must have a place */
+    int32_t error_partition;
+};
+
+/* [txn] These rows of the staged batch are left out. Its outbox gets a record for each, behind the
+ * others. The newest 10,000 of other batches stay. */
+MUST_CHECK bool ledger_database_refuse(struct ledger *ledger, const struct batch *batch,
+                                       const struct ledger_refused_row *rows, size_t count,
+                                       int64_t wall_ms, struct err *err);
+
+/* Sets left_out[position] of each that is. `count`: how many rows the staged batch has. */
+MUST_CHECK bool ledger_database_left_out(struct ledger *ledger, bool *left_out, size_t count,
+                                         struct err *err);
+
+/* The row's record for its error topic. */
+void ledger_database_error_record(const struct ledger_refused_row *row, int64_t wall_ms,
+                                  struct outbox *outbox);
+
+#endif

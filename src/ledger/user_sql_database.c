@@ -1,0 +1,246 @@
+/* The tables of the database, as the user's SQL sees them: INSERT INTO db.orders (id, cents) ….
+ *
+ * SQLite knows nothing of them. Each such INSERT gets a virtual table of its own, with the columns
+ * that it names. SQLite compiles a copy of the text in which that table's name stands in place of
+ * db.orders, filled up with blanks. So each place in the copy is the same place in the text. */
+#include "ledger/user_sql_internal.h"
+
+#include "base/mem.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define STAND_IN "d$" /* and the table's index */
+
+enum { ROW = 2 }; /* in a call of xUpdate the new row's columns begin here */
+
+struct database_table {
+    sqlite3_vtab base;
+    struct user_sql *sql;
+    size_t index; /* into the rows' tables */
+};
+
+bool user_sql_is_stand_in(const struct user_sql *sql, const char *table)
+{
+    return sql->shape.table_count > 0 && strncmp(table, STAND_IN, strlen(STAND_IN)) == 0;
+}
+
+/* ---- the virtual table ---- */
+
+static int database_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
+                            sqlite3_vtab **table_out, char **error_out)
+{
+    struct user_sql *sql = arg;
+    enum user_sql_phase phase = sql->phase;
+    size_t index = strtoul(argv[0] + strlen(STAND_IN), NULL, 10);
+    const struct rows_table *shape = &sql->shape.tables[index];
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    int code;
+
+    (void)argc;
+    for (size_t c = 0; c < shape->column_count; c++) {
+        sqlite3_str_appendf(text, "%s\"%w\"", c == 0 ? "CREATE TABLE x (" : ", ",
+                            shape->columns[c]);
+    }
+    sqlite3_str_appendall(text, ")");
+    sql->phase = USER_SQL_OFF; /* SQLite compiles the text, which is ours */
+    code = sqlite3_declare_vtab(db, sqlite3_str_value(text));
+    sql->phase = phase;
+    sqlite3_free(sqlite3_str_finish(text));
+    if (code != SQLITE_OK) {
+        *error_out = sqlite3_mprintf("%s", sqlite3_errmsg(db));
+        return code;
+    }
+    struct database_table *table = mem_zero(sizeof(*table));
+
+    *table = (struct database_table){.sql = sql, .index = index};
+    *table_out = &table->base;
+    return sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS); /* triggers may insert into it, too */
+}
+
+static void database_put_value(struct rows_table *rows, sqlite3_value *value)
+{
+    switch (sqlite3_value_type(value)) {
+    case SQLITE_NULL:
+        rows_put_null(rows);
+        break;
+    case SQLITE_INTEGER:
+        rows_put_integer(rows, sqlite3_value_int64(value));
+        break;
+    case SQLITE_FLOAT:
+        rows_put_real(rows, sqlite3_value_double(value));
+        break;
+    case SQLITE_BLOB:
+        rows_put_blob(rows, user_sql_bytes(value));
+        break;
+    default:
+        rows_put_text(rows, user_sql_bytes(value));
+    }
+}
+
+static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
+{
+    const struct database_table *table = (struct database_table *)base;
+    const struct user_sql_run *run = table->sql->run;
+    const struct input_record *last = table->sql->last;
+    struct rows_table *rows = &run->outbox->rows.tables[table->index];
+    int values = argc - (rows_follow_topic(rows) ? 1 : 0);
+    struct rows_origin origin = {0};
+
+    if (last != NULL) {
+        const struct range *range = &run->batch->ranges[last->range];
+
+        origin = (struct rows_origin){
+            .input = range->input, .partition = range->partition, .offset = last->offset};
+    }
+    rows_open(rows, &origin);
+    for (int i = ROW; i < values; i++) {
+        database_put_value(rows, argv[i]);
+    }
+    if (values < argc) {
+        rows_put_integer(rows, sqlite3_value_int(argv[values]) != 0);
+    }
+    rows_close(rows);
+    *row_out = (sqlite3_int64)rows->count;
+    return run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max
+               ? SQLITE_NOMEM /* as if SQLite had no room for the row */
+               : SQLITE_OK;
+}
+
+/* ---- the text ---- */
+
+/* A name as PostgreSQL takes it: without quotes it is in small letters. NULL: the token is none. */
+static char *database_read_name(struct sql_piece token)
+{
+    size_t size = (size_t)(token.end - token.at);
+    bool is_quoted = size > 2 && strchr("\"`[", token.at[0]) != NULL;
+    char *name;
+    char *to;
+
+    if (!is_quoted && (size == 0 || !(isalpha((unsigned char)token.at[0]) || token.at[0] == '_' ||
+                                      (token.at[0] & 0x80) != 0))) {
+        return NULL;
+    }
+    name = to = mem_zero(size + 1);
+    for (const char *at = token.at + is_quoted; at < token.end - is_quoted; at++) {
+        at += is_quoted && *at == token.at[0] && *at != '['; /* two quotes are one */
+        *to++ = (char)(is_quoted ? *at : tolower((unsigned char)*at));
+    }
+    return name;
+}
+
+char *user_sql_database_name(const char *schema, const char *table)
+{
+    const char *const parts[] = {schema, table};
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    char *name;
+
+    for (size_t i = schema == NULL ? 1 : 0; i < 2; i++) {
+        bool is_plain = !isdigit((unsigned char)parts[i][0]) &&
+                        parts[i][strspn(parts[i], "abcdefghijklmnopqrstuvwxyz_0123456789")] == '\0';
+
+        sqlite3_str_appendf(text, is_plain ? "%s%s" : "\"%w\"%s", parts[i], i == 0 ? "." : "");
+    }
+    name = mem_print("%s", sqlite3_str_value(text));
+    sqlite3_free(sqlite3_str_finish(text));
+    return name;
+}
+
+/* Behind "db.": TABLE or SCHEMA.TABLE. *at moves behind it. NULL: there is none. */
+static char *database_read_table(const char **at)
+{
+    char *first = database_read_name(sql_token(at));
+    const char *behind = *at;
+    char *second = NULL;
+    char *name = NULL;
+
+    if (!sql_is(sql_token(&behind), ".")) {
+        name = first == NULL ? NULL : user_sql_database_name(NULL, first);
+    } else if (first != NULL && (second = database_read_name(sql_token(&behind))) != NULL) {
+        name = user_sql_database_name(first, second);
+        *at = behind;
+    }
+    free(first);
+    free(second);
+    return name;
+}
+
+static bool database_read_columns(const char **at, struct rows_table *table)
+{
+    struct sql_piece token = sql_token(at);
+
+    if (!sql_is(token, "(")) {
+        return false;
+    }
+    do {
+        char *name = database_read_name(sql_token(at));
+
+        if (name == NULL) {
+            return false;
+        }
+        rows_add_column(table, name);
+        token = sql_token(at);
+    } while (sql_is(token, ","));
+    return sql_is(token, ")");
+}
+
+/* `begin`: where "db" stands. *at: behind its dot, and then behind the columns. */
+static bool database_add_insert(struct user_sql *sql, const char *begin, const char **at,
+                                struct err *err)
+{
+    static const sqlite3_module MODULE = {
+        .xConnect = database_connect,
+        .xBestIndex = user_table_best_index,
+        .xDisconnect = user_table_disconnect,
+        .xUpdate = database_add,
+    };
+    char *name = database_read_table(at);
+    size_t room = (size_t)(*at - begin);
+    char stand_in[32];
+    size_t size =
+        (size_t)snprintf(stand_in, sizeof(stand_in), STAND_IN "%zu", sql->shape.table_count);
+
+    if (name == NULL) {
+        return user_sql_refuse(sql, begin, err, "the name of a table must follow db.");
+    }
+    if (!database_read_columns(at, rows_add_table(&sql->shape, name))) {
+        return user_sql_refuse(
+            sql, begin, err, "name the columns that you give, as in INSERT INTO db.%s (id, cents)",
+            name);
+    }
+    if (size > room) {
+        return user_sql_refuse(sql, begin, err, "too many statements insert into the database");
+    }
+    memset(sql->compiled + (begin - sql->text), ' ', room);
+    memcpy(sql->compiled + (begin - sql->text), stand_in, size);
+    return sqlite3_create_module(sql->ledger->db, stand_in, &MODULE, sql) == SQLITE_OK ||
+           ledger_error(sql->ledger, err, "cannot prepare for the user's SQL");
+}
+
+bool user_sql_database_add(struct user_sql *sql, struct err *err)
+{
+    struct sql_piece before = {0};
+    const char *at = sql->text;
+
+    sql->compiled = mem_text(sql->text);
+    for (struct sql_piece token; token = sql_token(&at), token.at < token.end; before = token) {
+        const char *behind = at;
+        struct sql_piece db;
+
+        if (!sql_is(token, "INTO") || !sql_is(db = sql_token(&behind), "db") ||
+            !sql_is(sql_token(&behind), ".")) {
+            continue;
+        }
+        if (before.at != NULL && sql_is(before, "IGNORE")) {
+            return user_sql_refuse(sql, db.at, err,
+                                   "OR IGNORE can't go with the database: a row takes the place of "
+                                   "the one with its primary key");
+        }
+        at = behind;
+        if (!database_add_insert(sql, db.at, &at, err)) {
+            return false;
+        }
+    }
+    return true;
+}

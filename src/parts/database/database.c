@@ -1,0 +1,234 @@
+/* One batch is one transaction of PostgreSQL:
+ *
+ *     the job's row is locked and read (D1)
+ *       ├─ it has this batch: nothing is to do
+ *       ├─ it has the batch before:
+ *       │    the rows ─► the ledger's disk has the batch (D2), and the refused rows (D4) ─► COMMIT
+ *       └─ anything else: the job stops (D3)
+ *
+ * Whatever goes wrong, the connection is ended, and all begins again at the top. So a COMMIT
+ * without an answer is like a kill: the job's row tells what became of it. */
+#include "parts/database/database.h"
+
+#include "base/failpoint.h"
+#include "base/mem.h"
+#include "core/delivery_producer.h"
+#include "ledger/ledger_database.h"
+#include "parts/database/database_columns.h"
+#include "parts/database/database_place.h"
+#include "parts/database/database_refused.h"
+#include "parts/sql/staging.h"
+#include "postgres/postgres_write.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { PAUSE_MS = 200 };
+
+struct database {
+    struct job *job;
+    struct postgres *postgres;
+    struct postgres_tables tables;
+};
+
+struct database *database_new(struct job *job)
+{
+    struct database *database;
+
+    if (job->runtime.config->database == NULL) {
+        return NULL;
+    }
+    database = mem_zero(sizeof(*database));
+    database->job = job;
+    database->postgres = postgres_new(job->runtime.config);
+    return database;
+}
+
+void database_free(struct database *database)
+{
+    if (database != NULL) {
+        postgres_tables_deinit(&database->tables);
+        postgres_free(database->postgres);
+        free(database);
+    }
+}
+
+/* ---- before a batch ---- */
+
+/* *is_there_out: it has the staged batch. */
+static bool database_compare(const struct database *database, const struct postgres_job *found,
+                             bool *is_there_out, struct err *err)
+{
+    const struct runtime *runtime = &database->job->runtime;
+    struct database_place place = {.found = *found,
+                                   .is_alone = user_sql_is_for_database(database->job->sql)};
+
+    if (!database_place_judge(&place, runtime->ledger, err)) {
+        return false;
+    }
+    *is_there_out = place.verdict == ROWS_THERE;
+    return database_place_check(&place, runtime->config, runtime->ledger,
+                                postgres_name(database->postgres), err);
+}
+
+static bool database_note_name(void *arg, struct err *err)
+{
+    const struct database *database = arg;
+
+    return ledger_database_name(database->job->runtime.ledger, postgres_name(database->postgres),
+                                err);
+}
+
+static bool database_connect(struct database *database, struct err *err)
+{
+    struct runtime *runtime = &database->job->runtime;
+    struct postgres *postgres = database->postgres;
+    char *before = mem_text(postgres_name(postgres));
+    struct postgres_job found;
+    bool is_there;
+    bool ok = postgres_connect(postgres, err) &&
+              postgres_job_read(postgres, runtime->config->job_name, false, &found, err) &&
+              database_compare(database, &found, &is_there, err) &&
+              (found.has_table || postgres_job_make_table(postgres, err)) &&
+              (strcmp(before, postgres_name(postgres)) == 0 ||
+               runtime_transaction(runtime, database_note_name, database, err));
+
+    free(before);
+    return ok;
+}
+
+static bool database_meet(struct database *database, struct err *err)
+{
+    struct job *job = database->job;
+    struct runtime *runtime = &job->runtime;
+
+    return (postgres_is_connected(database->postgres) || database_connect(database, err)) &&
+           database_columns_meet(runtime->config, runtime->ledger, database->postgres,
+                                 &database->tables, clock_wall_ms(&runtime->clock), &job->sql, err);
+}
+
+/* The first failure may come from a connection that has ended long ago, or from a table that has
+ * changed within the last second: that try doesn't count. */
+static bool database_persist(struct database *database,
+                             bool (*attempt)(struct database *database, struct err *err),
+                             const struct patience *patience, struct err *err)
+{
+    bool counts = !postgres_is_connected(database->postgres);
+    struct wait wait;
+
+    wait_init(&wait, patience);
+    for (; !attempt(database, err); counts = true) {
+        postgres_disconnect(database->postgres);
+        postgres_tables_deinit(&database->tables);
+        err->kind = err->kind == ERR_CONTENT ? ERR_DECISION : err->kind; /* no row is why */
+        counts |= database->job->sql == NULL; /* it couldn't be compiled anew */
+        if (err->kind == ERR_TEMPORARY ? counts && !wait_pause(&wait, PAUSE_MS, err)
+                                       : counts || err->kind != ERR_DECISION) {
+            return false;
+        }
+    }
+    wait_succeeded(&wait, "the database");
+    return true;
+}
+
+bool database_prepare(struct database *database, struct err *err)
+{
+    struct patience patience = staging_patience(database->job);
+
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    return database_persist(database, database_meet, &patience, err);
+}
+
+/* ---- a batch ---- */
+
+static bool database_write_tables(struct database *database, struct database_refused *refused,
+                                  struct err *err)
+{
+    const struct rows *rows = &database->job->active.outbox.rows;
+    size_t count = rows_count(rows);
+    bool *left_out = mem_array(count, sizeof(*left_out));
+    bool ok = ledger_database_left_out(database->job->runtime.ledger, left_out, count, err);
+
+    for (size_t i = 0; ok && i < rows->table_count; i++) {
+        const struct postgres_rows part = {.rows = &rows->tables[i],
+                                           .left_out = left_out + refused->first,
+                                           .refused = database_refused_add,
+                                           .arg = refused};
+        const struct postgres_table *table;
+
+        refused->table = part.rows;
+        ok = part.rows->count == 0 || (postgres_tables_find(&database->tables, database->postgres,
+                                                            part.rows->name, &table, err) &&
+                                       postgres_write(database->postgres, table, &part, err));
+        if (!ok && err->kind == ERR_SETTINGS) { /* today's SQL hasn't made these rows */
+            err->kind = ERR_DECISION;
+            err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
+                     database->job->active.plan.number);
+        }
+        refused->first += part.rows->count;
+    }
+    free(left_out);
+    return ok;
+}
+
+static bool database_commit(struct database *database, struct err *err)
+{
+    const struct job *job = database->job;
+    struct postgres_job now = {.place.batch = job->active.plan.number};
+
+    memcpy(now.place.ledger, job->runtime.identity->uuid, UUID_SIZE);
+    memcpy(now.place.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
+    memcpy(now.incarnation, job->runtime.incarnation, INCARNATION_SIZE);
+    return failpoint("database-before-commit", err) &&
+           postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
+                               &job->topics.inputs, err) &&
+           failpoint("database-after-commit", err);
+}
+
+static int database_work_ahead(void *job)
+{
+    return sql_work_ahead(job);
+}
+
+/* The next batch's SQL runs while PostgreSQL is at work, but not before the columns are looked at:
+ * its SQL may be made anew then. */
+static bool database_write(struct database *database, struct err *err)
+{
+    struct job *job = database->job;
+    struct postgres *postgres = database->postgres;
+    struct patience patience = loop_patience(&job->runtime.loop, -1);
+    struct database_refused refused = {.job = job};
+    struct postgres_job found;
+    bool is_there = false;
+    bool ok;
+
+    sql_undo_next(job);
+    postgres_wait_with(postgres, patience, NULL, NULL);
+    if (!database_meet(database, err) ||
+        !postgres_job_begin(postgres, job->runtime.config->job_name, &found, err) ||
+        !database_compare(database, &found, &is_there, err)) {
+        return false;
+    }
+    if (is_there) {
+        return postgres_run(postgres, mem_text("ROLLBACK"), err);
+    }
+    postgres_wait_with(postgres, patience, database_work_ahead, job);
+    ok = database_write_tables(database, &refused, err) && failpoint("database-after-rows", err) &&
+         delivery_producer_sync(&job->delivery, true, err) &&
+         database_refused_store(&refused, err) && database_commit(database, err);
+    database_refused_deinit(&refused);
+    return ok;
+}
+
+bool database_deliver(struct job *job, struct err *err)
+{
+    struct patience patience = loop_patience(&job->runtime.loop, -1);
+
+    if (job->database == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "batch %" PRId64 " has rows for a database, and isn't settled: start once "
+                       "more with output.database and the SQL that made them",
+                       job->active.plan.number);
+    }
+    return database_persist(job->database, database_write, &patience, err);
+}

@@ -1,0 +1,114 @@
+#include "parts/database/database_place.h"
+
+#include "base/mem.h"
+#include "ledger/ledger_database.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+bool database_place_judge(struct database_place *place, struct ledger *ledger, struct err *err)
+{
+    char staged[STAMP_SIZE];
+
+    if (!ledger_database_load(ledger, &place->written, staged, err)) {
+        return false;
+    }
+    place->verdict = rows_judge(&place->found.place, &place->written, staged);
+    return true;
+}
+
+/* The ledger is read before the database, so a running job can only make that seem ahead. Then the
+ * ledger has got as far, too. */
+bool database_place_ask(struct database_place *place, struct postgres *postgres, const char *job,
+                        struct ledger *ledger, bool beside, struct err *err)
+{
+    const struct rows_place *found = &place->found.place;
+    struct rows_place later;
+    char staged[STAMP_SIZE];
+
+    if (!ledger_database_load(ledger, &place->written, staged, err) ||
+        !postgres_job_read(postgres, job, !beside, &place->found, err)) {
+        return false;
+    }
+    place->verdict = rows_judge(found, &place->written, staged);
+    if (place->verdict != ROWS_AHEAD) {
+        return true;
+    }
+    if (!ledger_database_load(ledger, &later, staged, err)) {
+        return false;
+    }
+    if (later.batch > place->written.batch || staged[0] != '\0') {
+        enum rows_verdict now = rows_judge(found, &later, staged);
+
+        place->verdict =
+            now == ROWS_BEHIND && later.batch > place->written.batch ? ROWS_LEVEL : now;
+    }
+    return true;
+}
+
+/* What writes the missing rows again, for the end of the message; the caller frees it. */
+static char *place_advise_again(const struct database_place *place, const struct config *config,
+                                const struct ledger *ledger)
+{
+    int64_t found = place->found.place.batch;
+
+    if (!place->is_alone) {
+        return mem_text("");
+    }
+    return found >= ledger_identity(ledger)->pruned
+               ? mem_print("; or write them again: oncesink-recover rewind %s --to-batch %" PRId64,
+                           config_path(config), found + 1)
+               : mem_print("; or write them again: oncesink-recover %s %s",
+                           found > 0 ? "reconcile" : "restart-from-beginning", config_path(config));
+}
+
+static bool place_refuse_behind(const struct database_place *place, const struct config *config,
+                                struct ledger *ledger, const char *name, struct err *err)
+{
+    char *offsets;
+    char *again;
+
+    if (!ledger_database_offsets(ledger, place->found.place.batch, &offsets, err)) {
+        return false;
+    }
+    again = place_advise_again(place, config, ledger);
+    err_set(err, ERR_DECISION, 0,
+            "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64 " (%s): it was "
+            "restored, has failed over without its last commits, or is another one. Restore it to "
+            "a later moment; or go on without them: oncesink-recover accept-loss %s%s",
+            name, place->found.place.batch + 1, place->written.batch,
+            offsets == NULL ? "their offsets aren't kept" : offsets, config_path(config), again);
+    free(again);
+    free(offsets);
+    return false;
+}
+
+bool database_place_check(const struct database_place *place, const struct config *config,
+                          struct ledger *ledger, const char *name, struct err *err)
+{
+    switch (place->verdict) {
+    case ROWS_LEVEL:
+    case ROWS_THERE:
+        break;
+    case ROWS_BEHIND:
+        return place_refuse_behind(place, config, ledger, name, err);
+    case ROWS_AHEAD:
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale: the database %s has a batch %" PRId64 " that this "
+                       "ledger hasn't written. It is an old copy, or a copy of it runs. Use the "
+                       "newest ledger; without it, %s: oncesink-recover reconcile %s",
+                       name, place->found.place.batch,
+                       place->is_alone ? "go on where the database is"
+                                       : "write those batches a second time",
+                       config_path(config));
+    case ROWS_OTHER_LEDGER:
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job '%s' has written into the database %s with another ledger (%s): use "
+            "that one (ledger.path), or give this job another job.name. If that ledger "
+            "is lost: oncesink-recover %s %s",
+            config->job_name, name, place->found.place.ledger,
+            place->is_alone ? "rebuild" : "restart-from-beginning", config_path(config));
+    }
+    return true;
+}

@@ -1,0 +1,60 @@
+/* The connection to the database of output.database, through libpq, which is loaded by the first
+ * postgres_connect.
+ *
+ *     postgres_new → (postgres_connect → postgres_run, postgres_copy_…)… → postgres_free
+ *
+ * No call blocks: each waits as postgres_wait_with has said. Errors have PostgreSQL's own words,
+ * and never the password:
+ *
+ *     ERR_TEMPORARY   it is away, begins, ends, is only a standby, or has a deadlock: try again
+ *     ERR_CONTENT     because of a row: a type, a constraint, a trigger. The transaction can go on
+ *                     from a savepoint
+ *     ERR_SETTINGS    libpq isn't there, the address is none, or the first log-in is refused
+ *     ERR_DECISION    anything else, such as a missing permission
+ *
+ * After any error but ERR_CONTENT call postgres_disconnect, which also ends the transaction. Main
+ * thread. */
+#ifndef POSTGRES_H
+#define POSTGRES_H
+
+#include "base/wait.h"
+#include "config/config.h"
+
+struct postgres;
+
+/* `config` is borrowed. */
+struct postgres *postgres_new(const struct config *config);
+void postgres_free(struct postgres *postgres); /* accepts NULL */
+
+/* How each call waits from now on. `meanwhile` does other work for a moment, and returns after how
+ * many ms it wants to go on with that; NULL = there is none. */
+void postgres_wait_with(struct postgres *postgres, struct patience patience,
+                        int (*meanwhile)(void *arg), void *arg);
+
+MUST_CHECK bool postgres_connect(struct postgres *postgres, struct err *err);
+void postgres_disconnect(struct postgres *postgres); /* also when it isn't connected */
+bool postgres_is_connected(const struct postgres *postgres);
+
+/* For people: "shop at db.example:5432"; "" before the first connection. */
+const char *postgres_name(const struct postgres *postgres);
+
+/* Runs the statements, and frees the text. The rows of the last one that gives rows stay until the
+ * next call. */
+MUST_CHECK bool postgres_run(struct postgres *postgres, char *sql, struct err *err);
+int postgres_row_count(const struct postgres *postgres);
+const char *postgres_text(const struct postgres *postgres, int row, int column); /* null is "" */
+bool postgres_is_true(const struct postgres *postgres, int row, int column);
+
+/* After postgres_run with a COPY … FROM STDIN as its last statement: the lines, and their end. */
+MUST_CHECK bool postgres_copy_put(struct postgres *postgres, const char *lines, size_t size,
+                                  struct err *err);
+MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
+
+/* After ERR_CONTENT: the line of the COPY that PostgreSQL seems to name, from 1 on; 0 = none. */
+size_t postgres_refused_line(const struct postgres *postgres);
+
+/* For SQL: a text in quotes, and a name in quotes. The caller frees them. */
+char *postgres_quote_text(const char *text);
+char *postgres_quote_name(const char *name);
+
+#endif

@@ -1,0 +1,171 @@
+#include "postgres/postgres_job.h"
+
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define TABLE_SQL                                                                                  \
+    "CREATE TABLE IF NOT EXISTS oncesink_job (job text PRIMARY KEY, "                              \
+    "ledger text NOT NULL DEFAULT '', batch bigint NOT NULL DEFAULT 0, "                           \
+    "stamp text NOT NULL DEFAULT '', incarnation text NOT NULL DEFAULT '', "                       \
+    "offsets jsonb NOT NULL DEFAULT '[]', written timestamptz NOT NULL DEFAULT now())"
+
+#define PLACE "ledger, batch, stamp, incarnation"
+
+/* All settings end with the transaction, so a pooler may give the connection to others.
+ *
+ * - A commit that the disk doesn't have would look like a restored database after a crash.
+ * - The server notices within a minute that the job's machine is gone, and frees the row.
+ * - A constraint that waits for the commit couldn't tell which row breaks it.
+ * - The rows of a batch are sorted in memory, and aren't worth compiling for. */
+#define BEGIN_SQL                                                                                  \
+    "BEGIN ISOLATION LEVEL READ COMMITTED; "                                                       \
+    "SELECT set_config('synchronous_commit', 'on', true) "                                         \
+    "WHERE current_setting('synchronous_commit') = 'off'; "                                        \
+    "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; "                  \
+    "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
+    "SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "            \
+    "INSERT INTO oncesink_job (job) VALUES (%s) "                                                  \
+    "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE
+
+static void job_take_row(const struct postgres *postgres, struct postgres_job *found)
+{
+    enum { LEDGER, BATCH, STAMP, INCARNATION };
+    struct rows_place *place = &found->place;
+
+    *found = (struct postgres_job){.has_table = true};
+    if (postgres_row_count(postgres) > 0) {
+        snprintf(place->ledger, sizeof(place->ledger), "%s", postgres_text(postgres, 0, LEDGER));
+        place->batch = strtoll(postgres_text(postgres, 0, BATCH), NULL, 10);
+        snprintf(place->stamp, sizeof(place->stamp), "%s", postgres_text(postgres, 0, STAMP));
+        snprintf(found->incarnation, sizeof(found->incarnation), "%s",
+                 postgres_text(postgres, 0, INCARNATION));
+    }
+}
+
+/* Runs a statement that ends with the job's name, and then with `rest`. */
+static bool job_run_for(struct postgres *postgres, const char *sql, const char *job,
+                        const char *rest, struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    bool ok = postgres_run(postgres, mem_print("%s WHERE job = %s%s", sql, name, rest), err);
+
+    free(name);
+    return ok;
+}
+
+bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
+                       struct postgres_job *found_out, struct err *err)
+{
+    *found_out = (struct postgres_job){0};
+    if (!postgres_run(postgres, mem_text("SELECT to_regclass('oncesink_job') IS NOT NULL"), err)) {
+        return false;
+    }
+    if (!postgres_is_true(postgres, 0, 0)) {
+        return true;
+    }
+    if (!job_run_for(postgres, "SELECT " PLACE " FROM oncesink_job", job, wait ? " FOR UPDATE" : "",
+                     err)) {
+        return false;
+    }
+    job_take_row(postgres, found_out);
+    return true;
+}
+
+bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
+                              struct ledger_inputs *inputs_out, struct err *err)
+{
+    enum { TOPIC, PARTITION, OFFSET, TOPIC_ID };
+
+    if (!job_run_for(postgres,
+                     "SELECT i.* FROM oncesink_job, jsonb_to_recordset(offsets) "
+                     "AS i (topic text, partition int, \"offset\" bigint, topic_id text)",
+                     job, " ORDER BY topic COLLATE \"C\", partition", err)) {
+        return false;
+    }
+    inputs_out->count = (size_t)postgres_row_count(postgres);
+    inputs_out->items = mem_array(inputs_out->count, sizeof(*inputs_out->items));
+    for (int i = 0; i < (int)inputs_out->count; i++) {
+        struct ledger_input *input = &inputs_out->items[i];
+
+        input->topic = mem_text(postgres_text(postgres, i, TOPIC));
+        input->partition = (int32_t)strtol(postgres_text(postgres, i, PARTITION), NULL, 10);
+        input->next_offset = strtoll(postgres_text(postgres, i, OFFSET), NULL, 10);
+        snprintf(input->topic_id, TOPIC_ID_SIZE, "%s", postgres_text(postgres, i, TOPIC_ID));
+    }
+    return true;
+}
+
+/* Two jobs may begin at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
+bool postgres_job_make_table(struct postgres *postgres, struct err *err)
+{
+    return postgres_run(
+               postgres,
+               mem_text("SELECT pg_advisory_xact_lock(hashtext('oncesink_job')); " TABLE_SQL),
+               err) ||
+           (err->kind == ERR_DECISION &&
+            err_wrap(err, "the job can't make its table oncesink_job; oncesink-postgres(7), "
+                          "Permissions, has the statement for somebody who may"));
+}
+
+bool postgres_job_try(struct postgres *postgres, struct err *err)
+{
+    return postgres_run(
+        postgres,
+        mem_text("INSERT INTO oncesink_job (job) SELECT '' WHERE false "
+                 "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE),
+        err);
+}
+
+bool postgres_job_begin(struct postgres *postgres, const char *job, struct postgres_job *found_out,
+                        struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    bool ok = postgres_run(postgres, mem_print(BEGIN_SQL, name), err);
+
+    free(name);
+    if (ok) {
+        job_take_row(postgres, found_out);
+    }
+    return ok;
+}
+
+/* Names and ids of topics have nothing that needs quoting. */
+bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
+                         const struct ledger_inputs *inputs, struct err *err)
+{
+    char *sql = NULL;
+    size_t size;
+    FILE *out = open_memstream(&sql, &size);
+    bool ok;
+
+    if (out == NULL) {
+        return err_set(err, ERR_FAILED, 0, "no memory for a statement");
+    }
+    fprintf(out,
+            "UPDATE oncesink_job SET (" PLACE ") = ('%s', %" PRId64 ", '%s', '%s'), "
+            "written = now(), offsets = '[",
+            now->place.ledger, now->place.batch, now->place.stamp, now->incarnation);
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct ledger_input *input = &inputs->items[i];
+
+        fprintf(out,
+                "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64 ",\"topic_id\":\"%s\"}",
+                i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
+                input->topic_id);
+    }
+    fputs("]'", out);
+    fclose(out);
+    ok = job_run_for(postgres, sql, job, "; COMMIT", err);
+    free(sql);
+    return ok;
+}
+
+bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err)
+{
+    struct postgres_job found;
+
+    return postgres_job_read(postgres, job, false, &found, err) &&
+           (!found.has_table || job_run_for(postgres, "DELETE FROM oncesink_job", job, "", err));
+}

@@ -1,0 +1,359 @@
+#include "protocol/rows.h"
+
+#include "base/mem.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* Each letter that a line can't have as it is, and what stands for it behind a backslash. */
+static const char SPECIAL[] = "\\\t\n\r";
+static const char ESCAPED[] = "\\tnr";
+
+#define PUT(writer, literal) json_put(writer, literal, sizeof(literal) - 1)
+
+void rows_deinit(struct rows *rows)
+{
+    for (size_t i = 0; i < rows->table_count; i++) {
+        struct rows_table *table = &rows->tables[i];
+
+        for (size_t c = 0; c < table->column_count; c++) {
+            free(table->columns[c]);
+        }
+        free(table->columns);
+        free(table->name);
+        json_writer_deinit(&table->lines);
+    }
+    free(rows->tables);
+    *rows = (struct rows){0};
+}
+
+struct rows_table *rows_add_table(struct rows *rows, char *name)
+{
+    rows->tables = mem_grow(rows->tables, rows->table_count + 1, sizeof(*rows->tables));
+    rows->tables[rows->table_count] = (struct rows_table){.name = name};
+    return &rows->tables[rows->table_count++];
+}
+
+void rows_add_column(struct rows_table *table, char *name)
+{
+    table->columns = mem_grow(table->columns, table->column_count + 1, sizeof(*table->columns));
+    table->columns[table->column_count++] = name;
+}
+
+void rows_begin(struct rows *rows, const struct rows *shape)
+{
+    assert(rows->table_count == 0);
+    for (size_t i = 0; i < shape->table_count; i++) {
+        struct rows_table *table = rows_add_table(rows, mem_text(shape->tables[i].name));
+
+        for (size_t c = 0; c < shape->tables[i].column_count; c++) {
+            rows_add_column(table, mem_text(shape->tables[i].columns[c]));
+        }
+    }
+}
+
+bool rows_follow_topic(const struct rows_table *table)
+{
+    return strcmp(table->columns[table->column_count - 1], ROWS_DELETES) == 0;
+}
+
+size_t rows_count(const struct rows *rows)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < rows->table_count; i++) {
+        count += rows->tables[i].count;
+    }
+    return count;
+}
+
+size_t rows_size(const struct rows *rows)
+{
+    size_t size = 0;
+
+    for (size_t i = 0; i < rows->table_count; i++) {
+        size += rows->tables[i].lines.size;
+    }
+    return size;
+}
+
+/* ---- escapes ---- */
+
+/* A zero byte becomes \000: PostgreSQL then refuses the row in its own words. */
+void rows_escape(struct json_writer *out, const char *text, size_t size)
+{
+    size_t plain = 0; /* where the bytes begin that aren't put yet */
+
+    for (size_t i = 0; i < size; i++) {
+        const char *special;
+
+        if (((unsigned char)text[i] > '\r' && text[i] != '\\') ||
+            (special = strchr(SPECIAL, text[i])) == NULL) {
+            continue;
+        }
+        json_put(out, text + plain, i - plain);
+        plain = i + 1;
+        if (text[i] == '\0') {
+            PUT(out, "\\000");
+        } else {
+            PUT(out, "\\");
+            json_put(out, &ESCAPED[special - SPECIAL], 1);
+        }
+    }
+    if (plain < size) {
+        json_put(out, text + plain, size - plain);
+    }
+}
+
+void rows_escape_blob(struct json_writer *out, struct bytes blob)
+{
+    static const char DIGITS[] = "0123456789abcdef";
+
+    PUT(out, "\\\\x");
+    for (int64_t i = 0; i < blob.size; i++) {
+        unsigned char byte = (unsigned char)blob.at[i];
+
+        json_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
+    }
+}
+
+void rows_unescape(struct json_writer *out, struct bytes value)
+{
+    for (int64_t i = 0; i < value.size; i++) {
+        char letter = value.at[i];
+
+        if (letter == '\\' && i + 1 < value.size) {
+            const char *escaped = strchr(ESCAPED, value.at[++i]);
+
+            letter = (char)(escaped != NULL ? SPECIAL[escaped - ESCAPED] : '\0');
+            i += escaped != NULL ? 0 : 2;
+        }
+        json_put(out, &letter, 1);
+    }
+}
+
+/* ---- a row is made ---- */
+
+void rows_open(struct rows_table *table, const struct rows_origin *origin)
+{
+    json_put_int(&table->lines, origin->input);
+    PUT(&table->lines, " ");
+    json_put_int(&table->lines, origin->partition);
+    PUT(&table->lines, " ");
+    json_put_int(&table->lines, origin->offset);
+}
+
+void rows_put_null(struct rows_table *table)
+{
+    PUT(&table->lines, "\t\\N");
+}
+
+void rows_put_text(struct rows_table *table, struct bytes text)
+{
+    PUT(&table->lines, "\t");
+    rows_escape(&table->lines, text.at, (size_t)text.size);
+}
+
+void rows_put_integer(struct rows_table *table, int64_t number)
+{
+    PUT(&table->lines, "\t");
+    json_put_int(&table->lines, number);
+}
+
+void rows_put_real(struct rows_table *table, double number)
+{
+    PUT(&table->lines, "\t");
+    if (isfinite(number)) {
+        json_put_double(&table->lines, number);
+    } else if (number > 0) {
+        PUT(&table->lines, "Infinity");
+    } else {
+        PUT(&table->lines, "-Infinity"); /* SQLite has no NaN */
+    }
+}
+
+void rows_put_blob(struct rows_table *table, struct bytes blob)
+{
+    PUT(&table->lines, "\t");
+    rows_escape_blob(&table->lines, blob);
+}
+
+void rows_close(struct rows_table *table)
+{
+    PUT(&table->lines, "\n");
+    table->count++;
+}
+
+/* ---- rows are read ---- */
+
+/* What stands before the next `end`, or all that is left. */
+static struct bytes rows_take_until(struct bytes *rest, char end)
+{
+    const char *found = rest->size > 0 ? memchr(rest->at, end, (size_t)rest->size) : NULL;
+    struct bytes taken = {.at = rest->at, .size = found == NULL ? rest->size : found - rest->at};
+
+    rest->at += found == NULL ? 0 : taken.size + 1;
+    rest->size = found == NULL ? -1 : rest->size - taken.size - 1;
+    return taken;
+}
+
+struct bytes *rows_lines(const struct rows_table *table)
+{
+    struct bytes *lines = mem_array(table->count, sizeof(*lines));
+    struct bytes rest = {.at = table->lines.at, .size = (int64_t)table->lines.size};
+
+    for (size_t i = 0; i < table->count; i++) {
+        lines[i] = rows_take_until(&rest, '\n');
+    }
+    return lines;
+}
+
+struct bytes rows_take_value(struct bytes *rest)
+{
+    struct bytes value = rows_take_until(rest, '\t');
+
+    if (value.size == 2 && value.at[0] == '\\' && value.at[1] == 'N') {
+        value.size = -1;
+    }
+    return value;
+}
+
+struct rows_origin rows_origin(struct bytes line)
+{
+    struct rows_origin origin;
+    char *at;
+
+    origin.input = (uint32_t)strtoul(line.at, &at, 10);
+    origin.partition = (int32_t)strtol(at, &at, 10);
+    origin.offset = strtoll(at, &at, 10);
+    return origin;
+}
+
+bool rows_deletes(const struct rows_table *table, struct bytes line)
+{
+    return line.at[line.size - 1] == '1' && rows_follow_topic(table);
+}
+
+char *rows_json(const struct rows_table *table, struct bytes line, const char *input)
+{
+    size_t count = table->column_count - (rows_follow_topic(table) ? 1 : 0);
+    const char *verb = rows_deletes(table, line) ? ",\"was\":{" : ",\"is\":{";
+    char *name = mem_print("db.%s", table->name);
+    struct json_writer out = {0};
+    struct json_writer text = {0};
+
+    PUT(&out, "{\"table\":");
+    json_put_string(&out, name, strlen(name));
+    if (input != NULL) {
+        PUT(&out, ",\"input\":");
+        json_put_string(&out, input, strlen(input));
+    }
+    json_put(&out, verb, strlen(verb));
+    (void)rows_take_value(&line);
+    for (size_t c = 0; c < count; c++) {
+        struct bytes value = rows_take_value(&line);
+
+        json_put(&out, ",", c > 0 ? 1 : 0);
+        json_put_string(&out, table->columns[c], strlen(table->columns[c]));
+        PUT(&out, ":");
+        json_writer_reset(&text);
+        rows_unescape(&text, value);
+        if (value.size < 0) {
+            PUT(&out, "null");
+        } else {
+            json_put_string(&out, json_room(&text, 0) - text.size, text.size);
+        }
+    }
+    json_put(&out, "}}", sizeof("}}")); /* with its zero byte */
+    json_writer_deinit(&text);
+    free(name);
+    return out.at;
+}
+
+/* ---- in the ledger ---- */
+
+void *rows_pack(const struct rows *rows, size_t *size_out)
+{
+    struct json_writer out = {0};
+
+    (void)json_room(&out, rows_size(rows));
+    for (size_t i = 0; i < rows->table_count; i++) {
+        const struct rows_table *table = &rows->tables[i];
+
+        if (table->count == 0) {
+            continue;
+        }
+        rows_escape(&out, table->name, strlen(table->name));
+        for (size_t c = 0; c < table->column_count; c++) {
+            PUT(&out, "\t");
+            rows_escape(&out, table->columns[c], strlen(table->columns[c]));
+        }
+        PUT(&out, "\n");
+        json_put(&out, table->lines.at, table->lines.size);
+        PUT(&out, "\n");
+    }
+    *size_out = out.size;
+    return out.at;
+}
+
+static char *rows_take_name(struct bytes *rest)
+{
+    struct json_writer name = {0};
+
+    rows_unescape(&name, rows_take_until(rest, '\t'));
+    json_put(&name, "", 1);
+    return name.at;
+}
+
+static size_t rows_count_values(struct bytes line)
+{
+    size_t count = 0;
+
+    for (; line.size >= 0; count++) {
+        (void)rows_take_value(&line);
+    }
+    return count;
+}
+
+bool rows_unpack(const void *blob, size_t size, struct rows *rows)
+{
+    struct bytes rest = {.at = blob, .size = (int64_t)size};
+
+    while (rest.size > 0) {
+        struct bytes line = rows_take_until(&rest, '\n');
+        struct rows_table *table = rows_add_table(rows, rows_take_name(&line));
+
+        while (line.size >= 0) {
+            rows_add_column(table, rows_take_name(&line));
+        }
+        while (line = rows_take_until(&rest, '\n'), line.size > 0) {
+            if (rows_count_values(line) != 1 + table->column_count) {
+                return false;
+            }
+            json_put(&table->lines, line.at, (size_t)line.size);
+            rows_close(table);
+        }
+        if (table->column_count == 0 || rest.size < 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- what does the database have? ---- */
+
+/* Stamps decide, and not numbers: two copies of a ledger give one number to different batches. */
+enum rows_verdict rows_judge(const struct rows_place *found, const struct rows_place *written,
+                             const char *staged)
+{
+    if (found->batch > 0 && strcmp(found->ledger, written->ledger) != 0) {
+        return ROWS_OTHER_LEDGER;
+    }
+    if (strcmp(found->stamp, written->stamp) == 0) {
+        return ROWS_LEVEL;
+    }
+    if (staged[0] != '\0' && strcmp(found->stamp, staged) == 0) {
+        return ROWS_THERE;
+    }
+    return found->batch < written->batch ? ROWS_BEHIND : ROWS_AHEAD;
+}

@@ -1,0 +1,117 @@
+/* What a batch of a SQL pipeline has for the database (output.database): its rows, table by table.
+ * Plain data; main thread.
+ *
+ * A row is a line in the text format of PostgreSQL's COPY. Its first value says which record the
+ * SQL had read last, and the others belong to the table's columns. The ledger keeps the rows with
+ * the outbox, in one blob (schema/README.md has the layout). */
+#ifndef ROWS_H
+#define ROWS_H
+
+#include "formats/json_writer.h"
+#include "protocol/records.h"
+
+enum { STAMP_SIZE = 17 }; /* names one staging of a batch: 16 hex digits and a zero byte */
+
+/* A last column of this name says whether the row is deleted: the table follows a topic. */
+#define ROWS_DELETES "oncesink_deletes"
+
+/* The rows of one INSERT. */
+struct rows_table {
+    char *name;     /* as PostgreSQL reads it: with quotes where it needs them */
+    char **columns; /* as they are */
+    size_t column_count;
+    struct json_writer lines;
+    size_t count;
+};
+
+/* Zero at first. */
+struct rows {
+    char stamp[STAMP_SIZE];    /* "" = the batch doesn't go to a database */
+    struct rows_table *tables; /* in the order of the SQL's text */
+    size_t table_count;
+};
+
+void rows_deinit(struct rows *rows);
+
+/* Both take the name. */
+struct rows_table *rows_add_table(struct rows *rows, char *name);
+void rows_add_column(struct rows_table *table, char *name);
+
+/* Gives zero `rows` the tables of `shape`, without rows. */
+void rows_begin(struct rows *rows, const struct rows *shape);
+
+/* The table's last column is ROWS_DELETES. */
+bool rows_follow_topic(const struct rows_table *table);
+
+size_t rows_count(const struct rows *rows);
+size_t rows_size(const struct rows *rows); /* bytes of memory */
+
+/* ---- a row is made: rows_open, one value for each column, rows_close ---- */
+
+struct rows_origin {
+    uint32_t input; /* index into the definition's inputs */
+    int32_t partition;
+    int64_t offset;
+};
+
+void rows_open(struct rows_table *table, const struct rows_origin *origin);
+void rows_put_null(struct rows_table *table);
+void rows_put_text(struct rows_table *table, struct bytes text);
+void rows_put_integer(struct rows_table *table, int64_t number);
+void rows_put_real(struct rows_table *table, double number);
+void rows_put_blob(struct rows_table *table, struct bytes blob);
+void rows_close(struct rows_table *table);
+
+/* ---- rows are read ---- */
+
+/* The table's lines, without their ends; the caller frees the array. */
+struct bytes *rows_lines(const struct rows_table *table);
+
+/* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
+struct bytes rows_take_value(struct bytes *rest);
+
+struct rows_origin rows_origin(struct bytes line);
+
+/* The row deletes the one with its key. */
+bool rows_deletes(const struct rows_table *table, struct bytes line);
+
+/* These append to `out`: a value as a line has it, and the other way round. */
+void rows_escape(struct json_writer *out, const char *text, size_t size);
+void rows_escape_blob(struct json_writer *out, struct bytes blob); /* as PostgreSQL's bytea */
+void rows_unescape(struct json_writer *out, struct bytes value);
+
+/* The row for people, which the caller frees: {"table":"db.t","is":{"id":"1"}}. One that deletes
+ * has "was" in place of "is". `input`: which record it comes from; NULL = that isn't shown. */
+char *rows_json(const struct rows_table *table, struct bytes line, const char *input);
+
+/* ---- in the ledger ---- */
+
+/* The blob, of the caller's to free; never NULL. */
+void *rows_pack(const struct rows *rows, size_t *size_out);
+
+/* Adds the tables to `rows`. False: that is no such blob. */
+bool rows_unpack(const void *blob, size_t size, struct rows *rows);
+
+/* ---- what does the database have? ---- */
+
+/* The last batch that was written. */
+struct rows_place {
+    char ledger[UUID_SIZE];
+    int64_t batch; /* 0 = none */
+    char stamp[STAMP_SIZE];
+};
+
+enum rows_verdict {
+    ROWS_LEVEL,  /* the last one that the ledger has settled */
+    ROWS_THERE,  /* the one that is staged */
+    ROWS_BEHIND, /* an earlier one: the database was restored */
+    ROWS_AHEAD,  /* one that the ledger doesn't know: it is an old copy */
+    ROWS_OTHER_LEDGER,
+};
+
+/* D3, the comparison. `found`: in the database. `written`: by the ledger. `staged`: the stamp of
+ * the batch under way; "" = there is none. */
+enum rows_verdict rows_judge(const struct rows_place *found, const struct rows_place *written,
+                             const char *staged);
+
+#endif

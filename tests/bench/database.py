@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+"""Rows into PostgreSQL with output.table, beside plain_rows.c, which does the same with COPY and without a ledger.
+
+    tests/bench/database.py [append|upsert|bad …] [--records N] [--rounds N]
+
+append   into a table without a key
+upsert   into a table with a primary key; the records have 200,000 keys
+bad      as append, but the table refuses one row in a hundred, which is set aside; beside our own append
+
+JSON orders of 190 bytes in 3 partitions, four columns, batches of 100,000 at most, by turns. The time is that from the first
+batch's beginning to the last one's end. The first round isn't counted. Both tables must be the same afterwards.
+Exit 1 when a ratio is below its goal.
+"""
+
+import argparse
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+os.environ.setdefault("ONCESINK_PRESET", "release")
+
+from figures import ratio_of_pairs                  # noqa: E402
+from kafka import Kafka                             # noqa: E402
+from orders import PARTITIONS                       # noqa: E402
+from peer import Peer                               # noqa: E402
+from postgres import Postgres                       # noqa: E402
+from service import Service, program                # noqa: E402
+
+KEYS, BATCH = 200_000, 100_000
+COLUMNS = {"append": "kafka_key text, shop text, cents int, note text",
+           "upsert": "id text PRIMARY KEY, shop text, cents int, note text",
+           "bad": "kafka_key text, shop text, cents int CHECK (cents % 100 <> 7), note text"}
+GOALS = {"append": 0.8, "upsert": 0.8}
+
+
+class Bench:
+    def __init__(self, topics, database, folder, records):
+        self.topics, self.database, self.folder, self.records = topics, database, folder, records
+        self.runs = 0
+
+    def ours(self, kind, table):
+        service = Service(self.folder / table, {
+            "job.name": table, "bootstrap.servers": self.topics.bootstrap, "input.topics": "orders",
+            "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
+            "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
+            "on.bad.record": "set-aside" if kind == "bad" else "stop"})
+        assert service.run("--until-end", timeout_s=600) == 0, service.log_tail()
+        ms, = service.one("SELECT max(ended_ms) - min(started_ms) FROM oncesink_batch")
+        service.close()
+        return ms
+
+    def plain(self, kind, table):
+        return int(subprocess.run([program("bench/plain_rows"), self.topics.bootstrap, "orders", str(PARTITIONS),
+                                   self.database.address, table, kind, str(BATCH)], check=True, stdout=subprocess.PIPE,
+                                  timeout=600).stdout)
+
+    def run(self, who, kind):
+        """(records a second, what the table holds)"""
+        self.runs += 1
+        table = f"t{self.runs}"
+        self.database.run(f"CREATE TABLE {table} ({COLUMNS[kind]}); CHECKPOINT")
+        ms = who(kind, table)
+        content, = self.database.rows(f"SELECT count(*), sum(hashtext(t::text)) FROM {table} t")
+        self.database.run(f"DROP TABLE {table}")
+        return self.records / ms * 1000, content
+
+    def pair(self, kind, ours_first):
+        both = [(self.ours, kind), (self.ours, "append") if kind == "bad" else (self.plain, kind)]
+        turn = 1 if ours_first else -1
+        (ours, our_rows), (other, other_rows) = [self.run(*each) for each in both[::turn]][::turn]
+        assert our_rows[0] == self.records * 99 // 100 if kind == "bad" else our_rows == other_rows, (our_rows, other_rows)
+        return ours, other
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
+    parser.add_argument("kinds", nargs="*", choices=[*COLUMNS, []], default=[])
+    parser.add_argument("--records", type=int, default=1_000_000, help="a multiple of 10,000")
+    parser.add_argument("--rounds", type=int, default=7)
+    asked = parser.parse_args()
+    peer = Peer().start()
+    missed = False
+    with Kafka() as kafka, Postgres() as server, tempfile.TemporaryDirectory() as folder:
+        topics = peer.at(kafka.bootstrap)
+        topics("create_topics", topics={"orders": {"partitions": PARTITIONS}})
+        topics("feed_orders", topic="orders", partitions=PARTITIONS, count=asked.records, keys=KEYS)
+        bench = Bench(topics, server.create("shop"), pathlib.Path(folder), asked.records)
+        for kind in asked.kinds or COLUMNS:
+            ours, other = zip(*[bench.pair(kind, number % 2) for number in range(1 + asked.rounds)][1:])
+            ratio = ratio_of_pairs(ours, other)
+            print(f"{kind:7} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
+                  f"{'append' if kind == 'bad' else 'the plain program'}; {statistics.median(ours) / 1000:.0f} and "
+                  f"{statistics.median(other) / 1000:.0f} k/s" + (f"; goal {GOALS[kind]}" if kind in GOALS else ""), flush=True)
+            missed |= ratio["median"] < GOALS.get(kind, 0)
+    peer.close()
+    return int(missed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
