@@ -1,7 +1,7 @@
 """The product against the floor, by turns, on one input: what a record costs, and how fast it goes.
 
 The floor is build/PRESET/bench/raw_loop, the shortest loop that copies correctly on the same librdkafka with the same
-queues; with headers each of its records gets one as long as ours, with transactions each batch is one. Each run copies
+queues and codec; with headers each of its records gets one as long as ours, with transactions each batch is one. Each run copies
 the whole input into a topic of its own, in which every record is counted. In a round each contestant runs once; the
 order changes from round to round. The first round isn't counted, and in a mode that the broker hasn't worked in yet
 those of its first half minute aren't: it is compiling then what it does often, and that is more for who sends more
@@ -42,6 +42,8 @@ class Case:
     provenance: str = "headers"
     records: int = 3_000_000
     size: int = 100             # bytes of a value
+    style: str = "plain"        # of the values: Stage.input
+    input_codec: str = "none"
     batch: int = 100_000
     contestants: tuple = ("floor", "product")
     settings: tuple = ()        # of the product (not of `installed`), as NAME=VALUE; --set overrides them
@@ -54,7 +56,7 @@ class Case:
 
     def __str__(self):
         return (f"{self.mode}, {self.provenance}, {self.records:,} x {self.size} B over {PARTITIONS} partitions, "
-                f"batches of {self.batch:,}")
+                f"{'JSON' if self.style == 'json' else 'noise'} with codec {self.input_codec}, batches of {self.batch:,}")
 
 
 def orders(contestants):
@@ -79,6 +81,9 @@ class LogFiles:
         if self._first_s is None and any(file.st_size for file in self._files()):
             self._first_s = time.time()
 
+    def size(self):
+        return sum(file.st_size for file in self._files())
+
     def between_s(self):
         return max(file.st_mtime for file in self._files() if file.st_size) - self._first_s
 
@@ -88,7 +93,7 @@ class Contest:
 
     def __init__(self, stage, case):
         self.stage, self.case = stage, case
-        self.input = stage.input(case.size, case.records)
+        self.input = stage.input(case.size, case.records, case.input_codec, case.style)
         self.settings = {**dict(each.split("=", 1) for each in case.settings), **stage.settings}    # of `product`
         self.runs = {what: [] for what in case.contestants}
         self._orders = itertools.cycle(orders(case.contestants))
@@ -116,6 +121,7 @@ class Contest:
         if what in ("product", "installed"):
             figures["batch_ms"] = self._batch_ms(output)
         copying_s = log.between_s()
+        figures["stored_bytes_per_record"] = log.size() / self.case.records
         arrived = self.stage.count(output, self.case.transactional)
         if arrived != self.case.records:
             raise RuntimeError(f"{what}: {arrived} records of {self.case.records} arrived")
@@ -136,7 +142,7 @@ class Contest:
         program = "raw_loop_jemalloc" if self.stage.how.floor_allocator == "jemalloc" else "raw_loop"
         return [str(self.stage.build / "bench" / program), *["--header"] * header, *["--even"] * (what == "even"),
                 *(["--transactional", output] if self.case.transactional else []),
-                *(["-X", f"max.in.flight={in_flight}"] if in_flight else []),
+                "-X", "compression.type=lz4", *(["-X", f"max.in.flight={in_flight}"] if in_flight else []),
                 self.stage.kafka.bootstrap, self.input, output, str(self.case.batch)]
 
     def _product(self, output, settings):

@@ -7,7 +7,7 @@ append   into a table without a key
 upsert   into a table with a primary key; the records have 200,000 keys
 bad      as append, but the table refuses one row in a hundred, which is set aside; beside our own append
 
-JSON orders of 190 bytes in 3 partitions, four columns, batches of 100,000 at most, by turns. The time is that from the first
+JSON orders of 190 bytes in 3 partitions, four columns, batches of 20,000, by turns. The time is that from the first
 batch's beginning to the last one's end. The first round isn't counted. Both tables must be the same afterwards.
 Exit 1 when a ratio is below its goal.
 """
@@ -30,7 +30,7 @@ from peer import Peer                               # noqa: E402
 from postgres import Postgres                       # noqa: E402
 from service import Service, program                # noqa: E402
 
-KEYS, BATCH = 200_000, 100_000
+KEYS, BATCH = 200_000, 20_000    # the default memory has room for such a batch
 COLUMNS = {"append": "kafka_key text, shop text, cents int, note text",
            "upsert": "id text PRIMARY KEY, shop text, cents int, note text",
            "bad": "kafka_key text, shop text, cents int CHECK (cents % 100 <> 7), note text"}

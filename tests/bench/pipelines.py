@@ -4,8 +4,8 @@
     tests/bench/pipelines.py [copy|filter|orders|table|fine|bad|transactional|shared …] [--records N] [--rounds N]
 
 copy     no pipeline
-filter   a filter that passes everything; the goal is 0.7 of the copy
-orders   the example of oncesink-sql(7): checks, 1 % set aside, a table of revenue; 180,000 records/s
+filter   a filter that passes everything; the goal is 0.75 of the copy
+orders   the example of oncesink-sql(7): checks, 1 % set aside, a table of revenue; 0.28 of the copy
 table    three JSON fields appended to a table, without outputs; 400,000 records/s
 fine     a filter that could fail, and doesn't
 bad      the same filter; it fails on every hundredth record, which is set aside. At least a third of `fine`
@@ -52,7 +52,7 @@ SETTINGS = {
 NAMES = list(PIPELINES | SETTINGS)
 WARM_UP = 2
 BESIDE = {"bad": "fine", "shared": "transactional"}     # the others beside the copy
-GOALS = {"filter": "0.70 of the copy", "orders": "180 k/s", "table": "400 k/s", "bad": "0.33 of fine",
+GOALS = {"filter": "0.75 of the copy", "orders": "0.28 of the copy", "table": "400 k/s", "bad": "0.33 of fine",
          "shared": "0.97 of transactional"}
 
 

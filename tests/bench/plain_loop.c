@@ -28,6 +28,7 @@ static const struct setting PRODUCER[] = {
     {"socket.nagle.disable", "true"},
     {"retry.backoff.ms", "20"},
     {"linger.ms", "5"},
+    {"compression.type", "lz4"},
     {"batch.num.messages", "100000"},
     {"queue.buffering.max.messages", "1000000"},
     {NULL, NULL},

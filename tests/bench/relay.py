@@ -65,9 +65,10 @@ HEADERS = {"provenance": "headers"}
 TRANSACTIONAL = {"mode": "transactional"}
 
 NO_HEADER = {"mode": "transactional", "provenance": "none", "contestants": ("installed", "plain", "franz")}
-SAME_HEADER = {"mode": "transactional", "contestants": ("installed", "plain")}
+SAME_HEADER = {"mode": "transactional", "contestants": ("installed", "plain", "franz")}
 IDEMPOTENT = {"contestants": ("installed", "plain")}
-SIZES = {"100": {}, "1k": {"records": 600_000, "size": 1000}}
+SIZES = {"100": {"records": 2_000_000}, "1k": {"records": 400_000, "size": 1000}, "10k": {"records": 40_000, "size": 10_000}}
+INPUTS = {"": {"style": "json"}, "-lz4": {"style": "json", "input_codec": "lz4"}, "-noise": {}}
 
 ROWS = {
     "headers-100": beside(**HEADERS, **LARGE),
@@ -76,9 +77,9 @@ ROWS = {
     "transactional-1k": beside(**TRANSACTIONAL, **KILOBYTE),
     "small-headers": beside(**HEADERS, **SMALL),
     "small-transactional": beside(**TRANSACTIONAL, **SMALL),
-    **{f"{name}-{size}": Row(beside_peers.row(**case, **of_size)) for name, case in
+    **{f"{name}-{size}{kind}": Row(beside_peers.row(**case, **of_size, **of_kind), usual=kind != "-noise") for name, case in
        (("peers", NO_HEADER), ("peers-header", SAME_HEADER), ("peers-idempotent", IDEMPOTENT))
-       for size, of_size in SIZES.items()},
+       for size, of_size in SIZES.items() for kind, of_kind in INPUTS.items()},
     "ready": Row(service_times.ready),
     "kill-idempotent": Row(service_times.kills("idempotent")),
     "kill-transactional": Row(service_times.kills("transactional")),

@@ -19,15 +19,15 @@ class Stage:
         self._names += 1
         return f"{what}-{self._names}"
 
-    def input(self, size, records):
+    def input(self, size, records, codec="none", style="plain"):
         """A topic with so many records of so many bytes, loaded once. (The name is as long as the one
-        in raw_loop's header.)"""
-        key = size, records
+        in raw_loop's header.) Values of the style "plain" don't shrink; those of "json" do."""
+        key = size, records, codec, style
         if key not in self._inputs:
             topic = f"bench-{len(self._inputs):02}"
             self.topics("create_topics", topics={topic: {"partitions": PARTITIONS}})
             self.topics("feed", topics={topic: list(range(PARTITIONS))}, count=records, size=size,
-                        style="plain")
+                        style=style, codec=codec)
             self._inputs[key] = topic
         return self._inputs[key]
 

@@ -1,8 +1,8 @@
 // The exactly-once loop of franz-go, the fastest Go client:
 //
-//	franz_loop BOOTSTRAP INPUT OUTPUT COUNT BATCH
+//	[HEADER=1] franz_loop BOOTSTRAP INPUT OUTPUT COUNT BATCH
 //
-// The offsets go with the transaction.
+// The offsets go with the transaction. HEADER=1 gives each record a header with our name and length.
 package main
 
 import (
@@ -29,10 +29,17 @@ func main() {
 	common := []kgo.Opt{
 		kgo.SeedBrokers(brokers), kgo.ConsumeTopics(in), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxPartitionBytes(1 << 20), kgo.FetchMaxWait(100e6),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.Lz4Compression()),
 		kgo.ProducerBatchMaxBytes(900_000), kgo.MaxBufferedRecords(200_000), kgo.ProducerLinger(0),
 	}
+	header := os.Getenv("HEADER") != ""
 	copied := func(r *kgo.Record) *kgo.Record {
+		if header {
+			text := append(make([]byte, 0, 64), "1/cbf43926/0123456789ab/00ff00ff/10/bench-in/"...)
+			text = append(strconv.AppendInt(text, int64(r.Partition), 10), '/')
+			text = append(strconv.AppendInt(text, r.Offset, 10), "/0"...)
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "oncesink", Value: text})
+		}
 		return &kgo.Record{Topic: out, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers,
 			Timestamp: r.Timestamp}
 	}

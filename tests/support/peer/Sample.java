@@ -12,7 +12,7 @@ import org.apache.kafka.common.header.internals.RecordHeader;
  *
  * Style "plain": a binary value of the size asked for, a key out of a thousand, no headers.
  * Style "flat": the same, with a value that compresses to next to nothing.
- * Style "json": the same, with a value like an order in JSON, which lz4 makes three times smaller.
+ * Style "json": the same, with a value like an order in JSON, which lz4 makes four to six times smaller.
  * Style "mixed": every shape that must arrive unchanged: keys null, empty, binary, repeating;
  * values null, empty, binary; no headers, one, or repeated, null-valued and empty ones in order.
  * Timestamps count up from the base by one a record, so that neighbours always differ.
