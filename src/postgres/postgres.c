@@ -1,10 +1,10 @@
 #include "postgres/postgres.h"
 
+#include "base/library.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
 
-#include <dlfcn.h>
 #include <libpq-fe.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -35,22 +35,13 @@ static struct {
     bool is_loaded;
 } pq;
 
-/* `function_out` points to a pointer to a function. */
-static bool postgres_find(void *file, const char *name, void *function_out)
-{
-    void *found = dlsym(file, name);
-
-    memcpy(function_out, &found, sizeof(found));
-    return found != NULL;
-}
-
 /* It brings Kerberos, LDAP and GnuTLS into the process, which nobody else shall pay for. It stays
  * until the process ends. */
 static bool postgres_load(struct err *err)
 {
     void *file = pq.is_loaded ? NULL : dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
 
-#define FIND(name) &&postgres_find(file, #name, &pq.name)
+#define FIND(name) &&library_find(file, #name, &pq.name)
     pq.is_loaded = pq.is_loaded || (file != NULL FUNCTIONS(FIND));
     return pq.is_loaded || err_set(err, ERR_SETTINGS, 0,
                                    "output.database needs libpq: install the Debian package libpq5 "

@@ -2,6 +2,7 @@
  * be had. */
 #include "parts/status/http.h"
 
+#include "base/library.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/threads.h"
@@ -10,7 +11,6 @@
 #include "http_page.h"
 #include "ledger/ledger_status.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <microhttpd.h>
 #include <netdb.h>
@@ -43,28 +43,19 @@ struct http_library {
     __typeof__(&MHD_destroy_response) destroy_response;
 };
 
-/* `function_out` points to a pointer to a function. */
-static bool http_library_find(void *file, const char *name, void *function_out)
-{
-    void *found = dlsym(file, name);
-
-    memcpy(function_out, &found, sizeof(found));
-    return found != NULL;
-}
-
 /* Loaded only when http.listen is set: it brings GnuTLS and seven other libraries into the process,
  * 2.8 MiB that nobody else shall pay. It stays until the process ends. */
 static bool http_library_load(struct http_library *library, struct err *err)
 {
     void *file = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL);
 
-    return (file != NULL && http_library_find(file, "MHD_start_daemon", &library->start_daemon) &&
-            http_library_find(file, "MHD_stop_daemon", &library->stop_daemon) &&
-            http_library_find(file, "MHD_create_response_from_buffer",
-                              &library->create_response_from_buffer) &&
-            http_library_find(file, "MHD_add_response_header", &library->add_response_header) &&
-            http_library_find(file, "MHD_queue_response", &library->queue_response) &&
-            http_library_find(file, "MHD_destroy_response", &library->destroy_response)) ||
+    return (file != NULL && library_find(file, "MHD_start_daemon", &library->start_daemon) &&
+            library_find(file, "MHD_stop_daemon", &library->stop_daemon) &&
+            library_find(file, "MHD_create_response_from_buffer",
+                         &library->create_response_from_buffer) &&
+            library_find(file, "MHD_add_response_header", &library->add_response_header) &&
+            library_find(file, "MHD_queue_response", &library->queue_response) &&
+            library_find(file, "MHD_destroy_response", &library->destroy_response)) ||
            err_set(err, ERR_SETTINGS, 0,
                    "http.listen needs libmicrohttpd: install the Debian package "
                    "libmicrohttpd12, or remove the setting (%s)",
