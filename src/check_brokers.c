@@ -27,7 +27,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { PATIENCE_MS = 30000, ANSWER_MS = 10000, MINUTE_MS = 60000 };
 
@@ -75,14 +74,9 @@ static bool uses_errors(const struct config *config)
 /* The ledger knows outputs that no longer have the form of the settings, and the codec. */
 static bool find_topics(struct check *check, struct config *config, struct err *err)
 {
-    struct ledger *ledger = NULL;
-    struct err trouble; /* check_ledger tells of it */
+    struct ledger *ledger = check_open_ledger(config);
     bool ok;
 
-    if (access(config->ledger_path, F_OK) != 0 ||
-        !ledger_open_to_read(config->ledger_path, &ledger, &trouble)) {
-        ledger = NULL;
-    }
     snprintf(check->codec, sizeof(check->codec), "%s",
              ledger == NULL ? "lz4" : ledger_identity(ledger)->codec);
     ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);

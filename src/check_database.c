@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 enum { ANSWER_MS = 10000 };
 
@@ -30,14 +29,10 @@ static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
     struct database_place place = {.is_alone = user_sql_is_for_database(it->sql)};
-    struct ledger *ledger = NULL;
-    struct err trouble; /* check_ledger tells of it */
+    struct ledger *ledger = check_open_ledger(config);
+    struct err trouble;
     bool ok;
 
-    if (access(config->ledger_path, F_OK) != 0 ||
-        !ledger_open_to_read(config->ledger_path, &ledger, &trouble)) {
-        ledger = NULL;
-    }
     ok = database_place_ask(&place, it->postgres, config->job_name,
                             ledger != NULL ? ledger : it->scratch, true, err);
     if (ok) {

@@ -41,6 +41,9 @@ void check_codec(struct check *check);
 /* Log-in, tables, permissions, and which batch it has. */
 void check_database(struct check *check);
 
+/* To read; the caller closes it. NULL: there is none, or check_ledger will tell what is wrong. */
+struct ledger *check_open_ledger(const struct config *config);
+
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);
 

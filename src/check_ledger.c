@@ -168,3 +168,13 @@ void check_ledger(struct check *check)
     }
     ledger_close(ledger);
 }
+
+struct ledger *check_open_ledger(const struct config *config)
+{
+    struct ledger *ledger = NULL;
+    struct err err;
+    bool ok = access(config->ledger_path, F_OK) == 0 &&
+              ledger_open_to_read(config->ledger_path, &ledger, &err);
+
+    return ok ? ledger : NULL;
+}
