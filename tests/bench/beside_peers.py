@@ -14,7 +14,11 @@ from figures import check
 from kafka import cache_dir
 from stage import PARTITIONS
 
-GOALS = {"plain": 1.0, "franz": 1.2}    # our rate between first and last record, divided by the loop's
+KEYS = {"records_per_s": "start to end", "copied_per_s": "first to last record", "cpu_us_per_record": "CPU per record"}
+
+# What the product's figures are to be, divided by the loop's: KEYS, one by one. Without a header, and with one as long.
+PLAIN_GOALS = {"none": (0.95, 1.0, 1.1), "headers": (1.0, 1.0, 1.0)}
+FRANZ_GOALS = 1.2, 1.2, 0.9
 PEAK_MIB_MAX = 64
 
 
@@ -37,11 +41,11 @@ def compare(stage, case):
     while len(contest.runs["installed"]) < stage.how.pairs:
         contest.round()
     runs = contest.runs
-    lines = [beside(runs, what) for what in runs if what in GOALS]
+    lines = [line for what in case.contestants if what != "installed"
+             for line in checks(runs, what, FRANZ_GOALS if what == "franz" else PLAIN_GOALS[case.provenance])]
     lines.append(check("peak memory, MiB", medians(runs, "peak_mib", "{:.0f}"), f"≤ {PEAK_MIB_MAX}",
                        median_of(runs["installed"], "peak_mib") <= PEAK_MIB_MAX))
-    lines += [check("CPU a record, us", medians(runs, "cpu_us_per_record", "{:.2f}")),
-              check("the broker's", medians(runs, "broker_cpu_us_per_record", "{:.2f}")),
+    lines += [check("the broker's CPU per record, us", medians(runs, "broker_cpu_us_per_record", "{:.2f}")),
               check("bytes a record in the output", medians(runs, "stored_bytes_per_record", "{:.0f}"))]
     return {"about": f"{case}; {len(runs['installed'])} rounds", "runs": runs, "checks": lines}
 
@@ -50,12 +54,19 @@ def medians(runs, key, form):
     return "; ".join(f"{what} {form.format(median_of(runs[what], key))}" for what in runs)
 
 
-def beside(runs, what):
-    found = ratio(runs, "copied_per_s", "installed", what)
-    low, high = found["interval"]
-    ours, theirs = (median_of(runs[one], "copied_per_s") for one in ("installed", what))
-    return check(f"first to last record ÷ {what}", f"{found['median']:.2f} [{low:.2f}, {high:.2f}]; {ours:,.0f} and {theirs:,.0f}/s",
-                 f"≥ {GOALS[what]:g}", found["median"] >= GOALS[what])
+def checks(runs, what, goals):
+    lines = []
+    for (key, words), goal in zip(KEYS.items(), goals, strict=True):
+        found = ratio(runs, key, "installed", what)
+        low, high = found["interval"]
+        ours, theirs = (median_of(runs[one], key) for one in ("installed", what))
+        form = "{:.2f} and {:.2f} us" if key == "cpu_us_per_record" else "{:,.0f} and {:,.0f}/s"
+        at_most = key == "cpu_us_per_record"
+        lines.append(check(f"{words} ÷ {what}",
+                           f"{found['median']:.3f} [{low:.3f}, {high:.3f}]; " + form.format(ours, theirs),
+                           f"{'≤' if at_most else '≥'} {goal:g}",
+                           found["median"] <= goal if at_most else found["median"] >= goal))
+    return lines
 
 
 def row(**case):
