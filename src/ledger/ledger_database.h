@@ -20,8 +20,8 @@ MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_pla
 MUST_CHECK bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch,
                                         struct err *err);
 
-/* The error topics of records that were set aside up to that batch and retried after it, each as "
- * --record NAME". The caller frees it; NULL = there are none. */
+/* Finds records that were set aside up to that batch, and retried after it. The text has an option
+ * --record for each of their error topics. The caller frees it; NULL = there are none. */
 MUST_CHECK bool ledger_database_retried(struct ledger *ledger, int64_t after_batch, char **text_out,
                                         struct err *err);
 

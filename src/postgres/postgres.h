@@ -6,11 +6,10 @@
  * No call blocks: each waits as postgres_wait_with has said. Errors have PostgreSQL's own words,
  * and never the password:
  *
- *     ERR_TEMPORARY   it is away, begins, ends, is only a standby, or has a deadlock: try again
- *     ERR_CONTENT     because of a row: a type, a constraint, a trigger. The transaction can go on
- *                     from a savepoint
- *     ERR_SETTINGS    libpq isn't there, the address is none, or the first log-in is refused
- *     ERR_DECISION    anything else, such as a missing permission
+ *     ERR_TEMPORARY   The server is away, is only a standby, or has a deadlock. Try again.
+ *     ERR_CONTENT     A row is refused. The transaction can go on from a savepoint.
+ *     ERR_SETTINGS    libpq is missing, the address is wrong, or the first log-in is refused.
+ *     ERR_DECISION    Anything else, such as a missing permission.
  *
  * After any error but ERR_CONTENT call postgres_disconnect, which also ends the transaction. Main
  * thread. */

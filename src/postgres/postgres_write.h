@@ -15,9 +15,8 @@ struct postgres_rows {
     void *arg;
 };
 
-/* If the rows have all columns of the table's primary key, the last one of each key takes the place
- * of the row that is there, or deletes it. Else each becomes a new row. Without any row, it only
- * shows whether the statements would run. */
+/* Rows that have the whole primary key are upserts or deletes. Of each key, the last row counts.
+ * All other rows become new rows. Without any row, the call only tries the statements. */
 MUST_CHECK bool postgres_write(struct postgres *postgres, const struct postgres_table *table,
                                const struct postgres_rows *rows, struct err *err);
 
