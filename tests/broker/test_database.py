@@ -188,7 +188,7 @@ def test_what_is_wrong_is_said_before_a_batch_is_staged(new_table, database):
     case = new_table("a int", sql="INSERT INTO db.t (b) SELECT value ->> 'a' FROM batch;")
     case.feed((None, {"a": 1}))
     pipeline = case.service.folder / "pipeline.sql"
-    for sql, words in (("db.t (b)", "no column"), ("db.nowhere (a)", "no table"), ("db.t", "column")):
+    for sql, words in (("db.t (b)", "no column"), ("db.nowhere (a)", "no table"), ("db.t", "name the columns")):
         pipeline.write_text(f"INSERT INTO {sql} SELECT value ->> 'a' FROM batch;")
         for argument in "--check=brokers", "--until-end":
             code, said = call(case, argument)
