@@ -274,7 +274,7 @@ class Copies(Life):
                 "run it once alone with that ledger": self.finish_alone}
 
     def create_again(self, service, message):
-        self.make({topic: partitions for topic, partitions in self.deleted.items() if f"'{topic}'[" in message})
+        self.make({topic: partitions for topic, partitions in self.partitions_of_deleted.items() if f"'{topic}'[" in message})
 
     def named(self, message):
         """The process with the ledger that the message names."""

@@ -79,7 +79,7 @@ class Life:
         self.committed = False          # a transaction may have been aborted
         self.faults = []
         self.refusals = 0               # since a record has arrived
-        self.deleted = {}   # inputs: how many partitions they had
+        self.partitions_of_deleted = {}
 
     def say(self, *words):
         print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self.began:6.1f}", *words, file=self.story)
@@ -107,7 +107,7 @@ class Life:
         """One of which everything has arrived."""
         self.say(f"{topic} is deleted")
         self.topics("delete_topics", topics=[topic])
-        self.deleted[topic] = self.inputs.pop(topic)
+        self.partitions_of_deleted[topic] = self.inputs.pop(topic)
         self.counts["inputs deleted"] += 1
 
     def drained(self):
