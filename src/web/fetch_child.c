@@ -3,10 +3,10 @@
  * A second thread ends it when the parent is gone, or the time over, whatever libcurl waits for. */
 #include "web/fetch_child.h"
 
-#include "base/library.h"
 #include "base/mem.h"
 
 #include <curl/curl.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
@@ -143,8 +143,12 @@ static bool load_curl(struct curl *curl_out, struct err *err)
 {
     void *file = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
     bool found = file != NULL;
+    void *call;
 
-#define CURL_FIND(name) found = found && library_find(file, "curl_" #name, &curl_out->name);
+#define CURL_FIND(name)                                                                            \
+    call = found ? dlsym(file, "curl_" #name) : NULL;                                              \
+    memcpy(&curl_out->name, &call, sizeof(call));                                                  \
+    found = call != NULL;
     CURL_CALLS(CURL_FIND)
     return found ||
            err_set(err, ERR_SETTINGS, 0,
