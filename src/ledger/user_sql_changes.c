@@ -343,9 +343,10 @@ static bool give_field(sqlite3_context *context, yyjson_val *object, sqlite3_val
     if (value == NULL || yyjson_is_null(value)) {
         return false;
     }
-    if (yyjson_is_str(value)) {
-        sqlite3_result_text64(context, yyjson_get_str(value), yyjson_get_len(value),
-                              SQLITE_TRANSIENT, SQLITE_UTF8);
+    if (yyjson_is_str(value) || yyjson_is_raw(value)) { /* a number is its digits */
+        sqlite3_result_text64(context,
+                              yyjson_is_str(value) ? yyjson_get_str(value) : yyjson_get_raw(value),
+                              yyjson_get_len(value), SQLITE_TRANSIENT, SQLITE_UTF8);
         return true;
     }
     text = yyjson_val_write(value, 0, &size);

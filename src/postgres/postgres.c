@@ -54,6 +54,7 @@ struct postgres {
     struct patience patience;
     int (*meanwhile)(void *arg);
     void *arg;
+    bool hurries;
 
     PGconn *connection; /* NULL = none */
     PGresult *rows;
@@ -84,6 +85,11 @@ void postgres_wait_with(struct postgres *postgres, struct patience patience,
     postgres->patience = patience;
     postgres->meanwhile = meanwhile;
     postgres->arg = arg;
+}
+
+void postgres_hurry(struct postgres *postgres, bool hurries)
+{
+    postgres->hurries = hurries;
 }
 
 /* ---- errors ---- */
@@ -186,7 +192,9 @@ static bool postgres_await(struct postgres *postgres, short events, const struct
         if (!wait_check(wait, err)) {
             return err->kind == ERR_TEMPORARY && err_wrap(err, "PostgreSQL");
         }
-        wait_ms = postgres->meanwhile != NULL ? postgres->meanwhile(postgres->arg) : WAIT_SLICE_MS;
+        wait_ms = postgres->meanwhile != NULL && !postgres->hurries
+                      ? postgres->meanwhile(postgres->arg)
+                      : WAIT_SLICE_MS;
         if (wait_now_ms() - wait->begun_ms >= TELL_AFTER_MS) {
             wait_tell("PostgreSQL doesn't answer, or another transaction has a lock that the job "
                       "needs (pg_stat_activity tells)");

@@ -30,6 +30,9 @@ void postgres_free(struct postgres *postgres); /* accepts NULL */
 void postgres_wait_with(struct postgres *postgres, struct patience patience,
                         int (*meanwhile)(void *arg), void *arg);
 
+/* While it is set, nothing is done meanwhile: a longer wait follows, which is better for that. */
+void postgres_hurry(struct postgres *postgres, bool hurries);
+
 MUST_CHECK bool postgres_connect(struct postgres *postgres, struct err *err);
 void postgres_disconnect(struct postgres *postgres); /* also when it isn't connected */
 bool postgres_is_connected(const struct postgres *postgres);

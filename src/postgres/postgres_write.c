@@ -210,7 +210,9 @@ static bool writing_copy(struct writing *it, size_t from, size_t until, struct e
 static bool writing_insert(struct writing *it, size_t from, size_t until, struct err *err)
 {
     char *const *pieces = it->pieces;
-    char *part = mem_print("oncesink_n >= %zu AND oncesink_n < %zu", from, until);
+    char *part = until - from == it->count
+                     ? mem_text("true") /* the planner would expect few */
+                     : mem_print("oncesink_n >= %zu AND oncesink_n < %zu", from, until);
     char *sql = mem_text("");
 
     if (!it->has_index && until - from < it->count) { /* no savepoint takes it back */
@@ -304,6 +306,21 @@ static bool writing_search(struct writing *it, writing_step step, struct err *er
     return true;
 }
 
+static bool writing_stage(struct writing *it, struct err *err)
+{
+    bool ok;
+
+    postgres_hurry(it->postgres, true);
+    ok = postgres_run(it->postgres,
+                      mem_print("CREATE TABLE " STAGE " (oncesink_n int, " ROWS_DELETES
+                                " bool, %s); SAVEPOINT part",
+                                it->pieces[TYPES]),
+                      err) &&
+         writing_search(it, writing_copy, err);
+    postgres_hurry(it->postgres, false);
+    return ok;
+}
+
 static bool writing_run(struct writing *it, struct err *err)
 {
     if (it->pieces[NAMES][0] == '\0') {
@@ -316,12 +333,7 @@ static bool writing_run(struct writing *it, struct err *err)
                writing_search(it, writing_copy, err) &&
                postgres_run(it->postgres, mem_text("RELEASE part"), err);
     }
-    return postgres_run(it->postgres,
-                        mem_print("CREATE TABLE " STAGE " (oncesink_n int, " ROWS_DELETES
-                                  " bool, %s); SAVEPOINT part",
-                                  it->pieces[TYPES]),
-                        err) &&
-           writing_search(it, writing_copy, err) && writing_search(it, writing_insert, err) &&
+    return writing_stage(it, err) && writing_search(it, writing_insert, err) &&
            postgres_run(it->postgres, mem_text("RELEASE part; DROP TABLE " STAGE), err);
 }
 

@@ -9,7 +9,7 @@ import pytest
 
 from job import MODES
 from proxy import Api, answer, let_pass
-from service import program
+from service import PATCHED, program
 from wire import Error, produced, refusal
 
 RECORDS = 600
@@ -93,3 +93,26 @@ def test_a_codec_of_the_settings_does_not_give_way(proxied, new_copy):
     job.feed(RECORDS, style="json", size=300)
     assert job.service.run("--until-end") == 77
     assert "producer.compression.type=gzip" in job.service.log()
+
+
+@pytest.mark.skipif(not PATCHED, reason="work-without-gain.patch")
+def test_records_that_do_not_shrink_are_mostly_left_as_they_are(proxied, new_copy):
+    job = new_copy(**{"output.provenance": "none", "producer.batch.size": 100_000, **MODES["transactional"]})
+    rule = proxied[1].add(let_pass(), api=Api.PRODUCE, client=job.name, times=None)
+    job.feed(RECORDS, style="plain", size=10_000)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(RECORDS, provenance="none")
+    codecs = [produced(request)["codec"] for request in rule.hits]
+    assert codecs.count("none") > len(codecs) / 2, codecs
+
+
+@pytest.mark.parametrize("codec", ["lz4", "gzip"])
+def test_compressed_answers_that_overfill_the_queues_come_whole_and_without_aborted_records(new_job, codec):
+    """Each answer has many times what a queue may hold, so its rest is read later (inflated-bound.patch)."""
+    count = 60_000
+    job = new_job(settings={"memory.max.bytes": 4 << 20, "batch.max.records": 7000, "batch.interval.ms": 0,
+                            "recovery.settle.ms": 200})
+    job.feed(count, style="flat", size=300, codec=codec, transaction=900, abort_every=3)
+    assert job.service.run(failpoint="deliver-sent:kill@3") == -9, job.service.log_tail()
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(count)

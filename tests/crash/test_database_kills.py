@@ -68,14 +68,14 @@ def assert_database_complete(job, database, count):
 def test_kills_leave_topics_and_tables_as_one(new_orders, full, mode):
     kills, outages, count = (30, 5, 500_000) if full else (8, 1, 60_000)
     draw = random.Random(11)
-    batch = 2500 if full else 1500
+    batch = 8000 if full else 1500
     # The server's own setting would lose commits in a kill.
     with Postgres(synchronous_commit="off", wal_writer_delay="10s") as server:
         database = server.create("shop")
         database.run(f"SET synchronous_commit = on; {TABLES}")
         job = new_orders(mode=mode, pipeline=PIPELINE + TO_DATABASE, **{
             "output.database": database.address, "on.bad.record": "set-aside", "batch.interval.ms": 50,
-            "batch.max.records": batch, "batch.max.bytes": 600 * batch, "recovery.settle.ms": 200})
+            "batch.max.records": batch, "recovery.settle.ms": 200})
         job.feed(count)
         events = [*(MOMENTS * kills)[:kills], *[server.stop, server.kill] * outages]
         draw.shuffle(events)

@@ -4,7 +4,7 @@ the coordinators move to other brokers; and now and then all members are restart
 Each record is there once and in order. After the last fault of a round, every partition goes on in time.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time. CI:
-three minutes with 6 members. ONCESINK_FULL=1: an hour with 12.
+three minutes with 6 members. ONCESINK_FULL=1: an hour with 12, or ONCESINK_MINUTES.
 """
 
 import collections
@@ -18,7 +18,7 @@ from cluster import INTERNAL, Cluster
 from members import HEARTBEAT_S, SESSION_S, Members
 from trouble import Trouble, make_internal_topics
 
-STORM_S, STORM_FULL_S = 180, 3600
+STORM_S, STORM_FULL_S = 180, 60 * float(os.environ.get("ONCESINK_MINUTES") or 60)
 MEMBERS, MEMBERS_FULL = 6, 12
 PARTITIONS = 12
 RATE = 240                              # records a second, of all input partitions
