@@ -23,10 +23,11 @@ struct columns {
 
 static yyjson_doc *record_row(const struct input_record *record)
 {
-    char *text = user_sql_row_text(&record->value);
-    yyjson_doc *doc = text == NULL ? NULL : yyjson_read(text, strlen(text), 0);
+    char *made;
+    struct bytes text = user_sql_unwrap(&record->value, &made);
+    yyjson_doc *doc = user_sql_json_read(text);
 
-    free(text);
+    free(made);
     return doc;
 }
 
@@ -78,36 +79,40 @@ char *user_sql_field_names(const struct input_record *record)
 
 /* ---- a batch ---- */
 
-/* Those that get a field of the value. A table of the database is made in memory for this; its
- * columns with a default may be meant to get nothing else. */
+static void columns_add(struct columns *columns, const char *name)
+{
+    if (!user_sql_is_envelope_name(name, strlen(name))) {
+        config_list_add(&columns->names, mem_text(name));
+    }
+}
+
+/* Those that get a field of the value. In the database, a column with a default may be meant to get
+ * nothing else. */
 static bool columns_read(struct ledger *ledger, const struct user_sql_target *target,
                          struct columns *columns, struct err *err)
 {
-    bool is_in_database = target->columns != NULL;
-    sqlite3 *db = is_in_database ? NULL : ledger->db;
-    char *definition = sqlite3_mprintf("CREATE TABLE t (%s)", target->columns);
-    char *sql =
-        sqlite3_mprintf("SELECT name FROM pragma_table_info(%Q) WHERE pk = 0 AND lower(name) "
-                        "NOT IN " KAFKA_COLUMNS " AND NOT (%d AND dflt_value IS NOT NULL)",
-                        is_in_database ? "t" : target->table, is_in_database);
-    sqlite3_stmt *row = NULL;
-    bool ok = ((!is_in_database || (sqlite3_open(":memory:", &db) == SQLITE_OK &&
-                                    sqlite3_exec(db, definition, NULL, NULL, NULL) == SQLITE_OK)) &&
-               sqlite3_prepare_v2(db, sql, -1, &row, NULL) == SQLITE_OK) ||
-              ledger_error(ledger, err, "cannot read the columns of %s", target->table);
+    struct follower follower;
+    bool ok = true;
 
-    while (ledger_next(ledger, row, &ok, err)) {
-        const char *name = ledger_text(row, 0);
+    if (target->columns == NULL) {
+        sqlite3_stmt *row = ledger_rows(ledger, err,
+                                        "SELECT name FROM pragma_table_info(?) WHERE pk = 0 AND "
+                                        "lower(name) NOT IN " KAFKA_COLUMNS,
+                                        target->table);
 
-        if (!user_sql_is_envelope_name(name, strlen(name))) {
-            config_list_add(&columns->names, mem_text(name));
+        while (ledger_next(ledger, row, &ok, err)) {
+            columns_add(columns, ledger_text(row, 0));
+        }
+        return ok;
+    }
+    follower_init(&follower, target);
+    for (size_t c = 0; c < follower.count; c++) {
+        if (follower.columns[c].source == FROM_VALUE_FIELD && !follower.columns[c].has_default) {
+            columns_add(columns, follower.columns[c].name);
         }
     }
-    sqlite3_finalize(row);
-    sqlite3_close(is_in_database ? db : NULL);
-    sqlite3_free(definition);
-    sqlite3_free(sql);
-    return ok;
+    follower_deinit(&follower);
+    return true;
 }
 
 static void columns_find(struct columns *columns, yyjson_val *row)

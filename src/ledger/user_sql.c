@@ -375,11 +375,15 @@ void user_sql_close(struct user_sql *sql)
     for (size_t i = 0; i < sql->count; i++) {
         sqlite3_finalize(sql->statements[i].prepared);
     }
+    for (size_t i = 0; i < sql->follower_count; i++) {
+        follower_deinit(&sql->followers[i]);
+    }
     sqlite3_set_authorizer(sql->ledger->db, NULL, NULL);
     sqlite3_progress_handler(sql->ledger->db, 0, NULL, NULL);
     user_sql_json_free(sql->json);
     config_list_deinit(&sql->filled);
     free(sql->statements);
+    free(sql->followers);
     free(sql->file);
     free(sql->text);
     free(sql->compiled);
@@ -464,8 +468,7 @@ static bool run_fail(struct user_sql *sql, const struct user_statement *statemen
               "batch.max.records), then start again";
         break;
     case SQLITE_NOMEM:
-        why = "needs more memory than memory.max.bytes: raise it, or set a smaller "
-              "batch.max.bytes, then start again";
+        why = USER_SQL_NEEDS_MEMORY;
         break;
     default:
         return user_sql_error(sql, ERR_CONTENT, statement->text, err);
@@ -517,6 +520,7 @@ bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *er
             run->records->items[run->asides[aside].record].place = RECORD_SET_ASIDE;
         }
     }
+    ok = ok && (sql->follower_count == 0 || user_sql_run_followers(sql, err));
     run->last = sql->last == NULL ? run->first : (size_t)(sql->last - run->records->items);
     user_sql_json_forget(sql->json);
     sqlite3_hard_heap_limit64(0);

@@ -41,13 +41,17 @@ struct user_sql_target {
  * NULL. */
 char *user_sql_database_name(const char *schema, const char *table);
 
-/* The SQL that writes the records into the targets: `text`, which must have CREATE statements only,
- * and behind it what the tables' definitions lead to. These are in the text or in the ledger's file
- * (NULL = there is none yet); a table that isn't there is one of the record's own parts. Changes
- * nothing. The caller frees *text_out. ERR_SETTINGS: a mistake in the text. */
+/* The SQL that writes the records into tables of the ledger: `text`, which must have CREATE
+ * statements only, and behind it what the tables' definitions lead to. These are in the text or in
+ * the ledger's file (NULL = there is none yet); a table that isn't there is one of the record's own
+ * parts. Changes nothing. The caller frees *text_out. ERR_SETTINGS: a mistake in the text. */
 MUST_CHECK bool user_sql_fill(struct ledger *ledger, const struct user_sql_text *text,
                               const struct user_sql_target *targets, size_t count, char **text_out,
                               struct err *err);
+
+/* Each run makes a row of each record for that table of the database. Only for `sql` without
+ * statements. */
+void user_sql_follow(struct user_sql *sql, const struct user_sql_target *target);
 
 /* The text that it was opened with. */
 const char *user_sql_source(const struct user_sql *sql);

@@ -19,17 +19,11 @@
 /* Behind a record's topic, partition, offset and timestamp. */
 enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST };
 
-struct change {
-    int64_t time_ms; /* the latest timestamp of its partition so far */
-    uint32_t record; /* its index */
-    bool is_last;    /* no later one of its topic has the same key */
-};
-
 /* What a key or value says about the row. */
 struct content {
     bool is_known;
-    bool is_whole; /* all of it */
-    char *text;    /* else this part; NULL = null */
+    struct bytes text;
+    char *made;
 };
 
 struct changes_cursor {
@@ -104,17 +98,21 @@ static char *field_text(yyjson_val *value)
         return NULL;
     }
     return yyjson_is_str(value) ? mem_text(yyjson_get_str(value))
-                                : yyjson_val_write(value, 0, NULL);
+                                : user_sql_json_write(value, NULL);
 }
 
-static void content_read(const struct bytes *bytes, struct content *content)
+struct bytes user_sql_unwrap(const struct bytes *bytes, char **made_out)
 {
-    yyjson_doc *doc = may_be_envelope(bytes)
-                          ? yyjson_read(bytes->at, (size_t)bytes->size, YYJSON_READ_NUMBER_AS_RAW)
-                          : NULL;
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    yyjson_val *inner = root;
+    yyjson_doc *doc;
+    yyjson_val *inner;
+    struct bytes text = *bytes;
 
+    *made_out = NULL;
+    if (!may_be_envelope(bytes)) {
+        return text;
+    }
+    doc = user_sql_json_read(*bytes);
+    inner = yyjson_doc_get_root(doc);
     if (yyjson_obj_size(inner) == 2 && yyjson_obj_get(inner, "schema") != NULL &&
         yyjson_obj_get(inner, "payload") != NULL) {
         inner = yyjson_obj_get(inner, "payload");
@@ -124,44 +122,56 @@ static void content_read(const struct bytes *bytes, struct content *content)
                     ? NULL
                     : yyjson_obj_get(inner, "after"); /* MongoDB's is a text with JSON in it */
     }
-    free(content->text);
-    *content = (struct content){.is_known = true,
-                                .is_whole = inner == root,
-                                .text = inner == root ? NULL : field_text(inner)};
+    if (inner != yyjson_doc_get_root(doc)) {
+        text.at = *made_out = field_text(inner);
+        text.size = text.at == NULL ? -1 : (int64_t)strlen(text.at);
+    }
     yyjson_doc_free(doc);
-}
-
-char *user_sql_row_text(const struct bytes *bytes)
-{
-    struct content content = {0};
-
-    content_read(bytes, &content);
-    return !content.is_whole ? content.text : bytes->size < 0 ? NULL : mem_text(bytes->at);
+    return text;
 }
 
 /* ---- the order of time ---- */
 
-static int change_compare(const void *a, const void *b)
+/* Where the changes from `at` on stop being in order. */
+static size_t changes_run_end(const struct change *changes, size_t at, size_t count)
 {
-    const struct change *left = a;
-    const struct change *right = b;
-
-    if (left->time_ms != right->time_ms) {
-        return left->time_ms < right->time_ms ? -1 : 1;
+    while (at + 1 < count && changes[at].time_ms <= changes[at + 1].time_ms) {
+        at++;
     }
-    return (left->record > right->record) - (left->record < right->record);
+    return at < count ? at + 1 : count;
 }
 
-static void add_changes(struct changes_cursor *cursor)
+/* Each partition's changes are in order already, so neighbours are merged until one is left: a
+ * fifth of qsort's time. Of equal times the earlier change stays first. Takes the array. */
+static struct change *changes_sort(struct change *changes, size_t count)
 {
-    const struct user_sql_run *run = cursor->sql->run;
+    while (changes_run_end(changes, 0, count) < count) {
+        struct change *merged = mem_grow(NULL, count, sizeof(*merged));
+
+        for (size_t to = 0; to < count;) {
+            size_t middle = changes_run_end(changes, to, count);
+            size_t end = changes_run_end(changes, middle, count);
+
+            for (size_t left = to, right = middle; to < end; to++) {
+                bool is_left = right == end ||
+                               (left < middle && changes[left].time_ms <= changes[right].time_ms);
+
+                merged[to] = changes[is_left ? left++ : right++];
+            }
+        }
+        free(changes);
+        changes = merged;
+    }
+    return changes;
+}
+
+struct change *user_sql_changes(const struct user_sql_run *run, size_t *count_out)
+{
+    struct change *changes = mem_grow(NULL, run->limit - run->first + 1, sizeof(*changes));
     const struct input_record *before = NULL;
     int64_t time_ms = 0;
-    bool is_sorted = true;
+    size_t count = 0;
 
-    cursor->changes =
-        mem_grow(cursor->changes, run->limit - run->first + 1, sizeof(*cursor->changes));
-    cursor->count = 0;
     for (size_t i = run->first; i < run->limit; i++) {
         const struct input_record *record = &run->records->items[i];
 
@@ -169,16 +179,14 @@ static void add_changes(struct changes_cursor *cursor)
             continue;
         }
         if (before == NULL || before->range != record->range || time_ms < record->timestamp_ms) {
-            is_sorted &= before == NULL || time_ms <= record->timestamp_ms;
             time_ms = record->timestamp_ms;
         }
-        cursor->changes[cursor->count++] =
+        changes[count++] =
             (struct change){.time_ms = time_ms, .record = (uint32_t)i, .is_last = true};
         before = record;
     }
-    if (!is_sorted) {
-        qsort(cursor->changes, cursor->count, sizeof(*cursor->changes), change_compare);
-    }
+    *count_out = count;
+    return changes_sort(changes, count);
 }
 
 static uint64_t hash_key(const struct bytes *key)
@@ -258,8 +266,8 @@ static int changes_close(sqlite3_vtab_cursor *base)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
 
-    free(cursor->key.text);
-    free(cursor->value.text);
+    free(cursor->key.made);
+    free(cursor->value.made);
     free(cursor->changes);
     free(cursor);
     return SQLITE_OK;
@@ -273,7 +281,8 @@ static int changes_filter(sqlite3_vtab_cursor *base, int needs_last, const char 
     (void)name;
     (void)argc;
     (void)argv;
-    add_changes(cursor);
+    free(cursor->changes);
+    cursor->changes = user_sql_changes(cursor->sql->run, &cursor->count);
     if (needs_last != 0) {
         mark_last(cursor);
     }
@@ -304,13 +313,16 @@ static int changes_column(sqlite3_vtab_cursor *base, sqlite3_context *context, i
     struct content *content = column == KEY     ? &cursor->key
                               : column == VALUE ? &cursor->value
                                                 : NULL;
+    const struct bytes *own = column == KEY ? &record->key : &record->value;
 
     cursor->sql->last = record;
     if (content != NULL && !content->is_known) {
-        content_read(column == KEY ? &record->key : &record->value, content);
+        free(content->made);
+        content->text = user_sql_unwrap(own, &content->made);
+        content->is_known = true;
     }
-    if (content != NULL && !content->is_whole) {
-        sqlite3_result_text(context, content->text, -1, SQLITE_TRANSIENT);
+    if (content != NULL && content->text.at != own->at) {
+        sqlite3_result_text(context, content->made, -1, SQLITE_TRANSIENT);
     } else if (column == IS_LAST) {
         sqlite3_result_int(context, change->is_last);
     } else {
@@ -331,8 +343,8 @@ static int changes_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *row_out)
 
 /* ---- functions ---- */
 
-/* The field as text: without its quotes, or as JSON writes it. False: there is none. */
-static bool give_field(sqlite3_context *context, yyjson_val *object, sqlite3_value *name)
+/* The field as text: without its quotes, or as JSON writes it. */
+static void give_field(sqlite3_context *context, yyjson_val *object, sqlite3_value *name)
 {
     const char *at = (const char *)sqlite3_value_text(name);
     yyjson_val *value =
@@ -341,19 +353,16 @@ static bool give_field(sqlite3_context *context, yyjson_val *object, sqlite3_val
     char *text;
 
     if (value == NULL || yyjson_is_null(value)) {
-        return false;
+        return;
     }
     if (yyjson_is_str(value) || yyjson_is_raw(value)) { /* a number is its digits */
         sqlite3_result_text64(context,
                               yyjson_is_str(value) ? yyjson_get_str(value) : yyjson_get_raw(value),
                               yyjson_get_len(value), SQLITE_TRANSIENT, SQLITE_UTF8);
-        return true;
+        return;
     }
-    text = yyjson_val_write(value, 0, &size);
-    if (text != NULL) {
-        sqlite3_result_text64(context, text, size, free, SQLITE_UTF8);
-    }
-    return text != NULL;
+    text = user_sql_json_write(value, &size);
+    sqlite3_result_text64(context, text, size, free, SQLITE_UTF8);
 }
 
 /* field(JSON, NAME). What is no object has no fields. */
@@ -362,7 +371,7 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
     const struct user_sql *sql = sqlite3_user_data(context);
     const char *text = (const char *)sqlite3_value_text(argv[0]);
     yyjson_val *object;
-    yyjson_doc *deep;
+    yyjson_doc *odd;
 
     (void)argc;
     if (text == NULL || text[strspn(text, " \t\r\n")] != '{') {
@@ -373,9 +382,9 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
         give_field(context, object, argv[1]);
         return;
     }
-    deep = yyjson_read(text, (size_t)sqlite3_value_bytes(argv[0]), YYJSON_READ_NUMBER_AS_RAW);
-    give_field(context, yyjson_doc_get_root(deep), argv[1]);
-    yyjson_doc_free(deep);
+    odd = user_sql_json_read((struct bytes){.at = text, .size = sqlite3_value_bytes(argv[0])});
+    give_field(context, yyjson_doc_get_root(odd), argv[1]);
+    yyjson_doc_free(odd);
 }
 
 /* key_field(KEY, NAME): the same, or the whole key if it has no such field. */

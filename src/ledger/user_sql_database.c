@@ -110,8 +110,7 @@ static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqli
 
 /* ---- the text ---- */
 
-/* A name as PostgreSQL takes it: without quotes it is in small letters. NULL: the token is none. */
-static char *database_read_name(struct sql_piece token)
+char *user_sql_name(struct sql_piece token)
 {
     size_t size = (size_t)(token.end - token.at);
     bool is_quoted = size > 2 && strchr("\"`[", token.at[0]) != NULL;
@@ -150,14 +149,14 @@ char *user_sql_database_name(const char *schema, const char *table)
 /* Behind "db.": TABLE or SCHEMA.TABLE. *at moves behind it. NULL: there is none. */
 static char *database_read_table(const char **at)
 {
-    char *first = database_read_name(sql_token(at));
+    char *first = user_sql_name(sql_token(at));
     const char *behind = *at;
     char *second = NULL;
     char *name = NULL;
 
     if (!sql_is(sql_token(&behind), ".")) {
         name = first == NULL ? NULL : user_sql_database_name(NULL, first);
-    } else if (first != NULL && (second = database_read_name(sql_token(&behind))) != NULL) {
+    } else if (first != NULL && (second = user_sql_name(sql_token(&behind))) != NULL) {
         name = user_sql_database_name(first, second);
         *at = behind;
     }
@@ -174,7 +173,7 @@ static bool database_read_columns(const char **at, struct rows_table *table)
         return false;
     }
     do {
-        char *name = database_read_name(sql_token(at));
+        char *name = user_sql_name(sql_token(at));
 
         if (name == NULL) {
             return false;

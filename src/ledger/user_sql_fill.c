@@ -6,10 +6,8 @@
  *                       DELETE                   the rows of records without a value
  *                       INSERT                   the others
  *
- * A table of the database gets each record as a row that says whether it deletes. PostgreSQL judges
- * its types and constraints. In the ledger, types and NOT NULL are checked beforehand. A record
- * that breaks a CHECK or another UNIQUE makes the INSERT fail, and the record is looked for then
- * (parts/sql/bad_records.c). */
+ * Types and NOT NULL are checked beforehand. A record that breaks a CHECK or another UNIQUE makes
+ * the INSERT fail, and the record is looked for then (parts/sql/bad_records.c). */
 #include "ledger/user_sql_internal.h"
 
 #include "base/log.h"
@@ -56,7 +54,6 @@ struct table {
     size_t keys;                           /* columns that the record's key tells */
     bool has_key_fields, has_value_fields; /* columns that are JSON fields */
     bool needs_value;                      /* one of the latter is NOT NULL */
-    bool is_in_database;
     struct table_facts facts;
 };
 
@@ -103,7 +100,6 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
 {
     enum { NAME, PART, TYPE, NOT_NULL, DEFAULT, STRICT, IN_KEY, KEYS, PATH };
     const char *of;
-    bool stays_json;
 
     *column = (struct column){
         .name = ledger_text(row, NAME),
@@ -113,7 +109,7 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
         .in_key = sqlite3_column_int(row, IN_KEY) != 0,
     };
     of = column->in_key ? "key" : "value";
-    if (column->in_key || table->is_in_database) {
+    if (column->in_key) {
         column->fallback = NULL;
     }
     column->is_required =
@@ -124,17 +120,13 @@ static void read_column(const struct table *table, sqlite3_stmt *row, struct col
         column->part = of;
     }
     column->is_field = column->part == NULL;
-    stays_json = table->is_in_database && column->is_field && strcmp(column->type, "ANY") == 0;
     column->source =
         !column->is_field
             ? sqlite3_mprintf("%s", column->part)
-            : sqlite3_mprintf("%s %s %Q", of, stays_json ? "->" : "->>",
+            : sqlite3_mprintf("%s ->> %Q", of,
                               name_is_plain(column->name) ? column->name : ledger_text(row, PATH));
     column->source =
         table_source(&table->facts, column->name, column->type, column->is_field, column->source);
-    if (stays_json) {
-        column->source = sqlite3_mprintf("nullif(%z, 'null')", column->source);
-    }
 }
 
 /* Only key and value can lack something. */
@@ -186,7 +178,7 @@ static void add_column(struct table *table, sqlite3_stmt *row)
     char *value;
 
     read_column(table, row, &column);
-    name = table->is_in_database ? sqlite3_mprintf("\"%w\"", column.name) : quoted(column.name);
+    name = quoted(column.name);
     value = column_value(&column);
     piece_add(table->pieces[NAMES], name);
     piece_add(table->pieces[VALUES], value);
@@ -393,25 +385,6 @@ static bool find_elsewhere(struct ledger *ledger, const struct user_sql_text *te
     return ok;
 }
 
-static bool add_database_target(sqlite3_str *sql, const struct user_sql_target *target,
-                                const char *where, struct err *err)
-{
-    struct table table = {.is_in_database = true};
-    char *definition = sqlite3_mprintf("CREATE TABLE t (%s) STRICT", target->columns);
-    bool ok = table_read(&table, NULL, "", "t", definition, err);
-
-    if (ok) {
-        write_set_aside(sql, &table, where);
-        sqlite3_str_appendf(
-            sql, "INSERT INTO db.%s (%s, " ROWS_DELETES ")\nSELECT %s, %s FROM batch_changes%s;\n",
-            target->table, piece_text(&table, NAMES), piece_text(&table, VALUES),
-            table.keys > 0 ? "value IS NULL" : "0", where);
-    }
-    table_deinit(&table);
-    sqlite3_free(definition);
-    return ok || err_wrap(err, "the table %s of the database", target->table);
-}
-
 /* `alone`: no other target may be what the text's tables are for. */
 static bool add_target(sqlite3_str *sql, struct ledger *ledger, const struct user_sql_text *text,
                        const struct user_sql_target *target, const char *where, bool alone,
@@ -469,9 +442,7 @@ bool user_sql_fill(struct ledger *ledger, const struct user_sql_text *text,
         char *where =
             sqlite3_mprintf(target->topic == NULL ? "" : " WHERE topic = %Q", target->topic);
 
-        ok = target->columns != NULL
-                 ? add_database_target(sql, target, where, err)
-                 : add_target(sql, ledger, text, target, where, count == 1, err);
+        ok = add_target(sql, ledger, text, target, where, count == 1, err);
         sqlite3_free(where);
     }
     whole = sqlite3_str_finish(sql);

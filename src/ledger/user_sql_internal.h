@@ -18,6 +18,10 @@ enum user_sql_phase {
     USER_SQL_RUNNING,  /* the others */
 };
 
+#define USER_SQL_NEEDS_MEMORY                                                                      \
+    "needs more memory than memory.max.bytes: raise it, or set a smaller batch.max.bytes, then "   \
+    "start again"
+
 struct user_sql {
     struct ledger *ledger;
     char *file;
@@ -28,6 +32,8 @@ struct user_sql {
     size_t made_from;     /* in the text: the rest isn't the file's */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
+    struct follower *followers; /* in place of statements; beside the tables of `shape` */
+    size_t follower_count;
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */
@@ -68,13 +74,26 @@ enum batch_column {
 void user_table_give(sqlite3_context *context, struct user_sql *sql, struct input_record *record,
                      enum batch_column column);
 
+/* Why the job can't write to that topic; NULL = it can. */
+const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic);
+
 /* ---- user_sql_changes.c ---- */
+
+struct change {
+    int64_t time_ms; /* the latest timestamp of its partition so far */
+    uint32_t record; /* its index */
+    bool is_last;    /* no later one of its topic has the same key */
+};
+
+/* The records that are in the batch, in the order of time. The caller frees the array. */
+struct change *user_sql_changes(const struct user_sql_run *run, size_t *count_out);
 
 /* Adds the table `batch_changes` and the function field(). False: SQLite had no memory. */
 MUST_CHECK bool user_sql_changes_add(struct user_sql *sql);
 
-/* What `batch_changes` has as `key` or `value`; the caller frees it. NULL = null. */
-char *user_sql_row_text(const struct bytes *bytes);
+/* What `batch_changes` has as `key` or `value`: the bytes themselves, null, or *made_out, which the
+ * caller frees. */
+struct bytes user_sql_unwrap(const struct bytes *bytes, char **made_out);
 
 /* A field of the envelopes that `batch_changes` takes off. */
 bool user_sql_is_envelope_name(const char *name, size_t size);
@@ -84,7 +103,11 @@ bool user_sql_is_envelope_name(const char *name, size_t size);
 /* Fills `compiled` and `shape`, and adds a table for each INSERT INTO db.TABLE. */
 MUST_CHECK bool user_sql_database_add(struct user_sql *sql, struct err *err);
 
-/* It is one of these. */
+/* A name as PostgreSQL takes it, which the caller frees: without quotes it is in small letters.
+ * NULL: the token is none. */
+char *user_sql_name(struct sql_piece token);
+
+/* The table stands for one of the database. */
 bool user_sql_is_stand_in(const struct user_sql *sql, const char *table);
 
 /* Where a piece of the text begins for SQLite. */
@@ -92,6 +115,44 @@ static inline const char *user_sql_compiled(const struct user_sql *sql, struct s
 {
     return sql->compiled + (piece.at - sql->text);
 }
+
+/* ---- table_follow.c ---- */
+
+enum column_source {
+    FROM_TOPIC, /* these six are parts of the record itself */
+    FROM_PARTITION,
+    FROM_OFFSET,
+    FROM_TIMESTAMP,
+    FROM_KEY,
+    FROM_VALUE,
+    FROM_VALUE_FIELD,
+    FROM_KEY_FIELD,    /* a primary key of several columns */
+    FROM_KEY_OR_FIELD, /* one of a single column: the whole key, if that has no such field */
+};
+
+struct follower_column {
+    char *name;
+    size_t name_size;
+    enum column_source source;
+    bool stays_json, is_blob, has_default;
+    bool in_key;
+    bool is_envelope_name; /* if the row has no such field, it gets the envelope's */
+};
+
+/* A table of the database that follows a topic. */
+struct follower {
+    char *topic; /* NULL = all */
+    struct follower_column *columns;
+    size_t count;
+    bool is_keyed; /* a record's key tells its row */
+    bool has_key_fields, has_value_fields;
+};
+
+void follower_init(struct follower *follower, const struct user_sql_target *target);
+void follower_deinit(struct follower *follower);
+
+/* During user_sql_run: makes the rows. */
+MUST_CHECK bool user_sql_run_followers(struct user_sql *sql, struct err *err);
 
 /* ---- table_sql.c ---- */
 
@@ -144,7 +205,16 @@ MUST_CHECK bool user_sql_headers_read(struct bytes *headers, char **made_out);
 /* ---- user_sql_json.c ---- */
 
 struct user_sql_json;
+struct yyjson_doc;
 struct yyjson_val;
+
+/* Reads all that SQLite takes for JSON, so that one odd string doesn't cost a record its other
+ * fields. Bytes that aren't UTF-8 stay, and half a UTF-16 pair becomes U+FFFD. Numbers keep their
+ * digits. NULL: it isn't JSON. */
+struct yyjson_doc *user_sql_json_read(struct bytes text);
+
+/* A part of that as JSON; the caller frees it. `size_out` may be NULL. */
+char *user_sql_json_write(struct yyjson_val *value, size_t *size_out);
 
 /* The value parsed; it holds until the next call. NULL: it isn't plain JSON. */
 struct yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value);

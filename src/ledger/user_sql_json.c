@@ -19,6 +19,7 @@
 
 #include "base/mem.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -112,6 +113,63 @@ yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value)
         json_parse(json, text, size);
     }
     return yyjson_doc_get_root(json->doc);
+}
+
+/* An escape with a half of a UTF-16 pair begins here. `second`: what may stand behind its D. */
+static bool is_surrogate(const char *at, const char *second)
+{
+    return at[0] == '\\' && at[1] == 'u' && (at[2] == 'd' || at[2] == 'D') && at[3] != '\0' &&
+           strchr(second, at[3]) != NULL && isxdigit((unsigned char)at[4]) &&
+           isxdigit((unsigned char)at[5]);
+}
+
+/* Makes U+FFFD of each half without its other one. False: a string has a control letter. */
+static bool json_mend(char *text, size_t size)
+{
+    enum { ESCAPE_SIZE = 6 };
+    bool quoted = false;
+
+    for (size_t i = 0; i < size; i++) {
+        if (is_surrogate(text + i, "89abAB") && is_surrogate(text + i + ESCAPE_SIZE, "cdefCDEF")) {
+            i += ESCAPE_SIZE;
+        } else if (is_surrogate(text + i, "89abABcdefCDEF")) {
+            memset(text + i + 2, 'f', 3);
+            text[i + 5] = 'd';
+        } else if (quoted && (unsigned char)text[i] < ' ') {
+            return false;
+        }
+        quoted ^= text[i] == '"';
+        i += text[i] == '\\';
+    }
+    return true;
+}
+
+yyjson_doc *user_sql_json_read(struct bytes text)
+{
+    size_t size = text.size < 0 ? 0 : (size_t)text.size;
+    yyjson_doc *doc = yyjson_read(text.at, size, YYJSON_READ_NUMBER_AS_RAW);
+    char *mended;
+
+    if (doc != NULL || size == 0) {
+        return doc;
+    }
+    mended = memcpy(mem_zero(size + 1), text.at, size);
+    if (json_mend(mended, size)) {
+        doc = yyjson_read(mended, size,
+                          YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_ALLOW_INVALID_UNICODE);
+    }
+    free(mended);
+    return doc;
+}
+
+char *user_sql_json_write(yyjson_val *value, size_t *size_out)
+{
+    char *text = yyjson_val_write(value, YYJSON_WRITE_ALLOW_INVALID_UNICODE, size_out);
+
+    if (text == NULL) {
+        abort(); /* no memory: as mem.h does */
+    }
+    return text;
 }
 
 /* ---- paths ---- */

@@ -258,18 +258,23 @@ static void find_same(const struct user_sql *sql, struct outbox_record *record)
 }
 
 /* What the settings refuse for output.topic and error.topic. Their defaults are judged here. */
+const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic)
+{
+    if (!config_topic_is_valid(topic)) {
+        return "can't be a topic's name (letters, digits, '.', '_', '-', at most 249 bytes)";
+    }
+    if (config_topic_is_kafkas(topic)) {
+        return "is one of Kafka's own topics: it takes no records";
+    }
+    return !run->two_clusters && definition_find_input(&run->batch->definition, topic) >= 0
+               ? "is in input.topics too: the job would read what it writes, without end"
+               : NULL;
+}
+
 static bool output_check_topic(sqlite3_vtab *table, const char *what, const char *topic)
 {
-    const struct user_sql_run *run = user_table_sql(table)->run;
-    const char *why = NULL;
+    const char *why = user_table_topic_fault(user_table_sql(table)->run, topic);
 
-    if (!config_topic_is_valid(topic)) {
-        why = "can't be a topic's name (letters, digits, '.', '_', '-', at most 249 bytes)";
-    } else if (config_topic_is_kafkas(topic)) {
-        why = "is one of Kafka's own topics: it takes no records";
-    } else if (!run->two_clusters && definition_find_input(&run->batch->definition, topic) >= 0) {
-        why = "is in input.topics too: the job would read what it writes, without end";
-    }
     return why == NULL || refuse_value(table, what, topic, why) == SQLITE_OK;
 }
 

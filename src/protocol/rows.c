@@ -79,6 +79,19 @@ size_t rows_size(const struct rows *rows)
 
 /* ---- escapes ---- */
 
+/* No byte of the eight is a backslash, or a control letter up to '\r'. Subtracting from a smaller
+ * byte sets its highest bit. */
+static bool rows_is_plain_word(const char *text)
+{
+    const uint64_t each = UINT64_MAX / 255;
+    uint64_t word;
+    uint64_t apart;
+
+    memcpy(&word, text, sizeof(word));
+    apart = word ^ (each * '\\');
+    return (((word - each * ('\r' + 1)) | (apart - each)) & ~word & (each * 0x80)) == 0;
+}
+
 /* A zero byte becomes \000: PostgreSQL then refuses the row in its own words. */
 void rows_escape(struct json_writer *out, const char *text, size_t size)
 {
@@ -87,6 +100,9 @@ void rows_escape(struct json_writer *out, const char *text, size_t size)
     for (size_t i = 0; i < size; i++) {
         const char *special;
 
+        while (size - i > sizeof(uint64_t) && rows_is_plain_word(text + i)) {
+            i += sizeof(uint64_t);
+        }
         if (((unsigned char)text[i] > '\r' && text[i] != '\\') ||
             (special = strchr(SPECIAL, text[i])) == NULL) {
             continue;

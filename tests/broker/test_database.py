@@ -198,13 +198,14 @@ def test_what_is_wrong_is_said_before_a_batch_is_staged(new_table, database):
     assert database.rows("SELECT * FROM t") == [(1,)]
 
 
-def test_a_table_of_which_no_sql_can_be_made_can_be_mended(new_table, database):
-    case = new_table('a int, "A" int')
-    case.feed((None, {"a": 1}))
+@pytest.mark.parametrize("odd", ["n int GENERATED ALWAYS AS IDENTITY", "oncesink_deletes int"])
+def test_a_table_that_can_take_no_row_can_be_mended(new_table, database, odd):
+    case = new_table(odd)
+    case.feed((None, {"a": 1, "A": 2}))
     case.until_end(78)
-    database.run('ALTER TABLE t DROP "A"')
+    database.run(f'ALTER TABLE t DROP {odd.split()[0]}, ADD a int, ADD "A" int')
     case.until_end()
-    assert database.rows("SELECT * FROM t") == [(1,)]
+    assert database.rows("SELECT * FROM t") == [(1, 2)]
 
 
 def test_only_what_is_wrong_with_a_row_sets_it_aside(new_table, database):

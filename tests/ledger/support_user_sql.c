@@ -82,20 +82,27 @@ static void tell_run(const struct user_sql_run *run, char *answer)
             (record->same & OUTBOX_HEADERS) != 0 ? "*" : "",
             record->timestamp_ms == -1 ? " timeless" : "");
     }
+    for (size_t t = 0; t < run->outbox->rows.table_count; t++) {
+        const struct rows_table *table = &run->outbox->rows.tables[t];
+        struct bytes *lines = rows_lines(table);
+
+        for (size_t i = 0; i < table->count; i++) {
+            char *row = rows_json(table, lines[i], NULL);
+
+            say(answer, "%s\n", row);
+            free(row);
+        }
+        free(lines);
+    }
     for (size_t i = 0; i < run->aside_count; i++) {
         say(answer, "-%s %s\n", shown(&run->records->items[run->asides[i].record].key),
             run->asides[i].reason);
     }
 }
 
-const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
-                    const struct sql_input *inputs, size_t count)
-{
-    return run_sql_at(ledger, source, inputs, count, SQL_TIME_MS);
-}
-
-const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
-                       const struct sql_input *inputs, size_t count, int64_t time_ms)
+static const char *run_all(struct ledger *ledger, const struct user_sql_text *source,
+                           const struct user_sql_target *targets, size_t target_count,
+                           const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
     static char answer[ANSWER_SIZE];
     struct records records = {0};
@@ -117,6 +124,9 @@ const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source
     if (!user_sql_open(ledger, source, SQL_TIME_MS, &user_sql, &err)) {
         say(answer, "%s", err.text);
     } else {
+        for (size_t i = 0; i < target_count; i++) {
+            user_sql_follow(user_sql, &targets[i]);
+        }
         must(ledger_begin(ledger, &err));
         if (user_sql_run(user_sql, &run, &err)) {
             must(ledger_commit(ledger, &err));
@@ -131,6 +141,25 @@ const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source
     outbox_deinit(&outbox);
     records_deinit(&records);
     return answer;
+}
+
+const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
+                    const struct sql_input *inputs, size_t count)
+{
+    return run_sql_at(ledger, source, inputs, count, SQL_TIME_MS);
+}
+
+const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
+                       const struct sql_input *inputs, size_t count, int64_t time_ms)
+{
+    return run_all(ledger, source, NULL, 0, inputs, count, time_ms);
+}
+
+const char *run_following(struct ledger *ledger, const struct user_sql_target *targets,
+                          size_t target_count, const struct sql_input *inputs, size_t count)
+{
+    return run_all(ledger, &(struct user_sql_text){.file = "", .text = ""}, targets, target_count,
+                   inputs, count, SQL_TIME_MS);
 }
 
 void assert_says(const char *answer, const char *words)

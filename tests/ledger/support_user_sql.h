@@ -31,6 +31,11 @@ const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
 const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
                        const struct sql_input *inputs, size_t count, int64_t time_ms);
 
+/* The same for tables of a database that follow a topic. Each row is a line, as rows_json has
+ * it. */
+const char *run_following(struct ledger *ledger, const struct user_sql_target *targets,
+                          size_t target_count, const struct sql_input *inputs, size_t count);
+
 /* Fails the test if the answer hasn't these words. */
 void assert_says(const char *answer, const char *words);
 

@@ -67,6 +67,28 @@ static void rows_come_back_from_their_blob(void **state)
     rows_deinit(&read);
 }
 
+/* Texts are looked at eight bytes at a time. */
+static void each_byte_is_escaped_alike_wherever_it_stands(void **state)
+{
+    (void)state;
+    for (unsigned both = 0; both < 256 * 20; both++) {
+        char text[20];
+        struct json_writer whole = {0};
+        struct json_writer single = {0};
+
+        memset(text, 'a', sizeof(text));
+        text[both / 256] = (char)(both % 256);
+        rows_escape(&whole, text, sizeof(text));
+        for (size_t i = 0; i < sizeof(text); i++) {
+            rows_escape(&single, text + i, 1);
+        }
+        assert_int_equal(whole.size, single.size);
+        assert_memory_equal(whole.at, single.at, whole.size);
+        json_writer_deinit(&whole);
+        json_writer_deinit(&single);
+    }
+}
+
 static void a_blob_that_is_cut_never_gives_a_part_of_a_table(void **state)
 {
     struct rows made = {0};
@@ -117,6 +139,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_come_back_from_their_blob),
+        cmocka_unit_test(each_byte_is_escaped_alike_wherever_it_stands),
         cmocka_unit_test(a_blob_that_is_cut_never_gives_a_part_of_a_table),
         cmocka_unit_test(the_stamp_tells_what_the_database_has),
     };

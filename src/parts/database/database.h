@@ -19,8 +19,8 @@ struct database *database_new(struct job *job);
 void database_free(struct database *database); /* accepts NULL */
 
 /* Before a batch's SQL runs: what can be known of the database is looked at now, so that no batch
- * is staged which it can't take. The SQL of output.table is made anew if the columns have
- * changed. */
+ * is staged which it can't take. output.table goes on with the columns that its tables have
+ * now. */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,

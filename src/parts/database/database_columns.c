@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "ledger/ledger_scratch.h"
 #include "parts/sql/pipeline.h"
 
 #include <stdlib.h>
@@ -68,33 +67,29 @@ static bool columns_store(struct ledger *ledger, const struct postgres_table *ta
     return ledger_finish(ledger, ok, err);
 }
 
-/* A start makes its SQL before it asks the database. So the ledger must never get columns of which
- * none can be made, such as two that differ only in their capitals. */
-static bool columns_try(const struct config *config, const struct postgres_table *table,
-                        const char *columns, struct err *err)
+/* No batch may be staged whose rows can never be written. */
+static bool columns_check(const struct postgres_table *table, const char *columns, struct err *err)
 {
-    struct ledger *scratch = NULL;
-    struct user_sql *sql = NULL;
-    bool ok = ledger_scratch_open("", config->job_name, false, &scratch, err) &&
-              columns_store(scratch, table, columns, 0, err) &&
-              pipeline_open(config, scratch, 0, &sql, err);
-
-    user_sql_close(sql);
-    ledger_close(scratch);
-    return ok;
+    if (postgres_table_column(table, ROWS_DELETES) != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table: the table %s has a column " ROWS_DELETES ": rename it",
+                       table->name);
+    }
+    return columns[0] != '\0' ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "output.table: the table %s has no column that a record could fill",
+                   table->name);
 }
 
-static bool columns_keep(const struct config *config, struct ledger *ledger,
-                         const struct postgres_table *table, int64_t wall_ms, bool *changed,
-                         struct err *err)
+static bool columns_keep(struct ledger *ledger, const struct postgres_table *table, int64_t wall_ms,
+                         bool *changed, struct err *err)
 {
     char *now = columns_describe(table);
     char *before = NULL;
     bool ok = database_columns_load(ledger, table->asked, &before, err);
 
     if (ok && (before == NULL || strcmp(before, now) != 0)) {
-        ok =
-            columns_try(config, table, now, err) && columns_store(ledger, table, now, wall_ms, err);
+        ok = columns_check(table, now, err) && columns_store(ledger, table, now, wall_ms, err);
         *changed |= ok;
         if (ok && before != NULL) {
             log_notice("the columns of the table %s have changed: the job goes on with them",
@@ -119,9 +114,8 @@ bool database_columns_meet(const struct config *config, struct ledger *ledger,
         const struct postgres_table *table;
 
         ok = postgres_tables_find(tables, postgres, shape->tables[i].name, &table, err) &&
-             (config->output_table == NULL
-                  ? postgres_table_check(table, &shape->tables[i], err)
-                  : columns_keep(config, ledger, table, wall_ms, &changed, err));
+             (config->output_table == NULL ? postgres_table_check(table, &shape->tables[i], err)
+                                           : columns_keep(ledger, table, wall_ms, &changed, err));
     }
     if (changed) {
         user_sql_close(*sql);

@@ -1,6 +1,6 @@
 /* The columns of the database's tables, beside those that the SQL gives. Main thread.
  *
- * The SQL of output.table is made from them. The ledger keeps them, so that a start gets ready,
+ * output.table makes its rows for them. The ledger keeps them, so that a start gets ready,
  * and --check and --try work, without the database. */
 #ifndef DATABASE_COLUMNS_H
 #define DATABASE_COLUMNS_H

@@ -51,38 +51,69 @@ static void target_deinit(struct user_sql_target *target)
     free((char *)(uintptr_t)target->columns);
 }
 
+struct targets {
+    struct user_sql_target *items;
+    size_t count;
+};
+
 /* One table for all input topics, or one for each. */
-static bool fill(const struct config *config, struct ledger *ledger,
-                 const struct user_sql_text *own, char **text_out, struct err *err)
+static bool targets_init(struct targets *targets, const struct config *config,
+                         struct ledger *ledger, struct err *err)
 {
     const struct config_list *inputs = &config->input_topics;
-    size_t count = strstr(config->output_table, "{topic}") == NULL ? 1 : inputs->count;
-    struct user_sql_target *targets = mem_array(count, sizeof(*targets));
     bool ok = true;
 
-    for (size_t i = 0; ok && i < count; i++) {
+    targets->count = strstr(config->output_table, "{topic}") == NULL ? 1 : inputs->count;
+    targets->items = mem_array(targets->count, sizeof(*targets->items));
+    for (size_t i = 0; ok && i < targets->count; i++) {
         /* A pattern may have found no topic yet. */
-        ok = target_init(&targets[i], config, ledger, i < inputs->count ? inputs->items[i] : "",
-                         err);
-        targets[i].topic = count > 1 ? inputs->items[i] : NULL;
+        ok = target_init(&targets->items[i], config, ledger,
+                         i < inputs->count ? inputs->items[i] : "", err);
+        targets->items[i].topic = targets->count > 1 ? inputs->items[i] : NULL;
     }
-    ok = ok && user_sql_fill(ledger, own, targets, count, text_out, err);
-    for (size_t i = 0; i < count; i++) {
-        target_deinit(&targets[i]);
+    return ok;
+}
+
+static void targets_deinit(struct targets *targets)
+{
+    for (size_t i = 0; i < targets->count; i++) {
+        target_deinit(&targets->items[i]);
     }
-    free(targets);
+    free(targets->items);
+}
+
+bool output_table_follows(const struct config *config)
+{
+    return config->output_table != NULL && config->database != NULL;
+}
+
+bool output_table_follow(const struct config *config, struct ledger *ledger, struct user_sql *sql,
+                         struct err *err)
+{
+    struct targets targets = {0};
+    bool ok = !output_table_follows(config) || targets_init(&targets, config, ledger, err);
+
+    for (size_t i = 0; ok && i < targets.count; i++) {
+        user_sql_follow(sql, &targets.items[i]);
+    }
+    targets_deinit(&targets);
     return ok;
 }
 
 bool output_table_add(const struct config *config, struct ledger *ledger, struct user_sql_text *sql,
                       char **text, struct err *err)
 {
+    struct targets targets;
     char *whole;
+    bool ok;
 
-    if (config->output_table == NULL) {
+    if (config->output_table == NULL || output_table_follows(config)) {
         return true;
     }
-    if (!fill(config, ledger, sql, &whole, err)) {
+    ok = targets_init(&targets, config, ledger, err) &&
+         user_sql_fill(ledger, sql, targets.items, targets.count, &whole, err);
+    targets_deinit(&targets);
+    if (!ok) {
         return false;
     }
     *sql = (struct user_sql_text){.file = sql->file == NULL ? "output.table" : sql->file,

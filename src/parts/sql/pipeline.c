@@ -93,14 +93,15 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
     char *text = pipeline_text(config, ledger, &source, err);
     bool ok = text != NULL;
 
-    if (ok && !runs_over_batches(text)) {
+    if (ok && !output_table_follows(config) && !runs_over_batches(text)) {
         ok = err_set(err, ERR_SETTINGS, 0,
                      "%s: no statement runs over a batch, so its records would vanish: INSERT INTO "
                      "output what is to be sent",
                      source.file);
     }
     ok = ok && user_sql_open(ledger, &source, wall_ms, sql_out, err);
-    if (ok && !pipeline_check_database(config, source.file, *sql_out, err)) {
+    if (ok && !(output_table_follow(config, ledger, *sql_out, err) &&
+                pipeline_check_database(config, source.file, *sql_out, err))) {
         user_sql_close(*sql_out);
         *sql_out = NULL;
         ok = false;

@@ -9,6 +9,7 @@
 #include "ledger/record_json.h"
 #include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
+#include "parts/sql/output_table.h"
 #include "parts/sql/pipeline.h"
 #include "parts/sql/translator.h"
 
@@ -104,11 +105,6 @@ static bool print_text(const struct trial *trial, FILE *out, struct err *err)
     char *rest = text;
     const char *line;
 
-    if (trial->config->database != NULL) {
-        fputs("#| -- With the columns that the last start has found in the database, if there was "
-              "one.\n",
-              out);
-    }
     while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
         fprintf(out, "#| %s\n", line);
     }
@@ -122,7 +118,8 @@ bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *se
     struct trial trial = {.config = config};
     bool ok = trial_open(&trial, false, err) &&
               ledger_scratch_print_events(trial.ledger, out, err) &&
-              (config->output_table == NULL || !show_sql || print_text(&trial, out, err));
+              (config->output_table == NULL || output_table_follows(config) || !show_sql ||
+               print_text(&trial, out, err));
 
     *sends_rows_out = ok && user_sql_sends(trial.sql);
     trial_close(&trial);

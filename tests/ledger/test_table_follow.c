@@ -1,0 +1,198 @@
+/* The rows that output.table makes for a database. */
+#include "support_ledger.h"
+#include "support_user_sql.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
+
+static struct ledger *ledger;
+
+static int setup(void **state)
+{
+    (void)state;
+    place_make(&place);
+    ledger = must_open(&place);
+    must_start(ledger, "0000000a");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    ledger_close(ledger);
+    place_remove(&place);
+    return 0;
+}
+
+static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
+{
+    return run_following(ledger, &(struct user_sql_target){.table = "t", .columns = columns}, 1,
+                         inputs, count);
+}
+
+/* ---- beside a table of the ledger ---- */
+
+struct table {
+    const char *columns;
+    const char *row; /* arguments for json_object */
+};
+
+/* What the record leaves in an empty table of the ledger, in the words of run_following. */
+static void fill_ledger(const struct table *table, const struct sql_input *input, char *answer,
+                        size_t size)
+{
+    struct user_sql_text text = {.file = "p.sql"};
+    struct err err = {0};
+    char sql[512];
+    char *whole = NULL;
+
+    snprintf(sql, sizeof(sql), "CREATE TABLE t (%s)", table->columns);
+    text.text = sql;
+    must(user_sql_fill(ledger, &text, &(struct user_sql_target){.table = "t"}, 1, &whole, &err));
+    text.text = whole;
+    snprintf(answer, size, "%s", run_sql(ledger, &text, input, 1));
+    free(whole);
+    if (answer[0] == '\0') {
+        snprintf(sql, sizeof(sql),
+                 "SELECT ifnull((SELECT json_object('table', 'db.t', 'is', json_object(%s)) || "
+                 "char(10) FROM t), 'deleted')",
+                 table->row);
+        ask_text(&place, sql, answer, size);
+    }
+    tell(&place, "DELETE FROM t");
+}
+
+static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(void **state)
+{
+    static const struct table TABLES[] = {
+        {"a TEXT, op TEXT, kafka_key TEXT", "'a', a, 'op', op, 'kafka_key', kafka_key"},
+        {"kafka_topic TEXT, kafka_value TEXT",
+         "'kafka_topic', kafka_topic, 'kafka_value', kafka_value"},
+        {"id TEXT, a TEXT, PRIMARY KEY (id)", "'id', id, 'a', a"},
+        {"id TEXT, n TEXT, a TEXT, PRIMARY KEY (n, id)", "'id', id, 'n', n, 'a', a"},
+        {"kafka_key TEXT, a TEXT, PRIMARY KEY (kafka_key)", "'kafka_key', kafka_key, 'a', a"},
+        {"kafka_partition TEXT, id TEXT, PRIMARY KEY (kafka_partition, id)",
+         "'kafka_partition', kafka_partition, 'id', id"},
+    };
+    static const char *const KEYS[] = {NULL,
+                                       "7",
+                                       "{\"id\":7,\"n\":\"x\"}",
+                                       "{\"id\":null}",
+                                       " {\"id\":[1]",
+                                       "{\"schema\":{},\"payload\":{\"id\":1.50,\"n\":true}}"};
+    static const char *const VALUES[] = {
+        NULL,
+        "",
+        "[1]",
+        "{\"a\":",
+        "{}",
+        "{\"a\":null,\"op\":\"own\"}",
+        "{\"a\":\"tab\\t \\\\ \\u00f6\",\"a\":2}",
+        "{\"a\":12345678901234567890.10}",
+        "{\"a\":{\"b\": [false]}}",
+        "{\"a\":\"ok\",\"cut\":\"\\ud83d\"}",
+        "{\"a\":\"raw\ttab\"}",
+        "{\"schema\":null,\"payload\":{\"a\":1}}",
+        "{\"op\":\"u\",\"before\":{\"a\":1},\"after\":{\"a\":2}}",
+        "{\"op\":\"u\",\"after\":{\"op\":null}}",
+        "{\"op\":\"d\",\"before\":{\"a\":1}}",
+    };
+
+    (void)state;
+    for (size_t t = 0; t < COUNT(TABLES); t++) {
+        for (size_t i = 0; i < COUNT(KEYS) * COUNT(VALUES); i++) {
+            struct sql_input input = {.key = KEYS[i % COUNT(KEYS)],
+                                      .value = VALUES[i / COUNT(KEYS)]};
+            char wanted[512];
+            const char *found;
+
+            fill_ledger(&TABLES[t], &input, wanted, sizeof(wanted));
+            found = follow(TABLES[t].columns, &input, 1);
+            if (strcmp(strstr(found, "\"was\":") != NULL ? "deleted" : found, wanted) != 0) {
+                fail_msg("(%s), %s = %s: %s instead of %s", TABLES[t].columns, input.key,
+                         input.value, found, wanted);
+            }
+        }
+        tell(&place, "DROP TABLE t");
+    }
+}
+
+/* JavaScript cuts an emoji in half, and old programs write Latin-1. */
+static void one_odd_string_costs_no_other_field(void **state)
+{
+    static const struct sql_input INPUTS[] = {
+        {.value = "{\"a\":\"\\ud83d\\ude00\\ud83d \\\\ud83d \\uDE00\",\"b\":\"gr\xfcn\"}"},
+        {.value = "{\"op\":\"c\",\"after\":{\"a\":1,\"b\":\"\\ud83d\"}}"},
+    };
+    char answer[512];
+
+    (void)state;
+    fill_ledger(&(struct table){"a TEXT", "'a', a"}, INPUTS, answer, sizeof(answer));
+    assert_string_equal(follow("a TEXT", INPUTS, 1), answer);
+    assert_string_equal(follow("a TEXT", INPUTS, COUNT(INPUTS)),
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"😀� \\\\ud83d �\"}}\n"
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"1\"}}\n");
+}
+
+/* ---- what only a database has ---- */
+
+static void json_stays_json_and_bytes_stay_bytes(void **state)
+{
+    static const struct sql_input INPUTS[] = {{.key = "k", .value = "{\"a\":\"x\",\"A\":null}"}};
+
+    (void)state;
+    assert_string_equal(follow("\"a\" ANY, \"A\" ANY DEFAULT NULL, kafka_key BLOB", INPUTS, 1),
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"\\\"x\\\"\",\"A\":null,"
+                        "\"kafka_key\":\"\\\\x6b\"}}\n");
+}
+
+static void with_the_offset_in_its_primary_key_no_row_deletes(void **state)
+{
+    (void)state;
+    assert_string_equal(follow("kafka_offset TEXT, a TEXT, PRIMARY KEY (a, kafka_offset)",
+                               &(struct sql_input){0}, 1),
+                        "{\"table\":\"db.t\",\"is\":{\"kafka_offset\":\"10\",\"a\":null}}\n");
+}
+
+static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void **state)
+{
+    static const struct user_sql_target TARGETS[] = {
+        {.table = "r", .topic = "refunds", .columns = "kafka_key TEXT"},
+        {.table = "o", .topic = "orders", .columns = "kafka_key TEXT"},
+    };
+    static const struct sql_input INPUTS[] = {{.key = "1", .range = ORDERS_1},
+                                              {.key = "2", .range = REFUNDS_0},
+                                              {.key = "3", .range = ORDERS_0},
+                                              {.key = "4", .range = ORDERS_1}};
+
+    (void)state;
+    assert_string_equal(run_following(ledger, TARGETS, 2, INPUTS, COUNT(INPUTS)),
+                        "{\"table\":\"db.r\",\"is\":{\"kafka_key\":\"2\"}}\n"
+                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"1\"}}\n"
+                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"3\"}}\n"
+                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"4\"}}\n");
+    assert_says(run_following(ledger, TARGETS, 1, INPUTS, COUNT(INPUTS)),
+                "no table for the topic 'orders'");
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger),
+        TEST(one_odd_string_costs_no_other_field),
+        TEST(json_stays_json_and_bytes_stay_bytes),
+        TEST(with_the_offset_in_its_primary_key_no_row_deletes),
+        TEST(each_topic_has_its_table_and_the_rows_are_in_the_order_of_time),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
