@@ -169,7 +169,7 @@ static yyjson_val *making_field(struct making *making, const struct follower_col
     yyjson_val *field = NULL;
 
     if (column->source != FROM_KEY_OR_FIELD ||
-        (source->text.size > 0 && source->text.at[strspn(source->text.at, " \t\r\n")] == '{')) {
+        (source->text.size > 0 && *user_sql_skip_blanks(source->text.at) == '{')) {
         field = yyjson_obj_getn(source_root(source), column->name, column->name_size);
     }
     if (field == NULL && column->is_envelope_name && column->source == FROM_VALUE_FIELD) {
@@ -319,7 +319,7 @@ static bool follower_set_aside(struct user_sql_run *run, size_t record, const ch
     return true;
 }
 
-bool user_sql_run_followers(struct user_sql *sql, struct err *err)
+static bool followers_add_rows(struct user_sql *sql, struct err *err)
 {
     struct user_sql_run *run = sql->run;
     const struct definition *definition = &run->batch->definition;
@@ -360,4 +360,21 @@ bool user_sql_run_followers(struct user_sql *sql, struct err *err)
     free(changes);
     free(tables);
     return ok;
+}
+
+/* The timestamp of a record that is set aside must not move the others in the order of time. So the
+ * rows are made once more without it. */
+bool user_sql_run_followers(struct user_sql *sql, struct err *err)
+{
+    struct user_sql_run *run = sql->run;
+
+    if (!followers_add_rows(sql, err)) {
+        return false;
+    }
+    if (run->aside_count == run->forced) {
+        return true;
+    }
+    rows_deinit(&run->outbox->rows);
+    rows_begin(&run->outbox->rows, &sql->shape);
+    return followers_add_rows(sql, err);
 }

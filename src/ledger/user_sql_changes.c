@@ -43,34 +43,35 @@ bool user_sql_is_envelope_name(const char *name, size_t size)
                                         "ts_us",  "ts_ns", "payload", "schema", "transaction"};
 
     for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
-        if (strlen(NAMES[i]) == size && memcmp(NAMES[i], name, size) == 0) {
+        if (size > 0 && NAMES[i][0] == name[0] && strlen(NAMES[i]) == size &&
+            memcmp(NAMES[i], name, size) == 0) {
             return true;
         }
     }
     return false;
 }
 
+/* Faster than strspn where there is no blank, as mostly. */
+const char *user_sql_skip_blanks(const char *at)
+{
+    while (*at == ' ' || *at == '\t' || *at == '\r' || *at == '\n') {
+        at++;
+    }
+    return at;
+}
+
 /* A glance at the first name tells of most records that they have no envelope. */
 static bool may_be_envelope(const struct bytes *bytes)
 {
-    const char *at = bytes->at;
-    const char *name;
+    const char *at = user_sql_skip_blanks(bytes->size < 0 ? "" : bytes->at);
+    const char *end;
 
-    if (bytes->size <= 0) {
-        return false;
-    }
-    at += strspn(at, " \t\r\n");
     if (*at != '{') {
         return false;
     }
-    at++;
-    at += strspn(at, " \t\r\n");
-    if (*at != '"') {
-        return false;
-    }
-    name = at + 1;
-    at = name + strcspn(name, "\"");
-    return user_sql_is_envelope_name(name, (size_t)(at - name));
+    at = user_sql_skip_blanks(at + 1);
+    end = *at == '"' ? strchr(at + 1, '"') : NULL;
+    return end != NULL && user_sql_is_envelope_name(at + 1, (size_t)(end - at - 1));
 }
 
 static bool is_change_record(yyjson_val *value)
@@ -374,7 +375,7 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
     yyjson_doc *odd;
 
     (void)argc;
-    if (text == NULL || text[strspn(text, " \t\r\n")] != '{') {
+    if (text == NULL || *user_sql_skip_blanks(text) != '{') {
         return; /* a plain key: the text parsed last is needed again */
     }
     object = user_sql_json_root(sql->json, argv[0]);

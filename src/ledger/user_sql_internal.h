@@ -95,6 +95,9 @@ MUST_CHECK bool user_sql_changes_add(struct user_sql *sql);
  * caller frees. */
 struct bytes user_sql_unwrap(const struct bytes *bytes, char **made_out);
 
+/* Behind the blanks that JSON may have there. */
+const char *user_sql_skip_blanks(const char *at);
+
 /* A field of the envelopes that `batch_changes` takes off. */
 bool user_sql_is_envelope_name(const char *name, size_t size);
 
@@ -209,8 +212,8 @@ struct yyjson_doc;
 struct yyjson_val;
 
 /* Reads all that SQLite takes for JSON, so that one odd string doesn't cost a record its other
- * fields. Bytes that aren't UTF-8 stay, and half a UTF-16 pair becomes U+FFFD. Numbers keep their
- * digits. NULL: it isn't JSON. */
+ * fields. Bytes that aren't UTF-8 stay, and half a UTF-16 pair becomes such bytes. Numbers keep
+ * their digits. NULL: it isn't JSON. */
 struct yyjson_doc *user_sql_json_read(struct bytes text);
 
 /* A part of that as JSON; the caller frees it. `size_out` may be NULL. */

@@ -123,25 +123,36 @@ static bool is_surrogate(const char *at, const char *second)
            isxdigit((unsigned char)at[5]);
 }
 
-/* Makes U+FFFD of each half without its other one. False: a string has a control letter. */
-static bool json_mend(char *text, size_t size)
+/* Writes each half without its other one as its three bytes, which yyjson lets pass. The text ends
+ * at a zero byte, as it does for SQLite. NULL: a string has a control letter. */
+static char *json_mend(const char *at)
 {
     enum { ESCAPE_SIZE = 6 };
+    char *mended = mem_zero(strlen(at) + 1);
     bool quoted = false;
 
-    for (size_t i = 0; i < size; i++) {
-        if (is_surrogate(text + i, "89abAB") && is_surrogate(text + i + ESCAPE_SIZE, "cdefCDEF")) {
-            i += ESCAPE_SIZE;
-        } else if (is_surrogate(text + i, "89abABcdefCDEF")) {
-            memset(text + i + 2, 'f', 3);
-            text[i + 5] = 'd';
-        } else if (quoted && (unsigned char)text[i] < ' ') {
-            return false;
+    for (char *to = mended; *at != '\0';) {
+        size_t size = at[0] == '\\' && at[1] != '\0' ? 2 : 1;
+
+        if (is_surrogate(at, "89abAB") && is_surrogate(at + ESCAPE_SIZE, "cdefCDEF")) {
+            size = 2 * ESCAPE_SIZE;
+        } else if (is_surrogate(at, "89abABcdefCDEF")) {
+            unsigned long low = strtoul((char[]){at[3], at[4], at[5], '\0'}, NULL, 16);
+
+            *to++ = (char)0xed;
+            *to++ = (char)(0x80 | low >> 6);
+            *to++ = (char)(0x80 | (low & 0x3f));
+            at += ESCAPE_SIZE;
+            continue;
+        } else if (quoted && (unsigned char)*at < ' ') {
+            free(mended);
+            return NULL;
         }
-        quoted ^= text[i] == '"';
-        i += text[i] == '\\';
+        quoted ^= *at == '"';
+        to = mempcpy(to, at, size);
+        at += size;
     }
-    return true;
+    return mended;
 }
 
 yyjson_doc *user_sql_json_read(struct bytes text)
@@ -153,9 +164,9 @@ yyjson_doc *user_sql_json_read(struct bytes text)
     if (doc != NULL || size == 0) {
         return doc;
     }
-    mended = memcpy(mem_zero(size + 1), text.at, size);
-    if (json_mend(mended, size)) {
-        doc = yyjson_read(mended, size,
+    mended = json_mend(text.at);
+    if (mended != NULL) {
+        doc = yyjson_read(mended, strlen(mended),
                           YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_ALLOW_INVALID_UNICODE);
     }
     free(mended);

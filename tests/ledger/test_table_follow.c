@@ -129,17 +129,17 @@ static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(
 static void one_odd_string_costs_no_other_field(void **state)
 {
     static const struct sql_input INPUTS[] = {
-        {.value = "{\"a\":\"\\ud83d\\ude00\\ud83d \\\\ud83d \\uDE00\",\"b\":\"gr\xfcn\"}"},
+        {.value = "{\"a\":\"\\ud83d\\ude00 \\\\ud83d\",\"b\":\"gr\xfcn \\uDE00\"}"},
         {.value = "{\"op\":\"c\",\"after\":{\"a\":1,\"b\":\"\\ud83d\"}}"},
     };
     char answer[512];
 
     (void)state;
-    fill_ledger(&(struct table){"a TEXT", "'a', a"}, INPUTS, answer, sizeof(answer));
-    assert_string_equal(follow("a TEXT", INPUTS, 1), answer);
     assert_string_equal(follow("a TEXT", INPUTS, COUNT(INPUTS)),
-                        "{\"table\":\"db.t\",\"is\":{\"a\":\"😀� \\\\ud83d �\"}}\n"
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"😀 \\\\ud83d\"}}\n"
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"1\"}}\n");
+    fill_ledger(&(struct table){"b TEXT", "'b', hex(b)"}, INPUTS, answer, sizeof(answer));
+    assert_says(answer, "\"6772FC6E20EDB880\"");
 }
 
 /* ---- what only a database has ---- */
@@ -183,6 +183,21 @@ static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void 
                 "no table for the topic 'orders'");
 }
 
+static void a_record_that_is_set_aside_makes_no_other_one_newer(void **state)
+{
+    static const struct sql_input INPUTS[] = {
+        {.key = "bad", .value = "{", .range = ORDERS_0, .after_ms = 900},
+        {.value = "{\"a\":\"old\"}", .range = ORDERS_0},
+        {.value = "{\"a\":\"new\"}", .range = ORDERS_1},
+    };
+
+    (void)state;
+    assert_string_equal(follow("a TEXT", INPUTS, COUNT(INPUTS)),
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"old\"}}\n"
+                        "{\"table\":\"db.t\",\"is\":{\"a\":\"new\"}}\n"
+                        "-bad value: not JSON\n");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -192,6 +207,7 @@ int main(void)
         TEST(json_stays_json_and_bytes_stay_bytes),
         TEST(with_the_offset_in_its_primary_key_no_row_deletes),
         TEST(each_topic_has_its_table_and_the_rows_are_in_the_order_of_time),
+        TEST(a_record_that_is_set_aside_makes_no_other_one_newer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -160,7 +160,7 @@ static bool database_write_tables(struct database *database, struct database_ref
         ok = part.rows->count == 0 || (postgres_tables_find(&database->tables, database->postgres,
                                                             part.rows->name, &table, err) &&
                                        postgres_write(database->postgres, table, &part, err));
-        if (!ok && err->kind == ERR_SETTINGS) { /* today's SQL hasn't made these rows */
+        if (!ok && err->kind == ERR_SETTINGS) { /* these rows were made for the table as it was */
             err->kind = ERR_DECISION;
             err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
                      database->job->active.plan.number);
@@ -190,8 +190,8 @@ static int database_work_ahead(void *job)
     return sql_work_ahead(job);
 }
 
-/* The next batch's SQL runs while PostgreSQL is at work, but not before the columns are looked at:
- * its SQL may be made anew then. */
+/* The next batch's rows are made while PostgreSQL is at work, but not before the columns are looked
+ * at: these may have changed. */
 static bool database_write(struct database *database, struct err *err)
 {
     struct job *job = database->job;

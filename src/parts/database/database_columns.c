@@ -70,10 +70,15 @@ static bool columns_store(struct ledger *ledger, const struct postgres_table *ta
 /* No batch may be staged whose rows can never be written. */
 static bool columns_check(const struct postgres_table *table, const char *columns, struct err *err)
 {
-    if (postgres_table_column(table, ROWS_DELETES) != NULL) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "output.table: the table %s has a column " ROWS_DELETES ": rename it",
-                       table->name);
+    for (size_t i = 0; i < table->count; i++) {
+        const char *name = table->columns[i].name;
+
+        if (strcmp(name, ROWS_DELETES) == 0 || strcmp(name, "oncesink_n") == 0) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "output.table: the job needs the name %s for itself: rename that "
+                           "column of the table %s",
+                           name, table->name);
+        }
     }
     return columns[0] != '\0' ||
            err_set(err, ERR_SETTINGS, 0,
