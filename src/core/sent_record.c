@@ -8,10 +8,10 @@ enum {
     OWN_HEADER_BYTES = 96, /* our header's usual size */
     INPUT_COST = 288,      /* librdkafka's own, for a message read, */
     OUTPUT_COST = 176,     /* … and for one sent */
-    COPIED_MAX = 4096, /* smaller records are copied into the request (message.copy.max.bytes) */
 };
 
-/* Its bytes count twice if the input message has them, and the request has a copy. */
+/* Its bytes count twice if the input message has them. The request has a copy of a small record,
+ * and a codec makes one of any. An answer is freed only with the last of its records. */
 static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_headers_t *headers,
                         bool keeps_input)
 {
@@ -25,7 +25,7 @@ static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_heade
         /* A report has ours among them, if the library can only take one list. */
         bytes += strcmp(name, PROVENANCE_HEADER) == 0 ? 0 : strlen(name) + size;
     }
-    return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + (bytes <= COPIED_MAX ? bytes : 0) : 0);
+    return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + bytes : 0);
 }
 
 /* What librdkafka gives back with an acknowledgement: the cookie, whose lowest bit tells whether
