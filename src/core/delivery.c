@@ -351,6 +351,10 @@ bool delivery_run(struct delivery *delivery, struct err *err)
 {
     bool has_positions = delivery->active->plan.definition.provenance == PROVENANCE_POSITIONS;
 
+    /* Such batches may follow each other without any wait, and the mark must go on. */
+    if (has_nothing_to_send(delivery) && !loop_turn(&delivery->runtime->loop, err)) {
+        return false;
+    }
     if (!has_nothing_to_send(delivery) && !delivery->active->complete &&
         (!send_all(delivery, err) ||
          (has_positions && !positions_check_rest(delivery->topics, err)))) {

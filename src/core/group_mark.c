@@ -62,13 +62,19 @@ void group_mark_write_owed(struct group_mark *mark, bool at_once)
     }
 }
 
+static bool group_mark_is_late(const struct group_mark *mark)
+{
+    return !group_offsets_idle(mark->writer) && age_ms(mark) >= MARK_MS;
+}
+
+/* The turn that ends a mark may begin the next one, which isn't waited for. */
 bool group_mark_wait(struct group_mark *mark, struct err *err)
 {
-    while (!group_offsets_idle(mark->writer) && age_ms(mark) >= MARK_MS) {
+    while (group_mark_is_late(mark)) {
         if (!loop_turn(&mark->runtime->loop, err)) {
             return false;
         }
-        if (!group_offsets_idle(mark->writer)) {
+        if (group_mark_is_late(mark)) {
             loop_wait(&mark->runtime->loop, WAIT_SLICE_MS);
         }
     }
