@@ -4,6 +4,7 @@
 #include "ledger/ledger_internal.h"
 
 #include <assert.h>
+#include <lz4.h>
 #include <stdlib.h>
 
 enum { KEEP_REFUSED = 10000 };
@@ -62,19 +63,59 @@ bool ledger_database_name(struct ledger *ledger, const char *name, struct err *e
     return ledger_run(ledger, err, "UPDATE oncesink_database SET name = ?1 WHERE name <> ?1", name);
 }
 
+/* To compress the rows takes less time than SQLite needs for the pages that this saves. */
+bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err)
+{
+    enum { HASTE = 4 }; /* lz4's acceleration */
+    size_t size;
+    char *text = rows_pack(rows, &size);
+    int room = size > 0 && size <= LZ4_MAX_INPUT_SIZE ? (int)size - 1 : 0;
+    char *block = mem_grow(NULL, (size_t)room, 1);
+    int shrunk = room > 0 ? LZ4_compress_fast(text, block, (int)size, room, HASTE) : 0;
+    bool ok;
+
+    assert(ledger->in_transaction);
+    ok = ledger_draw_digits(rows->stamp, STAMP_SIZE, err) &&
+         ledger_run(ledger, err, "REPLACE INTO oncesink_rows VALUES (1, ?, ?, ?)", rows->stamp,
+                    (int64_t)size,
+                    shrunk > 0 ? ledger_blob(block, shrunk) : ledger_blob(text, (int64_t)size));
+    free(block);
+    free(text);
+    return ok;
+}
+
+static bool rows_inflate(const char *blob, int blob_size, int64_t size, struct rows *rows)
+{
+    enum { SHRINKS_MAX = 255 }; /* lz4 can't do better */
+    char *text;
+    bool ok;
+
+    if (size <= blob_size || size > LZ4_MAX_INPUT_SIZE || size / SHRINKS_MAX > blob_size) {
+        return size == blob_size && rows_unpack(blob, (size_t)size, rows);
+    }
+    text = mem_grow(NULL, (size_t)size, 1);
+    ok = LZ4_decompress_safe(blob, text, blob_size, (int)size) == size &&
+         rows_unpack(text, (size_t)size, rows);
+    free(text);
+    return ok;
+}
+
 bool ledger_database_rows(struct ledger *ledger, struct rows *rows, struct err *err)
 {
-    sqlite3_stmt *row =
-        ledger_rows(ledger, err, "SELECT stamp, row_count, rows FROM oncesink_outbox");
+    enum { STAMP, COUNT, SIZE, ROWS };
+    sqlite3_stmt *row = ledger_rows(ledger, err,
+                                    "SELECT stamp, row_count, size, rows FROM oncesink_outbox "
+                                    "LEFT JOIN oncesink_rows USING (stamp)");
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
-        const void *blob = sqlite3_column_blob(row, 2);
+        const char *blob = sqlite3_column_blob(row, ROWS);
 
-        ok = (ledger_text_copy(row, 0, rows->stamp, STAMP_SIZE) &&
-              rows_unpack(blob, (size_t)sqlite3_column_bytes(row, 2), rows) &&
-              (int64_t)rows_count(rows) == sqlite3_column_int64(row, 1)) ||
-             ledger_damaged(ledger, err, "the rows in oncesink_outbox");
+        ok = (ledger_text_copy(row, STAMP, rows->stamp, STAMP_SIZE) &&
+              rows_inflate(blob, sqlite3_column_bytes(row, ROWS), sqlite3_column_int64(row, SIZE),
+                           rows) &&
+              (int64_t)rows_count(rows) == sqlite3_column_int64(row, COUNT)) ||
+             ledger_damaged(ledger, err, "oncesink_rows");
     }
     return ok;
 }

@@ -335,6 +335,9 @@ static bool followers_add_rows(struct user_sql *sql, struct err *err)
             tables[i]++;
         }
     }
+    if (sql->follower_count == 1) { /* to grow would copy them again and again */
+        (void)json_room(&run->outbox->rows.tables[0].lines, run->records->bytes.taken);
+    }
     for (size_t i = 0; ok && i < count; i++) {
         const struct input_record *record = &run->records->items[changes[i].record];
         size_t input = run->batch->ranges[record->range].input;

@@ -142,7 +142,7 @@ static void writing_init(struct writing *it)
     }
     writing_keep_newest(it);
     it->lines = rows_lines(rows);
-    it->rows = mem_array(rows->count, sizeof(*it->rows));
+    it->rows = mem_grow(NULL, rows->count, sizeof(*it->rows));
     for (size_t row = 0; row < rows->count; row++) {
         bool deletes = rows_deletes(rows, it->lines[row]);
 
@@ -196,6 +196,7 @@ static bool writing_copy(struct writing *it, size_t from, size_t until, struct e
                                                      it->table->name, it->pieces[NAMES]),
                            err);
 
+    postgres_hurry(it->postgres, it->is_staged);
     for (size_t at = from; ok && at < until; at++) {
         writing_put_line(it, at);
         if (it->chunk.size >= CHUNK_BYTES || at + 1 == until) {
@@ -306,21 +307,6 @@ static bool writing_search(struct writing *it, writing_step step, struct err *er
     return true;
 }
 
-static bool writing_stage(struct writing *it, struct err *err)
-{
-    bool ok;
-
-    postgres_hurry(it->postgres, true);
-    ok = postgres_run(it->postgres,
-                      mem_print("CREATE TABLE " STAGE " (oncesink_n int, " ROWS_DELETES
-                                " bool, %s); SAVEPOINT part",
-                                it->pieces[TYPES]),
-                      err) &&
-         writing_search(it, writing_copy, err);
-    postgres_hurry(it->postgres, false);
-    return ok;
-}
-
 static bool writing_run(struct writing *it, struct err *err)
 {
     if (it->pieces[NAMES][0] == '\0') {
@@ -328,12 +314,21 @@ static bool writing_run(struct writing *it, struct err *err)
                        "the table %s has none of the rows' columns, such as %s", it->table->name,
                        it->from->rows->columns[0]);
     }
+    postgres_hurry(it->postgres, true); /* but in the long step */
     if (!it->is_staged) {
         return postgres_run(it->postgres, mem_text("SAVEPOINT part"), err) &&
-               writing_search(it, writing_copy, err) &&
-               postgres_run(it->postgres, mem_text("RELEASE part"), err);
+               writing_search(it, writing_copy, err);
     }
-    return writing_stage(it, err) && writing_search(it, writing_insert, err) &&
+    if (!postgres_run(it->postgres,
+                      mem_print("CREATE TABLE " STAGE " (oncesink_n int, " ROWS_DELETES
+                                " bool, %s); SAVEPOINT part",
+                                it->pieces[TYPES]),
+                      err) ||
+        !writing_search(it, writing_copy, err)) {
+        return false;
+    }
+    postgres_hurry(it->postgres, false);
+    return writing_search(it, writing_insert, err) &&
            postgres_run(it->postgres, mem_text("RELEASE part; DROP TABLE " STAGE), err);
 }
 
@@ -348,6 +343,7 @@ bool postgres_write(struct postgres *postgres, const struct postgres_table *tabl
     }
     writing_init(&it);
     ok = writing_run(&it, err);
+    postgres_hurry(postgres, false);
     writing_deinit(&it);
     return ok;
 }

@@ -215,7 +215,7 @@ static struct bytes rows_take_until(struct bytes *rest, char end)
 
 struct bytes *rows_lines(const struct rows_table *table)
 {
-    struct bytes *lines = mem_array(table->count, sizeof(*lines));
+    struct bytes *lines = mem_grow(NULL, table->count, sizeof(*lines));
     struct bytes rest = {.at = table->lines.at, .size = (int64_t)table->lines.size};
 
     for (size_t i = 0; i < table->count; i++) {

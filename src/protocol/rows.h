@@ -2,8 +2,8 @@
  * Plain data; main thread.
  *
  * A row is a line in the text format of PostgreSQL's COPY. Its first value says which record the
- * SQL had read last, and the others belong to the table's columns. The ledger keeps the rows with
- * the outbox, in one blob (schema/README.md has the layout). */
+ * SQL had read last, and the others belong to the table's columns. The ledger keeps the rows in
+ * one blob (schema/README.md has the layout). */
 #ifndef ROWS_H
 #define ROWS_H
 

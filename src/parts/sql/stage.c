@@ -19,6 +19,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "kafka/client.h"
+#include "ledger/ledger_database.h"
 #include "parts/database/database.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/batch_load.h"
@@ -213,11 +214,15 @@ static bool *list_compacted(const struct staging *staging)
     return compacted;
 }
 
+bool staging_owes_rows(const struct staging *staging)
+{
+    return staging->job->database != NULL && staging->active->outbox.rows.stamp[0] == '\0';
+}
+
 bool staging_store(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
     struct batch *batch = &staging->active->plan;
-    struct rows *rows = &staging->active->outbox.rows;
     bool *compacted = list_compacted(staging);
     struct ledger_staging row = {
         .batch = batch->number,
@@ -234,8 +239,9 @@ bool staging_store(struct staging *staging, struct err *err)
     list_inputs(staging);
     row.inputs = staging->inputs;
     row.outbox = outbox;
-    row.rows = job->database != NULL ? rows : NULL;
-    ok = (row.rows == NULL || ledger_draw_digits(rows->stamp, STAMP_SIZE, err)) &&
+    row.rows = job->database != NULL ? &staging->active->outbox.rows : NULL;
+    ok = (!staging_owes_rows(staging) ||
+          ledger_database_put_rows(job->runtime.ledger, &staging->active->outbox.rows, err)) &&
          plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
          ledger_stage(job->runtime.ledger, &row, err) &&
          (staging->retry == NULL || retry_store(staging, err));
@@ -255,6 +261,7 @@ bool staging_run(struct staging *staging, struct err *err)
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
+    active->outbox.rows.stamp[0] = '\0'; /* of a transaction that was rolled back */
     staging->has_sql = staging->is_idle || staging->run.limit > 0;
     if (staging->has_sql &&
         !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {

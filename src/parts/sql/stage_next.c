@@ -15,6 +15,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "kafka/client.h"
+#include "ledger/ledger_database.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -111,6 +112,22 @@ static void run(struct staging *staging)
     staging->ran_ms = wait_now_ms();
 }
 
+/* A step of its own: PostgreSQL may get its COMMIT before it. */
+static void store_rows(struct staging *staging)
+{
+    struct ledger *ledger = staging->job->runtime.ledger;
+    struct err again;
+
+    if (!staging_owes_rows(staging) || !ledger_take_open(ledger)) {
+        return;
+    }
+    if (ledger_database_put_rows(ledger, &staging->active->outbox.rows, &again)) {
+        ledger_leave_open(ledger);
+    } else {
+        forget_run(staging);
+    }
+}
+
 void sql_undo_next(struct job *job)
 {
     if (is_ahead(job) && ledger_take_open(job->runtime.ledger)) {
@@ -136,7 +153,11 @@ static int wait_longer(struct staging *staging)
 
 int sql_work_ahead(struct job *job)
 {
-    if (!is_ahead(job) || job->staging->is_tried || stop_requested(&job->runtime.loop.stop)) {
+    if (!is_ahead(job) || stop_requested(&job->runtime.loop.stop)) {
+        return REST_MS;
+    }
+    if (job->staging->is_tried) {
+        store_rows(job->staging);
         return REST_MS;
     }
     if (read_ahead_step(&job->ahead)) {

@@ -46,6 +46,9 @@ MUST_CHECK bool staging_run(struct staging *staging, struct err *err);
 /* [txn] What a batch leaves, beside the user's tables. Nothing else is under way. */
 MUST_CHECK bool staging_store(struct staging *staging, struct err *err);
 
+/* The rows for the database are made, and the transaction lacks them. staging_store adds them. */
+bool staging_owes_rows(const struct staging *staging);
+
 /* That is committed, and the batch is job->active: phase STAGED. Frees `staging`. */
 void staging_finish(struct staging *staging);
 
