@@ -10,10 +10,11 @@ import pytest
 
 import many
 from secured import SecuredKafka
+from service import PATCHED
 
 GROUP = 20          # topics that the same thing happens to
 GROWN = many.PARTITIONS + 2
-GO_ON_S_MAX = 60
+GO_ON_S_MAX = 60 if PATCHED else 240      # without our patches, 9,000 partitions take 9,000 round trips
 
 RIGHTS = {
     "input": ["read", "describe_configs"],
