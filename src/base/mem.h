@@ -40,6 +40,10 @@ char *arena_copy(struct arena *arena, const void *bytes, size_t size);
 /* Frees every piece and leaves the arena as it was at first. */
 void arena_free(struct arena *arena);
 
+/* From now on freed memory stays for some seconds, also in large pieces. For a job that needs the
+ * same megabytes for each batch: the system's fresh pages cost it a twentieth of its time. */
+void mem_keep_longer(void);
+
 /* Returns freed memory to the system now, except what other threads keep for themselves. Takes
  * about a millisecond. */
 void mem_trim(void);

@@ -59,6 +59,7 @@ bool sql_open(struct job *job, struct err *err)
         !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
         return false;
     }
+    mem_keep_longer();
     job->database = database_new(job);
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);
