@@ -63,7 +63,7 @@ bool ledger_database_name(struct ledger *ledger, const char *name, struct err *e
     return ledger_run(ledger, err, "UPDATE oncesink_database SET name = ?1 WHERE name <> ?1", name);
 }
 
-/* To compress the rows takes less time than SQLite needs for the pages that this saves. */
+/* The rows are compressed, as SQLite writes each of their pages, and reads it to delete it. */
 bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err)
 {
     enum { HASTE = 4 }; /* lz4's acceleration */

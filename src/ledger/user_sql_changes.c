@@ -142,8 +142,8 @@ static size_t changes_run_end(const struct change *changes, size_t at, size_t co
     return at < count ? at + 1 : count;
 }
 
-/* Each partition's changes are in order already, so neighbours are merged until one is left: a
- * fifth of qsort's time. Of equal times the earlier change stays first. Takes the array. */
+/* Each partition's changes are in order already, so neighbours are merged until one is left.
+ * Of equal times the earlier change stays first. Takes the array. */
 static struct change *changes_sort(struct change *changes, size_t count)
 {
     while (changes_run_end(changes, 0, count) < count) {
