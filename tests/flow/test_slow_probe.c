@@ -27,7 +27,8 @@ static enum slow_probe_answer answer_of(struct mock *mock, int64_t from, int64_t
     int64_t begun_ms = wait_now_ms();
 
     assert_non_null(probe);
-    while (answer == PROBE_UNKNOWN) {
+    /* The client may know the high watermark a moment before it hands out the records. */
+    while (answer == PROBE_UNKNOWN || answer == PROBE_ANSWERED) {
         answer = slow_probe_step(probe);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
