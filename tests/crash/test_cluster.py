@@ -334,7 +334,8 @@ def test_an_unclean_election_stops_the_job_until_somebody_decides(cluster, topic
                 job.feed(few)
             elif moment == "alone":
                 job.service.start()
-                job.service.await_log("batch 1 settled", 30)
+                # A broker that has no producer ids left may be asking the node that stands still.
+                job.service.await_log("batch 1 settled", 120)
                 known[job] = settled(job)
             elif moment == "elected":
                 job.service.signal(signal.SIGSTOP)      # one batch takes all of it
