@@ -87,6 +87,17 @@ def test_a_primary_key_upserts_and_a_record_without_a_value_deletes(new_table, d
     assert database.rows("SELECT id, name, city FROM t ORDER BY id") == [(2, "bb", "unknown"), (4, "changed", "unknown")]
 
 
+@pytest.mark.parametrize("dropped", "abcd")
+def test_a_column_that_is_dropped_under_a_staged_batch_moves_no_other_value(new_table, database, dropped):
+    case = new_table("a text, b int, c text, d int")
+    case.feed((None, '{"a": "x", "b": 1.0, "c": "y", "d": 2}'), (None, '{"b": 3, "d": 4.0}'))
+    case.service.run("--until-end", failpoint="database-after-rows:kill")
+    database.run(f"ALTER TABLE t DROP {dropped}")
+    case.until_end()
+    assert database.rows("SELECT * FROM t") == [tuple(value for name, value in zip("abcd", row) if name != dropped)
+                                                for row in [("x", 1, "y", 2), (None, 3, None, 4)]]
+
+
 def test_a_column_that_is_added_is_filled_without_a_restart(new_table, database):
     case = new_table("a int")
     case.feed((None, {"a": 1, "b": 1}))
@@ -198,7 +209,7 @@ def test_what_is_wrong_is_said_before_a_batch_is_staged(new_table, database):
     assert database.rows("SELECT * FROM t") == [(1,)]
 
 
-@pytest.mark.parametrize("odd", ["n int GENERATED ALWAYS AS IDENTITY", "oncesink_deletes int"])
+@pytest.mark.parametrize("odd", ["n int GENERATED ALWAYS AS IDENTITY", "oncesink_deletes int", "oncesink_n int"])
 def test_a_table_that_can_take_no_row_can_be_mended(new_table, database, odd):
     case = new_table(odd)
     case.feed((None, {"a": 1, "A": 2}))

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
+#include "ledger/ledger_verify.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -96,6 +97,32 @@ static void rows_that_are_gone_or_cut_are_never_taken_for_fewer(void **state)
     ledger_close(ledger);
 }
 
+static int64_t count_findings(void)
+{
+    struct ledger *reader = NULL;
+    int64_t count = -1;
+    struct err err = {0};
+
+    must(ledger_open_to_read(place.path, &reader, &err));
+    must(ledger_verify(reader, NULL, NULL, &count, &err));
+    ledger_close(reader);
+    return count;
+}
+
+static void verify_finds_that_the_rows_are_gone(void **state)
+{
+    struct ledger *ledger = with_staged_batch();
+    struct rows made = {0};
+
+    (void)state;
+    must_put_rows(ledger, &made, 1);
+    assert_int_equal(count_findings(), 0);
+    tell(&place, "DELETE FROM oncesink_rows");
+    assert_int_equal(count_findings(), 1);
+    rows_deinit(&made);
+    ledger_close(ledger);
+}
+
 static void rows_that_schema_18_has_in_the_outbox_stay(void **state)
 {
     struct ledger *ledger = with_staged_batch();
@@ -121,6 +148,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(rows_come_back_whether_they_shrink_or_not),
         TEST(rows_that_are_gone_or_cut_are_never_taken_for_fewer),
+        TEST(verify_finds_that_the_rows_are_gone),
         TEST(rows_that_schema_18_has_in_the_outbox_stay),
     };
 
