@@ -2,6 +2,7 @@
 retention, another topic of the same name."""
 
 import re
+import signal
 import socket
 import struct
 import time
@@ -9,6 +10,7 @@ import time
 import pytest
 
 from proxy import Api, answer
+from service import PATCHED
 from told import LISTEN, await_told, get
 
 
@@ -274,7 +276,8 @@ def test_an_input_topic_made_anew_stops_the_job(new_job, topics, running):
         job.service.stop()
     topics("create_topics", topics={topic: {"partitions": 1}})
     if running:     # it looks before each batch, so one that is under way may have records of both topics
-        assert job.service.wait(120) == 77, job.service.log_tail()
+        crashes = [] if PATCHED else [-signal.SIGSEGV, -signal.SIGABRT]     # librdkafka/topic-made-anew.patch
+        assert job.service.wait(120) in [77, *crashes], job.service.log_tail()
     job.feed(400, first=1000)
     assert job.service.run() == 77, job.service.log_tail()
     assert topic in job.service.log()
