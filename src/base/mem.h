@@ -5,6 +5,7 @@
 #define MEM_H
 
 #include <stddef.h>
+#include <stdlib.h>
 #include <stdint.h>
 
 /* `size` bytes of zeros. With size 0 too the result can be freed. */
@@ -43,6 +44,14 @@ void arena_free(struct arena *arena);
 /* From now on freed memory stays for some seconds, also in large pieces. For a job that needs the
  * same megabytes for each batch: the system's fresh pages cost it a twentieth of its time. */
 void mem_keep_longer(void);
+
+/* For a block that is mostly NULL, at each record: jemalloc's free() goes its slow way then. */
+static inline void mem_free_rare(void *block)
+{
+    if (block != NULL) {
+        free(block);
+    }
+}
 
 /* Returns freed memory to the system now, except what other threads keep for themselves. Takes
  * about a millisecond. */

@@ -214,7 +214,11 @@ void json_put_uint(struct json_writer *writer, uint64_t number)
     char *end = text + sizeof(text);
     char *at = digits_of(number, end);
 
-    json_put(writer, at, (size_t)(end - at));
+    if (number < 10) { /* a size that the compiler knows needs no call */
+        json_put(writer, at, 1);
+    } else {
+        json_put(writer, at, (size_t)(end - at));
+    }
 }
 
 void json_put_int(struct json_writer *writer, int64_t number)

@@ -143,7 +143,7 @@ static yyjson_val *source_root(struct source *source)
 static void source_deinit(struct source *source)
 {
     yyjson_doc_free(source->doc);
-    free(source->made);
+    mem_free_rare(source->made);
 }
 
 /* Why it has no fields, for the caller to free; NULL = it has. `part`: "key" or "value". */
@@ -228,7 +228,7 @@ static void row_put_field(struct rows_table *rows, const struct follower_column 
 
     row_put_bytes(rows, column,
                   (struct bytes){.at = text != NULL ? text : made, .size = (int64_t)size});
-    free(made);
+    mem_free_rare(made);
 }
 
 static void row_put_column(struct rows_table *rows, const struct follower_column *column,
@@ -355,7 +355,7 @@ static bool followers_add_rows(struct user_sql *sql, struct err *err)
         size += rows->lines.size;
         ok = fault == NULL || follower_set_aside(run, changes[i].record,
                                                  definition->inputs[input].error_topic, fault, err);
-        free(fault);
+        mem_free_rare(fault);
         if (ok && run->memory_max > 0 && size > (size_t)run->memory_max) {
             ok = err_set(err, ERR_DECISION, 0, "output.table: " USER_SQL_NEEDS_MEMORY);
         }

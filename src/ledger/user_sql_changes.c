@@ -70,8 +70,13 @@ static bool may_be_envelope(const struct bytes *bytes)
         return false;
     }
     at = user_sql_skip_blanks(at + 1);
-    end = *at == '"' ? strchr(at + 1, '"') : NULL;
-    return end != NULL && user_sql_is_envelope_name(at + 1, (size_t)(end - at - 1));
+    if (*at++ != '"') {
+        return false;
+    }
+    for (end = at; *end >= '_' && *end <= 'z';) {
+        end++;
+    }
+    return *end == '"' && user_sql_is_envelope_name(at, (size_t)(end - at));
 }
 
 static bool is_change_record(yyjson_val *value)

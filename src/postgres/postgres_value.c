@@ -153,6 +153,12 @@ static bool value_put_list(struct json_writer *line, struct bytes value, bool st
     return is_list;
 }
 
+bool postgres_value_stays(enum postgres_kind kind, struct bytes value)
+{
+    return !postgres_value_may_change(kind) || value.size < 0 ||
+           (kind == POSTGRES_INTEGER && value_without_zeros(value).size == value.size);
+}
+
 void postgres_value_put(struct json_writer *line, enum postgres_kind kind, struct bytes value)
 {
     bool is_put = false;

@@ -31,6 +31,8 @@ struct writing {
     const struct postgres_table *table;
     const struct postgres_rows *from;
     const struct postgres_column **columns; /* of each value; NULL = it isn't written */
+    size_t written;                         /* the values from this one on aren't */
+    size_t looked_at;                       /* those between this one and that go as they are */
     char *pieces[PIECES];
     bool is_keyed, is_staged, has_deletes, has_index;
 
@@ -138,6 +140,10 @@ static void writing_init(struct writing *it)
     for (size_t c = 0; c < rows->column_count; c++) {
         if (it->columns[c] != NULL) {
             writing_add_column(it, it->columns[c]);
+            if (it->written < c || postgres_value_may_change(it->columns[c]->kind)) {
+                it->looked_at = c + 1;
+            }
+            it->written = c + 1;
         }
     }
     writing_keep_newest(it);
@@ -167,24 +173,37 @@ static void writing_deinit(struct writing *it)
 
 /* ---- a part: the rows [from, until) ---- */
 
+/* Most values stay as they are, so neighbours are put together, each with the tab behind it. */
 static void writing_put_line(struct writing *it, size_t at)
 {
     const struct rows_table *rows = it->from->rows;
     struct bytes rest = it->lines[it->rows[at]];
+    const char *unput;
+    const char *end;
 
     if (it->is_staged) {
         json_put_uint(&it->chunk, at);
         json_put(&it->chunk, it->has_deletes && rows_deletes(rows, rest) ? "\tt\t" : "\tf\t", 3);
     }
     (void)rows_take_value(&rest); /* where it comes from */
-    for (size_t c = 0; c < rows->column_count; c++) {
+    rows_drop_values(&rest, rows->column_count - it->written);
+    unput = rest.at;
+    end = rest.at + rest.size + 1;
+    for (size_t c = 0; c < it->looked_at; c++) {
+        const struct postgres_column *column = it->columns[c];
         struct bytes value = rows_take_value(&rest);
 
-        if (it->columns[c] != NULL) {
-            postgres_value_put(&it->chunk, it->columns[c]->kind, value);
+        if (column != NULL && postgres_value_stays(column->kind, value)) {
+            continue;
+        }
+        json_put(&it->chunk, unput, (size_t)(value.at - unput));
+        unput = rest.size < 0 ? end : rest.at;
+        if (column != NULL) {
+            postgres_value_put(&it->chunk, column->kind, value);
             json_put(&it->chunk, "\t", 1);
         }
     }
+    json_put(&it->chunk, unput, (size_t)(end - unput));
     it->chunk.at[it->chunk.size - 1] = '\n';
 }
 

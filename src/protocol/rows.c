@@ -81,15 +81,38 @@ size_t rows_size(const struct rows *rows)
 
 /* No byte of the eight is a backslash, or a control letter up to '\r'. Subtracting from a smaller
  * byte sets its highest bit. */
-static bool rows_is_plain_word(const char *text)
+static bool rows_is_plain_word(uint64_t word)
 {
     const uint64_t each = UINT64_MAX / 255;
-    uint64_t word;
-    uint64_t apart;
+    uint64_t apart = word ^ (each * '\\');
 
-    memcpy(&word, text, sizeof(word));
-    apart = word ^ (each * '\\');
     return (((word - each * ('\r' + 1)) | (apart - each)) & ~word & (each * 0x80)) == 0;
+}
+
+/* A glance that tells of most texts that nothing needs an escape. The last word overlaps the one
+ * before it, and so do the halves of a short text. */
+static bool rows_is_plain(const char *text, size_t size)
+{
+    enum { WORD = sizeof(uint64_t), HALF = WORD / 2 };
+    uint64_t word;
+    uint32_t first;
+    uint32_t last;
+
+    if (size < HALF) {
+        return false;
+    }
+    if (size < WORD) {
+        memcpy(&first, text, HALF);
+        memcpy(&last, text + size - HALF, HALF);
+        return rows_is_plain_word((uint64_t)first << 32 | last);
+    }
+    for (size_t i = 0; i < size; i += WORD) {
+        memcpy(&word, text + (i + WORD < size ? i : size - WORD), WORD);
+        if (!rows_is_plain_word(word)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* A zero byte becomes \000: PostgreSQL then refuses the row in its own words. */
@@ -97,12 +120,9 @@ void rows_escape(struct json_writer *out, const char *text, size_t size)
 {
     size_t plain = 0; /* where the bytes begin that aren't put yet */
 
-    for (size_t i = 0; i < size; i++) {
+    for (size_t i = rows_is_plain(text, size) ? size : 0; i < size; i++) {
         const char *special;
 
-        while (size - i > sizeof(uint64_t) && rows_is_plain_word(text + i)) {
-            i += sizeof(uint64_t);
-        }
         if (((unsigned char)text[i] > '\r' && text[i] != '\\') ||
             (special = strchr(SPECIAL, text[i])) == NULL) {
             continue;
@@ -232,6 +252,14 @@ struct bytes rows_take_value(struct bytes *rest)
         value.size = -1;
     }
     return value;
+}
+
+void rows_drop_values(struct bytes *rest, size_t count)
+{
+    while (count > 0) {
+        assert(rest->size > 0);
+        count -= rest->at[--rest->size] == '\t' ? 1 : 0;
+    }
 }
 
 struct rows_origin rows_origin(struct bytes line)

@@ -70,6 +70,9 @@ struct bytes *rows_lines(const struct rows_table *table);
 /* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
 struct bytes rows_take_value(struct bytes *rest);
 
+/* Takes so many from its end. It has more than these. */
+void rows_drop_values(struct bytes *rest, size_t count);
+
 struct rows_origin rows_origin(struct bytes line);
 
 /* The row deletes the one with its key. */

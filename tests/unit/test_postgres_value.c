@@ -10,12 +10,14 @@
 static void assert_becomes(const char *type, const char *value, const char *expected)
 {
     struct json_writer line = {0};
+    struct bytes bytes = {.at = value, .size = value == NULL ? -1 : (int64_t)strlen(value)};
 
-    postgres_value_put(
-        &line, postgres_value_kind(type),
-        (struct bytes){.at = value, .size = value == NULL ? -1 : (int64_t)strlen(value)});
+    postgres_value_put(&line, postgres_value_kind(type), bytes);
     json_put(&line, "", 1);
     assert_string_equal(line.at, expected);
+    if (value != NULL && postgres_value_stays(postgres_value_kind(type), bytes)) {
+        assert_string_equal(value, expected);
+    }
     json_writer_deinit(&line);
 }
 

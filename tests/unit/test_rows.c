@@ -67,25 +67,33 @@ static void rows_come_back_from_their_blob(void **state)
     rows_deinit(&read);
 }
 
-/* Texts are looked at eight bytes at a time. */
-static void each_byte_is_escaped_alike_wherever_it_stands(void **state)
+static void assert_escaped_as_byte_by_byte(size_t size)
 {
-    (void)state;
-    for (unsigned both = 0; both < 256 * 20; both++) {
-        char text[20];
+    for (unsigned both = 0; both < 256 * size; both++) {
+        char *text = mem_zero(size);
         struct json_writer whole = {0};
         struct json_writer single = {0};
 
-        memset(text, 'a', sizeof(text));
+        memset(text, 'a', size);
         text[both / 256] = (char)(both % 256);
-        rows_escape(&whole, text, sizeof(text));
-        for (size_t i = 0; i < sizeof(text); i++) {
+        rows_escape(&whole, text, size);
+        for (size_t i = 0; i < size; i++) {
             rows_escape(&single, text + i, 1);
         }
         assert_int_equal(whole.size, single.size);
         assert_memory_equal(whole.at, single.at, whole.size);
         json_writer_deinit(&whole);
         json_writer_deinit(&single);
+        free(text);
+    }
+}
+
+/* Texts are looked at four or eight bytes at a time. */
+static void each_byte_is_escaped_alike_wherever_it_stands(void **state)
+{
+    (void)state;
+    for (size_t size = 1; size <= 20; size++) {
+        assert_escaped_as_byte_by_byte(size);
     }
 }
 

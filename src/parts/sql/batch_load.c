@@ -2,9 +2,8 @@
  * changes with the batch, so that none is left behind for ever. */
 #include "parts/sql/batch_load.h"
 
+#include "base/mem.h"
 #include "kafka/record_headers.h"
-
-#include <stdlib.h>
 
 enum { TAKE_MAX = 500, IDLE_SLICE_MS = 100 };
 
@@ -39,7 +38,7 @@ void batch_load_add(struct records *records, size_t range, const rd_kafka_messag
     };
 
     records_add(records, &record);
-    free(headers);
+    mem_free_rare(headers);
 }
 
 static void note_size(struct load *load)
