@@ -426,6 +426,7 @@ def test_offsets_that_somebody_has_moved_stop_the_members(new_members, topics):
 
 
 def test_a_copied_ledger_ends_the_older_process(new_members):
+    """The older one has time to commit between the copy's reading of the offsets and its claim."""
     members = new_members(count=2)
     members.feed_on(RATE)
     members.start(0)
@@ -434,7 +435,7 @@ def test_a_copied_ledger_ends_the_older_process(new_members):
     shutil.copy(members[0].ledger, members[1].ledger)
     members.start(0)
     members.await_output()
-    members.start(1)
+    members.start(1, failpoint="takeover-before-claim:pause")
     assert members[0].wait() == 77, members.stories()
     assert "delete the ledger" in members[0].log()
     for path in members[0].folder.glob("ledger.db*"):

@@ -428,6 +428,28 @@ bool members_take_over(struct recovery *recovery, struct err *err)
     return ok;
 }
 
+bool shared_find_twin(struct recovery *recovery, bool *found_out, struct err *err)
+{
+    const struct runtime *runtime = recovery->runtime;
+    struct taking taking = {.recovery = recovery};
+    bool ok = true;
+
+    *found_out = false;
+    list_given(&taking);
+    if (taking.count > 0 && membership_is_there(recovery->delivery->membership)) {
+        ok = taking_read(&taking, OFFSETS_AS_THEY_ARE, err);
+    }
+    for (size_t i = 0; ok && i < taking.count; i++) {
+        const struct mark_text *text = &taking.items[i].text;
+
+        *found_out |= taking.items[i].ours && text->hold == MARK_HELD &&
+                      strcmp(text->uuid, runtime->identity->uuid) == 0 &&
+                      strcmp(text->incarnation, runtime->incarnation) != 0;
+    }
+    taking_deinit(&taking);
+    return ok;
+}
+
 bool shared_release(struct recovery *recovery, const struct membership_partition *partitions,
                     size_t count, bool *rejoined_out, struct err *err)
 {

@@ -12,4 +12,7 @@ MUST_CHECK bool shared_release(struct recovery *recovery,
                                const struct membership_partition *partitions, size_t count,
                                bool *rejoined_out, struct err *err);
 
+/* A partition that the group has given is held by another start of our ledger, or of a copy. */
+MUST_CHECK bool shared_find_twin(struct recovery *recovery, bool *found_out, struct err *err);
+
 #endif

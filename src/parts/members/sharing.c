@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "core/delivery_producer.h"
 #include "core/keeper_group.h"
 #include "parts/members/recovery_shared.h"
 #include "parts/members/shared_group.h"
@@ -227,6 +228,23 @@ static bool look_at_group(struct job *job, struct err *err)
            leave_for_orphans(job, &look, err);
 }
 
+/* G2 leaves it to our own producer to end what our ledger has open. But a copy of the ledger may
+ * have made a newer one before we joined. Then ours is made anew, and the takeover comes with
+ * it. */
+static bool take_given(struct job *job, struct err *err)
+{
+    bool has_twin;
+
+    if (!shared_find_twin(&job->recovery, &has_twin, err)) {
+        return false;
+    }
+    if (!has_twin) {
+        return members_take_over(&job->recovery, err);
+    }
+    delivery_producer_end(&job->delivery, false);
+    return keeper_group_ready(&job->recovery, err);
+}
+
 bool members_step(struct job *job, bool *idle_out, struct err *err)
 {
     struct shards *shards = &job->topics.shards;
@@ -237,8 +255,7 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
     if (!keeper_group_ready(&job->recovery, err) || !serve(job, err) ||
-        (shards_any(shards, SHARD_GIVEN) && !members_take_over(&job->recovery, err)) ||
-        !look_at_group(job, err)) {
+        (shards_any(shards, SHARD_GIVEN) && !take_given(job, err)) || !look_at_group(job, err)) {
         return false;
     }
     *idle_out = !shards_any(shards, SHARD_OURS);
