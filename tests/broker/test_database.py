@@ -91,7 +91,7 @@ def test_a_primary_key_upserts_and_a_record_without_a_value_deletes(new_table, d
 def test_a_column_that_is_dropped_under_a_staged_batch_moves_no_other_value(new_table, database, dropped):
     case = new_table("a text, b int, c text, d int")
     case.feed((None, '{"a": "x", "b": 1.0, "c": "y", "d": 2}'), (None, '{"b": 3, "d": 4.0}'))
-    case.service.run("--until-end", failpoint="database-after-rows:kill")
+    assert case.service.run("--until-end", failpoint="database-after-rows:kill") == -9, case.service.log_tail()
     database.run(f"ALTER TABLE t DROP {dropped}")
     case.until_end()
     assert database.rows("SELECT * FROM t") == [tuple(value for name, value in zip("abcd", row) if name != dropped)
