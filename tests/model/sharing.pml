@@ -19,6 +19,7 @@
  * Rules, each taken away by its flag (src/protocol/README.md has them in words):
  *   G2 -DNO_FENCE       who takes over doesn't end the last owner's transaction   -DFENCE_UNSTABLE: only when offsets are pending
  *      -DFENCE_HASTY    sends InitProducerId, but doesn't wait until it has succeeded
+ *      -DOLD_PRODUCER   who takes over from a copy of its own ledger (-DTWIN) keeps the producer that it has
  *   G3 -DNO_STABLE      who takes over doesn't wait for pending offsets           -DREAD_FIRST: reads the offsets, then does G2
  *   G4 -DNO_CLAIM       who takes over writes no mark before its first batch      -DTXN_CLAIM: writes it in a transaction
  *      -DCLAIM_ANYBODY  the mark is written without member id and generation
@@ -30,7 +31,9 @@
  *   T2 -DNO_TAINT       an unclean answer doesn't replace the producer
  * Faults: -DCRASHES -DPAUSES -DMOVES -DGHOSTS=n (late copies of EndTxn, TxnOffsetCommit, OffsetCommit, a taker's InitProducerId; one
  *         at a time), -DSTATIC (a process that starts again takes its membership back at once),
- *         -DNO_RESTART, -DLOSE_MARK, -DBOTH (member 0 begins with both) */
+ *         -DNO_RESTART, -DLOSE_MARK, -DBOTH (member 0 begins with both),
+ *         -DTWIN (member 1 starts with a copy of member 0's ledger: both have one transactional.id, and one place in the group. Who
+ *         joins takes that place, and the other one ends when it notices. With N=2 and CRASHES=0.) */
 #ifndef N
 #define N 2
 #endif
@@ -188,16 +191,30 @@ inline told() {                                       /* the group's last event 
 
 proctype member(byte m) {
     byte asg, mine, b, d, k, w, nx[2]; bool taint, alone, claim;      /* asg: partitions as last told; mine: taken over */
+#ifdef TWIN
+    byte fresh;                                       /* partitions that were ours before the producer was made */
+#endif
 start:                                                /* a new producer: ends what the one before left open */
     if
     :: atomic { st[m] == OPEN -> bump(m) } goto start
-    :: atomic { st[m] == IDLE -> bump(m); cur[m] = 1; taint = 0;
+#ifdef TWIN
+    :: atomic { st[1-m] == OPEN -> bump(1-m) } goto start
+    :: atomic { st[m] == IDLE && st[1-m] == IDLE -> bump(1-m); fresh = asg;
+#else
+    :: atomic { st[m] == IDLE ->
+#endif
+        bump(m); cur[m] = 1; taint = 0;
         if :: alone -> alone = 0 :: else -> mine = 0; nx[0] = 0; nx[1] = 0 fi } goto idle
     DIE
     fi;
 idle:                                                 /* between batches: the group's events, then work */
     if
+#ifdef TWIN
+    :: atomic { lost[m] -> lost[m] = 0; mine = 0; fresh = 0; in[m] = 1; in[1-m] = 0; own[0] = m; own[1] = m; newgen(); told() } goto idle
+    :: !in[m] && !lost[m] -> goto fin
+#else
     :: atomic { lost[m] -> lost[m] = 0; down[m] = 0; mine = 0; in[m] = 1; newgen(); told() } goto idle
+#endif
 #ifdef STATIC
     :: atomic { in[m] && down[m] -> down[m] = 0; told(); if :: gx == m -> gtok = 0 :: else fi } goto idle
 #endif
@@ -224,6 +241,12 @@ take:                                                 /* partition k is new here
 #ifdef FENCE_UNSTABLE
     :: atomic { STABLE(k) }
 #endif
+#if defined(TWIN) && defined(OLD_PRODUCER)
+    :: atomic { w == 1-m }
+#elif defined(TWIN)
+    :: atomic { w == 1-m && (fresh & (1 << k)) }
+    :: atomic { w == 1-m && !(fresh & (1 << k)) -> w = 0; k = 0 } goto start
+#else
     :: atomic { w != NOBODY && w != m && !rel[k] && st[w] < PREP_C -> bump(w);
 #ifdef CHECK_ALIVE
         assert(down[w] || lost[w]);                   /* else a living member's batch is thrown away */
@@ -232,6 +255,7 @@ take:                                                 /* partition k is new here
         if :: LATE(INIT) -> leave(INIT, w, 0) :: true fi
 #endif
         }
+#endif
 #ifdef FENCE_HASTY
     :: atomic { w != NOBODY && w != m && !rel[k] && st[w] >= PREP_C }
 #endif
@@ -392,6 +416,9 @@ init {
         own[0] = 0; own[1] = 1; who[0] = NOBODY; who[1] = NOBODY; in[0] = 1; in[1] = 1; in[N-1] = 1;
 #ifdef BOTH
         own[1] = 0;
+#endif
+#ifdef TWIN
+        own[1] = 0; in[1] = 0; lost[1] = 1;
 #endif
         run member(0); run member(1);
 #if N > 2
