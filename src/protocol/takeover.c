@@ -47,7 +47,8 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
                                                  : TAKEOVER_MOVED;
 }
 
-enum takeover takeover_next(const char *uuid, const struct takeover_found *found)
+enum takeover takeover_next(const char *uuid, const char *incarnation,
+                            const struct takeover_found *found)
 {
     if (!found->has_offset) {
         return TAKEOVER_CLAIM;
@@ -61,8 +62,10 @@ enum takeover takeover_next(const char *uuid, const struct takeover_found *found
     switch (found->text.hold) {
     case MARK_ALONE:
         return TAKEOVER_END_ALONE;
-    case MARK_HELD: /* our own producer has ended what it left open */
-        return strcmp(found->text.uuid, uuid) == 0 ? TAKEOVER_CLAIM : TAKEOVER_END_MEMBER;
+    case MARK_HELD:
+        return strcmp(found->text.uuid, uuid) != 0                 ? TAKEOVER_END_MEMBER
+               : strcmp(found->text.incarnation, incarnation) != 0 ? TAKEOVER_END_TWIN
+                                                                   : TAKEOVER_CLAIM;
     case MARK_FREE:
         return TAKEOVER_CLAIM;
     }

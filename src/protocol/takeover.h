@@ -36,6 +36,7 @@ enum takeover {
     TAKEOVER_CLAIM,      /* nobody can have a transaction open there */
     TAKEOVER_END_MEMBER, /* end the transaction of the mark's ledger first */
     TAKEOVER_END_ALONE,  /* the same, of a process that doesn't share: its id has no uuid */
+    TAKEOVER_END_TWIN,   /* the same, of another start with our id: a new producer of ours does */
     TAKEOVER_MOVED_ONE,  /* stop: somebody has moved the offset */
     TAKEOVER_IDEMPOTENT, /* stop: the job ran with delivery.mode=idempotent, so a ledger decides */
 };
@@ -47,8 +48,9 @@ struct takeover_found {
     struct mark_text text;
 };
 
-/* `uuid`: this process' ledger. */
-enum takeover takeover_next(const char *uuid, const struct takeover_found *found);
+/* `uuid`, `incarnation`: of this process' ledger and producer. */
+enum takeover takeover_next(const char *uuid, const char *incarnation,
+                            const struct takeover_found *found);
 
 /* The group has no offset for the partition. Either nobody has read it yet, or Kafka has forgotten
  * the offset: it does so when a group has had no member for offsets.retention.minutes, or when a

@@ -23,8 +23,20 @@ static void the_mark_tells_whose_transaction_may_be_open(void **state)
         {{.has_offset = true, .ours = false}, TAKEOVER_MOVED_ONE},
         {{true, true, {.uuid = OTHER, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_HELD}},
          TAKEOVER_END_MEMBER},
-        {{true, true, {.uuid = SELF, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_HELD}},
+        {{true,
+          true,
+          {.uuid = SELF,
+           .incarnation = "now",
+           .delivery = DELIVERY_TRANSACTIONAL,
+           .hold = MARK_HELD}},
          TAKEOVER_CLAIM},
+        {{true,
+          true,
+          {.uuid = SELF,
+           .incarnation = "other",
+           .delivery = DELIVERY_TRANSACTIONAL,
+           .hold = MARK_HELD}},
+         TAKEOVER_END_TWIN},
         {{true, true, {.uuid = OTHER, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_FREE}},
          TAKEOVER_CLAIM},
         {{true, true, {.uuid = SELF, .delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_ALONE}},
@@ -34,7 +46,7 @@ static void the_mark_tells_whose_transaction_may_be_open(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(ROWS) / sizeof(ROWS[0]); i++) {
-        assert_int_equal(takeover_next(SELF, &ROWS[i].found), ROWS[i].next);
+        assert_int_equal(takeover_next(SELF, "now", &ROWS[i].found), ROWS[i].next);
     }
 }
 

@@ -32,9 +32,9 @@ void members_leave(struct job *job);
 /* ERR_DECISION: a batch that a process has begun alone is in doubt. */
 MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err);
 
-/* Takes over what is SHARD_GIVEN. Our producer must be there, so that nothing of an earlier one of
- * ours is open. Partitions that the group won't let us have stay SHARD_GIVEN, and a change of the
- * group tells more.
+/* Takes over what is SHARD_GIVEN. Our producer must be new, so that no other one with its id can
+ * commit. Partitions that the group won't let us have stay SHARD_GIVEN, and a change of the group
+ * tells more.
  *
  * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours
  * any more: they are empty then. In doubt before, it is READ_BACK afterwards.

@@ -19,6 +19,7 @@
 #include "parts/members/shared_group.h"
 #include "protocol/takeover.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,8 @@ struct taking {
     char **owners; /* ledgers of members that may have something open */
     size_t owner_count;
     char alone[UUID_SIZE]; /* the ledger of a last owner that doesn't share the job; "" = none */
+    bool has_new_producer; /* it was made after the group gave us these partitions */
+    bool needs_producer;   /* nothing was taken: a new one must come first */
 };
 
 static const struct ledger_input *input_of(const struct taking *taking, size_t item)
@@ -96,7 +99,7 @@ static bool find_owners(struct taking *taking, struct err *err)
         const struct group_offset *item = &taking->items[i];
         struct takeover_found found = {
             .has_offset = item->offset >= 0, .ours = item->ours, .text = item->text};
-        enum takeover next = takeover_next(runtime->identity->uuid, &found);
+        enum takeover next = takeover_next(runtime->identity->uuid, runtime->incarnation, &found);
 
         switch (next) {
         case TAKEOVER_CLAIM:
@@ -104,6 +107,9 @@ static bool find_owners(struct taking *taking, struct err *err)
             break;
         case TAKEOVER_END_MEMBER:
             add_owner(taking, item->text.uuid);
+            break;
+        case TAKEOVER_END_TWIN: /* a copy of our ledger may have a newer producer than ours */
+            taking->needs_producer = !taking->has_new_producer;
             break;
         case TAKEOVER_MOVED_ONE:
         case TAKEOVER_IDEMPOTENT:
@@ -400,9 +406,14 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
     if (!shared_check_modes(taking->recovery, err) ||
         !taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
         !alone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
-        !find_owners(taking, err) || !end_owners(taking, err) ||
-        !taking_read(taking, OFFSETS_STABLE, err) || !begin_unmarked(taking, err) ||
-        !failpoint("takeover-before-claim", err) ||
+        !find_owners(taking, err)) {
+        return false;
+    }
+    if (taking->needs_producer) {
+        return true;
+    }
+    if (!end_owners(taking, err) || !taking_read(taking, OFFSETS_STABLE, err) ||
+        !begin_unmarked(taking, err) || !failpoint("takeover-before-claim", err) ||
         !commit(taking->recovery, taking->items, taking->count, MARK_HELD, -1, &answer, err)) {
         return false;
     }
@@ -415,7 +426,7 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
 
 bool members_take_over(struct recovery *recovery, struct err *err)
 {
-    struct taking taking = {.recovery = recovery};
+    struct taking taking = {.recovery = recovery, .has_new_producer = true};
     bool ours = false;
     bool ok;
 
@@ -428,24 +439,16 @@ bool members_take_over(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-bool shared_find_twin(struct recovery *recovery, bool *found_out, struct err *err)
+bool shared_take_given(struct recovery *recovery, bool *needs_producer_out, struct err *err)
 {
-    const struct runtime *runtime = recovery->runtime;
     struct taking taking = {.recovery = recovery};
-    bool ok = true;
+    bool ours = false;
+    bool ok;
 
-    *found_out = false;
+    assert(recovery->active->phase == PHASE_IDLE);
     list_given(&taking);
-    if (taking.count > 0 && membership_is_there(recovery->delivery->membership)) {
-        ok = taking_read(&taking, OFFSETS_AS_THEY_ARE, err);
-    }
-    for (size_t i = 0; ok && i < taking.count; i++) {
-        const struct mark_text *text = &taking.items[i].text;
-
-        *found_out |= taking.items[i].ours && text->hold == MARK_HELD &&
-                      strcmp(text->uuid, runtime->identity->uuid) == 0 &&
-                      strcmp(text->incarnation, runtime->incarnation) != 0;
-    }
+    ok = taking.count == 0 || take(&taking, &ours, err);
+    *needs_producer_out = taking.needs_producer;
     taking_deinit(&taking);
     return ok;
 }

@@ -12,7 +12,9 @@ MUST_CHECK bool shared_release(struct recovery *recovery,
                                const struct membership_partition *partitions, size_t count,
                                bool *rejoined_out, struct err *err);
 
-/* A partition that the group has given is held by another start of our ledger, or of a copy. */
-MUST_CHECK bool shared_find_twin(struct recovery *recovery, bool *found_out, struct err *err);
+/* As members_take_over, but between batches, and with the producer that there is.
+ * *needs_producer_out: nothing was taken, because only a new producer ends the last owner (G2). */
+MUST_CHECK bool shared_take_given(struct recovery *recovery, bool *needs_producer_out,
+                                  struct err *err);
 
 #endif

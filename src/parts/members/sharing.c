@@ -228,21 +228,18 @@ static bool look_at_group(struct job *job, struct err *err)
            leave_for_orphans(job, &look, err);
 }
 
-/* G2 leaves it to our own producer to end what our ledger has open. But a copy of the ledger may
- * have made a newer one before we joined. Then ours is made anew, and the takeover comes with
- * it. */
 static bool take_given(struct job *job, struct err *err)
 {
-    bool has_twin;
+    bool needs_producer;
 
-    if (!shared_find_twin(&job->recovery, &has_twin, err)) {
+    if (!shared_take_given(&job->recovery, &needs_producer, err)) {
         return false;
     }
-    if (!has_twin) {
-        return members_take_over(&job->recovery, err);
+    if (!needs_producer) {
+        return true;
     }
     delivery_producer_end(&job->delivery, false);
-    return keeper_group_ready(&job->recovery, err);
+    return keeper_group_ready(&job->recovery, err); /* a new one takes them over */
 }
 
 bool members_step(struct job *job, bool *idle_out, struct err *err)
