@@ -151,7 +151,7 @@ static enum supplied take_messages(struct delivery *delivery, struct err *err)
         }
         if (moved) {
             look_at_output(delivery, copying->range, &copying->view);
-            return SUPPLIED_NONE;
+            return SUPPLIED_AGAIN;
         }
     }
     if (done < reader->count) {
@@ -251,7 +251,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         if (!delivery->is_made) {
             leave_behind(delivery);
             rd_kafka_message_destroy(copying->messages[copying->at - 1]);
-            return SUPPLIED_NONE;
+            return SUPPLIED_AGAIN;
         }
         copying->refusal.certainty = REFUSAL_NONE;
         if (!surely_fits(copying, &delivery->record)) {
@@ -260,7 +260,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         delivery->record.is_doubtful = copying->refusal.certainty != REFUSAL_NONE;
     }
     if (delivery->record.is_doubtful && aside_is_sure(delivery)) {
-        return aside_put_unsent(delivery, err) ? SUPPLIED_NONE : SUPPLIED_ERROR;
+        return aside_put_unsent(delivery, err) ? SUPPLIED_AGAIN : SUPPLIED_ERROR;
     }
     *record_out = &delivery->record;
     return SUPPLIED_RECORD;

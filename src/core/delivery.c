@@ -27,7 +27,7 @@
 
 enum {
     CHECKPOINT_MS = 5000, /* R6: how often a long batch saves its progress */
-    IDLE_SLICE_MS = 100,  /* longest wait before the loop turns */
+    IDLE_STEP_MS = 100,   /* longest wait before the loop turns */
     TURN_RECORDS = 1000,  /* so many are sent before the loop turns */
 };
 
@@ -312,7 +312,7 @@ static bool await_all(struct delivery *delivery, struct err *err)
 
 static void wait_for_records(struct delivery *delivery)
 {
-    loop_wait(&delivery->runtime->loop, source_wait_ms(delivery->reader->source, IDLE_SLICE_MS));
+    loop_wait(&delivery->runtime->loop, source_wait_ms(delivery->reader->source, IDLE_STEP_MS));
 }
 
 static bool send_all(struct delivery *delivery, struct err *err)

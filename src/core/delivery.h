@@ -30,7 +30,7 @@ struct delivery;
 
 enum supplied {
     SUPPLIED_RECORD,
-    SUPPLIED_NONE,    /* one is left out: it is delivered already, or was set aside */
+    SUPPLIED_AGAIN,   /* one is left out: it is delivered already, or was set aside */
     SUPPLIED_NOT_YET, /* nothing is there now */
     SUPPLIED_ALL,
     SUPPLIED_ERROR,

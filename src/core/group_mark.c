@@ -75,7 +75,7 @@ bool group_mark_wait(struct group_mark *mark, struct err *err)
             return false;
         }
         if (group_mark_is_late(mark)) {
-            loop_wait(&mark->runtime->loop, WAIT_SLICE_MS);
+            loop_wait(&mark->runtime->loop, WAIT_STEP_MS);
         }
     }
     return true;
@@ -106,7 +106,7 @@ bool group_mark_write_first(struct group_mark *mark, struct err *err)
             return err_set(err, ERR_STOPPED, 0, "asked to stop while group '%s' had members",
                            config->group_id);
         }
-        loop_wait(loop, WAIT_SLICE_MS);
+        loop_wait(loop, WAIT_STEP_MS);
     }
     mark->is_first = false;
     return true;

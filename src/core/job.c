@@ -211,7 +211,7 @@ static bool hold_topic(struct job *job, const struct err *err)
 
 /* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
  * stands still. */
-static bool replace_producer(struct job *job, bool is_held, struct err *err)
+static bool recover_delivery(struct job *job, bool is_held, struct err *err)
 {
     const struct keeper *keeper = job->topics.keeper;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
@@ -262,7 +262,7 @@ static bool can_go_on(struct job *job, struct err *err)
     if (!is_held && err_action(err->kind) != ERR_REPLACE) {
         return false;
     }
-    return replace_producer(job, is_held, err) ||
+    return recover_delivery(job, is_held, err) ||
            (job->active.phase == PHASE_READ_BACK && hold_topic(job, err)); /* now another one */
 }
 
@@ -342,7 +342,7 @@ static bool change_keeper(struct job *job, struct err *err)
         if (!loop_turn(&runtime->loop, err)) {
             return false;
         }
-        loop_wait(&runtime->loop, JOB_SLICE_MS);
+        loop_wait(&runtime->loop, JOB_STEP_MS);
     }
     delivery_producer_end(&job->delivery, false);
     watch_end(&job->recovery); /* gaps between a transaction's records are aborted ones */
@@ -442,7 +442,7 @@ static void finish_mark(struct job *job)
             return;
         }
         if (!group_offsets_idle(mark->writer)) {
-            loop_wait(&runtime->loop, JOB_SLICE_MS);
+            loop_wait(&runtime->loop, JOB_STEP_MS);
         }
     }
 }

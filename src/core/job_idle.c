@@ -12,7 +12,7 @@
 
 enum {
     TRIM_AFTER_MS = 3000, /* memory is given back so long after the last batch */
-    REST_SLICE_MS = 1000, /* with nothing under way only signals and ticks are waited for */
+    REST_STEP_MS = 1000,  /* with nothing under way only signals and ticks are waited for */
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
 };
@@ -73,7 +73,7 @@ static bool rest(struct job *job, struct err *err)
 static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
 {
     bool marks_rest = group_offsets_idle(job->mark.writer) && !job->mark.owed;
-    int64_t slice_ms = marks_rest ? REST_SLICE_MS : JOB_SLICE_MS;
+    int64_t slice_ms = marks_rest ? REST_STEP_MS : JOB_STEP_MS;
 
     if (!job->topics.keeper->idle(&job->recovery, err)) {
         return false;
@@ -118,7 +118,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     }
     if (nothing_ours) {
         job->planner.planned_ms = clock_now_ms(&runtime->clock); /* caps don't add up meanwhile */
-        loop_wait(&runtime->loop, JOB_SLICE_MS);
+        loop_wait(&runtime->loop, JOB_STEP_MS);
         /* What the group has given may be newer than what we know of the topics. */
         return !shards_any(&job->topics.shards, SHARD_GIVEN) || start_refresh(job, err);
     }

@@ -43,7 +43,7 @@ struct job {
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */
 };
 
-enum { JOB_SLICE_MS = 100 }; /* longest wait before the loop turns */
+enum { JOB_STEP_MS = 100 }; /* longest wait before the loop turns */
 
 /* ── job_tasks.c: what goes on while anything waits ──────────────────────────────────────────── */
 

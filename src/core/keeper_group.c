@@ -114,7 +114,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
     }
 }
 
-static bool replace_producer(struct recovery *recovery, struct err *err)
+static bool replace_and_resume(struct recovery *recovery, struct err *err)
 {
     struct delivery *delivery = recovery->delivery;
     struct active_batch *active = recovery->active;
@@ -168,7 +168,7 @@ const struct keeper KEEPER_GROUP = {
     .inherit = changed_end_batch,
     .begin = changed_take_todays_id,
     .ready = keeper_group_ready,
-    .replace = replace_producer,
+    .replace = replace_and_resume,
     .idle = renew_marks,
 };
 
@@ -182,6 +182,6 @@ const struct keeper KEEPER_MEMBERS = {
     .inherit = keeper_nothing,
     .begin = keeper_nothing,
     .ready = keeper_group_ready,
-    .replace = replace_producer,
+    .replace = replace_and_resume,
     .idle = keeper_nothing, /* a group with members forgets nothing */
 };

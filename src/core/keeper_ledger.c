@@ -32,7 +32,7 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_SLICE_MS = 40,
+    LOOK_STEP_MS = 40,
     SETTLE_MS = 1000,
     SETTLE_REPLICATED_MS = 3000,
 };
@@ -92,7 +92,7 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
                               (int)scan->spans[scan->hidden].partition);
         }
         if (!over || scan->hidden >= 0) {
-            loop_wait(&recovery->runtime->loop, LOOK_SLICE_MS);
+            loop_wait(&recovery->runtime->loop, LOOK_STEP_MS);
         }
         if (!loop_turn(&recovery->runtime->loop, err)) {
             return false;
@@ -244,12 +244,12 @@ static bool await_answers(struct recovery *recovery, struct err *err)
         if (!loop_turn(&recovery->runtime->loop, err)) {
             return false;
         }
-        loop_wait(&recovery->runtime->loop, LOOK_SLICE_MS);
+        loop_wait(&recovery->runtime->loop, LOOK_STEP_MS);
     }
     return true;
 }
 
-static bool replace_producer(struct recovery *recovery, struct err *err)
+static bool replace_and_read_back(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
@@ -335,6 +335,6 @@ const struct keeper KEEPER_LEDGER = {
     .inherit = keeper_nothing, /* R0: by its own definition */
     .begin = write_first_mark,
     .ready = keeper_nothing,
-    .replace = replace_producer,
+    .replace = replace_and_read_back,
     .idle = renew_mark,
 };

@@ -206,7 +206,7 @@ bool output_reader_read(struct output_reader *output_reader, struct output_span 
         } else {
             struct pollfd fd = {.fd = source_fd(output_reader->source), .events = POLLIN};
 
-            poll(&fd, 1, WAIT_SLICE_MS);
+            poll(&fd, 1, WAIT_STEP_MS);
         }
     }
     return true;

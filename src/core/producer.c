@@ -21,7 +21,7 @@ enum {
     LEARN_MS = 500,
     PURGE_POLL_MS = 100,
     PURGE_ROUNDS_MAX = 100,
-    FLUSH_SLICE_MS = 50,
+    FLUSH_STEP_MS = 50,
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
@@ -343,7 +343,7 @@ bool producer_drain(struct producer *producer, const struct patience *patience, 
     int64_t end = wait_now_ms() + patience->timeout_ms;
 
     while (producer->in_flight > 0 && !producer->broken) {
-        producer_flush(producer, FLUSH_SLICE_MS);
+        producer_flush(producer, FLUSH_STEP_MS);
         if (patience->stopped != NULL && patience->stopped(patience->arg)) {
             return err_set(err, ERR_STOPPED, 0, "asked to stop with records on their way");
         }

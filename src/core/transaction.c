@@ -19,8 +19,8 @@
 #include <string.h>
 
 enum {
-    INIT_SLICE_MS = 100, /* time-out of one call */
-    COMMIT_SLICE_MS = 1000,
+    INIT_STEP_MS = 100, /* time-out of one call */
+    COMMIT_STEP_MS = 1000,
     OFFSETS_MS = 20000, /* sending offsets, which may include finding the group's coordinator */
     COMMIT_MS = 45000,  /* all calls together */
     HANG_MS = 30000,    /* a call that exceeds its time-out by so much hangs */
@@ -122,8 +122,8 @@ static bool init(rd_kafka_t *handle, const struct patience *patience, struct err
 
     wait_init(&wait, patience);
     for (;;) {
-        watchdog_arm("fencing earlier producers (init_transactions)", INIT_SLICE_MS + HANG_MS);
-        error = rd_kafka_init_transactions(handle, INIT_SLICE_MS);
+        watchdog_arm("fencing earlier producers (init_transactions)", INIT_STEP_MS + HANG_MS);
+        error = rd_kafka_init_transactions(handle, INIT_STEP_MS);
         watchdog_disarm();
         if (error == NULL) {
             wait_succeeded(&wait, "fencing earlier producers");
@@ -244,8 +244,8 @@ static bool commit(struct transaction *transaction, const struct patience *patie
     rd_kafka_error_t *error;
 
     for (;;) {
-        watchdog_arm("committing a transaction", COMMIT_SLICE_MS + HANG_MS);
-        error = rd_kafka_commit_transaction(transaction->handle, COMMIT_SLICE_MS);
+        watchdog_arm("committing a transaction", COMMIT_STEP_MS + HANG_MS);
+        error = rd_kafka_commit_transaction(transaction->handle, COMMIT_STEP_MS);
         watchdog_disarm();
         if (error == NULL) {
             transaction->open = false;

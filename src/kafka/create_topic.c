@@ -130,7 +130,7 @@ static bool try_once(rd_kafka_t *admin, const struct new_topic *topic, bool grow
 
     (grows ? ask_partitions : ask_topic)(admin, topic, queue);
     while (ok && event == NULL) {
-        event = rd_kafka_queue_poll(queue, WAIT_SLICE_MS);
+        event = rd_kafka_queue_poll(queue, WAIT_STEP_MS);
         ok = event != NULL ? create_judge(topic, grows, event, err) : wait_check(wait, err);
     }
     if (event != NULL) {

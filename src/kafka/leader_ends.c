@@ -58,7 +58,7 @@ int64_t leader_ends_await(rd_kafka_t *consumer, const struct listed_offset *ends
     }
     while (at < list->cnt && wait_now_ms() < until_ms &&
            (patience->stopped == NULL || !patience->stopped(patience->arg))) {
-        rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, WAIT_SLICE_MS);
+        rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, WAIT_STEP_MS);
 
         if (message != NULL) {
             leader_ends_note(list, message);

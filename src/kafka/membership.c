@@ -26,7 +26,7 @@
 
 enum {
     CLOSE_MS = 3000,
-    CLOSE_SLICE_MS = 50,
+    CLOSE_STEP_MS = 50,
     FENCED_AGAIN_MS = 60000, /* a copy of the ledger joins again at once when we do */
 };
 
@@ -142,12 +142,12 @@ static void close_client(struct membership *membership)
     error = rd_kafka_consumer_close_queue(membership->client, membership->queue);
     /* One that was fenced isn't closed, but tells of its loss. */
     while (error != NULL &&
-           (event = rd_kafka_queue_poll(membership->queue, CLOSE_SLICE_MS)) != NULL) {
+           (event = rd_kafka_queue_poll(membership->queue, CLOSE_STEP_MS)) != NULL) {
         (void)answer_event(membership, event);
     }
     while (error == NULL && !rd_kafka_consumer_closed(membership->client) &&
            wait_now_ms() < end_ms) {
-        event = rd_kafka_queue_poll(membership->queue, CLOSE_SLICE_MS);
+        event = rd_kafka_queue_poll(membership->queue, CLOSE_STEP_MS);
         if (answered) {
             rd_kafka_event_destroy(event);
         } else {
@@ -229,7 +229,7 @@ static void leave(struct membership *membership)
     rd_kafka_unsubscribe(membership->client);
     while ((member = metadata_now(membership)) != NULL && wait_now_ms() < end_ms) {
         rd_kafka_consumer_group_metadata_destroy(member);
-        answer_event(membership, rd_kafka_queue_poll(membership->queue, CLOSE_SLICE_MS));
+        answer_event(membership, rd_kafka_queue_poll(membership->queue, CLOSE_STEP_MS));
     }
     if (member != NULL) {
         rd_kafka_consumer_group_metadata_destroy(member);
@@ -515,7 +515,7 @@ static bool await_answer(struct membership *membership, rd_kafka_queue_t *queue,
     struct wait wait;
 
     wait_init(&wait, patience);
-    while ((event = rd_kafka_queue_poll(queue, WAIT_SLICE_MS)) == NULL) {
+    while ((event = rd_kafka_queue_poll(queue, WAIT_STEP_MS)) == NULL) {
         if (atomic_load(&membership->tainted)) {
             return err_set(err, ERR_TEMPORARY, 0, "the answer got lost");
         }

@@ -194,7 +194,7 @@ static bool postgres_await(struct postgres *postgres, short events, const struct
         }
         wait_ms = postgres->meanwhile != NULL && !postgres->hurries
                       ? postgres->meanwhile(postgres->arg)
-                      : WAIT_SLICE_MS;
+                      : WAIT_STEP_MS;
         if (wait_now_ms() - wait->begun_ms >= TELL_AFTER_MS) {
             wait_tell("PostgreSQL doesn't answer, or another transaction has a lock that the job "
                       "needs (pg_stat_activity tells)");

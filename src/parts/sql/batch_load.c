@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "kafka/record_headers.h"
 
-enum { TAKE_MAX = 500, IDLE_SLICE_MS = 100 };
+enum { TAKE_MAX = 500, IDLE_STEP_MS = 100 };
 
 struct load {
     struct reader *reader;
@@ -101,7 +101,7 @@ static bool read_all(struct load *load, struct err *err)
             return true;
         }
         if (!moved) {
-            loop_wait(loop, source_wait_ms(load->reader->source, IDLE_SLICE_MS));
+            loop_wait(loop, source_wait_ms(load->reader->source, IDLE_STEP_MS));
         }
     }
 }

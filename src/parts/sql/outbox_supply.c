@@ -59,7 +59,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
     if (next->is_lost || (active->recovered && delivered_has(&active->delivered, 0, next->output,
                                                              (int64_t)delivery->outbox_at, 0))) {
         delivery->outbox_at++;
-        return SUPPLIED_NONE;
+        return SUPPLIED_AGAIN;
     }
     if (!delivery->is_made) {
         make_record(delivery, next);

@@ -114,7 +114,7 @@ static bool ask(struct registry *registry, const char *path, const struct patien
         if (wait_now_ms() - began_ms >= TELL_MS) {
             wait_tell("waiting for the schema registry %.*s", (int)address.size, address.at);
         }
-        poll(&fd, 1, WAIT_SLICE_MS);
+        poll(&fd, 1, WAIT_STEP_MS);
         ok = wait_check(&wait, err) && fetch_take(fetch, &ended, answer_out, err);
     }
     fetch_end(fetch);
