@@ -30,7 +30,7 @@ struct delivery;
 
 enum supplied {
     SUPPLIED_RECORD,
-    SUPPLIED_AGAIN,   /* one is left out: it is delivered already, or was set aside */
+    SUPPLIED_AGAIN,   /* none yet, but progress: messages were taken, or one was left out */
     SUPPLIED_NOT_YET, /* nothing is there now */
     SUPPLIED_ALL,
     SUPPLIED_ERROR,
@@ -125,7 +125,7 @@ struct delivery {
 MUST_CHECK bool delivery_begin(struct delivery *delivery, struct err *err);
 
 /* Until every record is acknowledged. ERR_PRODUCER: the outcome of some records is unknown:
- * recover. ERR_FORCED: stopped. Others end the process. */
+ * recover. ERR_FORCED: stopped. Of other errors, can_go_on() in job.c survives some. */
 MUST_CHECK bool delivery_run(struct delivery *delivery, struct err *err);
 
 /* Frees what delivery_begin made; messages not handed over are dropped. The producer may still hold

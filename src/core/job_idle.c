@@ -73,14 +73,14 @@ static bool rest(struct job *job, struct err *err)
 static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
 {
     bool marks_rest = group_offsets_idle(job->mark.writer) && !job->mark.owed;
-    int64_t slice_ms = marks_rest ? REST_STEP_MS : JOB_STEP_MS;
+    int64_t step_ms = marks_rest ? REST_STEP_MS : JOB_STEP_MS;
 
     if (!job->topics.keeper->idle(&job->recovery, err)) {
         return false;
     }
     status_idle(job);
     trim_memory(job);
-    loop_wait(&job->runtime.loop, (int)(wait_ms < slice_ms ? wait_ms : slice_ms));
+    loop_wait(&job->runtime.loop, (int)(wait_ms < step_ms ? wait_ms : step_ms));
     return true;
 }
 

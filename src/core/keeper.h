@@ -1,5 +1,6 @@
 /* Who knows what of the job has arrived. Chosen at the start and when a batch in doubt is finished;
- * nobody else asks for the delivery mode, or whether the job is shared.
+ * nobody else asks the settings for the delivery mode, or whether the job is shared. The sender
+ * only knows whether its producer has transactions (delivery->transaction).
  *
  *     keeper          for                               after a crash or a broken producer
  *     KEEPER_LEDGER   delivery.mode=idempotent          reads the outputs back
@@ -44,7 +45,7 @@ struct keeper {
      * outputs are read by recovery_look, which start.c calls next. */
     bool (*ready)(struct recovery *recovery, struct err *err);
 
-    /* Phase BROKEN: the same after the producer has failed. Phase READ_BACK. */
+    /* Phase BROKEN: ends the producer, and learns what has arrived. Then the phase is READ_BACK. */
     bool (*replace)(struct recovery *recovery, struct err *err);
 
     /* Nothing is under way: the group keeps its mark. */

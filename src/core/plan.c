@@ -1,7 +1,7 @@
 /* The next plan: how far each input is read, cut by the limits; and the outputs' places (R0, R6).
  *
  *     is it due? → where do the inputs end? → how much may be taken? → the ranges
- *     → durable → under way
+ *     → committed in the ledger → under way
  *
  * With interval 0 and a backlog the end offsets of a moment ago serve for several batches: an end
  * only grows, and one that doesn't is seen by the reader.

@@ -24,7 +24,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The one place that asks how the job delivers. */
+/* The one place that asks the settings how the job delivers. */
 const struct keeper *start_choose_keeper(const struct job *job)
 {
     const struct config *config = job->runtime.config;
@@ -133,7 +133,8 @@ bool start_run(struct job *job, struct err *err)
         }
     }
     rates_warn_of_caps(&job->planner);
-    /* The inputs' reader connects while the settle wait passes. */
+    /* A transactional batch is recovered by `ready`, an idempotent one by recovery_look. The
+     * inputs' reader connects meanwhile. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
            recovery_look(&job->recovery, err) && changed_note_settings(job, false, err);
 }

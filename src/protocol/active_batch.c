@@ -1,7 +1,8 @@
 /* The life of a batch.
  *
- *               plan                 find (at start)
- *      IDLE ───────────► PLANNED   ─────────────────────────────► IN_DOUBT ◄──────────┐
+ *       ┌───────────────────── find (at a start) ────────────────────┐
+ *       │       plan                                                 ▼
+ *      IDLE ───────────► PLANNED                                  IN_DOUBT ◄──────────┐
  *       ▲                   │ deliver                                │ read back      │ destroy
  *       │                   ▼             fail                       ▼                │
  *       │               DELIVERING ─────────────────────► BROKEN   READ_BACK          │

@@ -79,11 +79,12 @@ void active_batch_deinit(struct active_batch *active); /* accepts zero */
 /* At start: the ledger has this batch, unsettled. */
 void active_batch_find(struct active_batch *active);
 
-/* The plan is durable: it is the batch under way. Takes what `plan` holds and leaves it zero.
- * `outputs`: how many output partitions there are. */
+/* The plan becomes the batch under way. The disk may still be writing it: the delivery waits for
+ * that (R0). Takes what `plan` holds and leaves it zero. `outputs`: how many output
+ * partitions there are. */
 void active_batch_plan(struct active_batch *active, struct batch *plan, size_t outputs);
 
-/* The SQL has run, and what it left is durable. The outbox is filled. */
+/* The SQL has run, and what it left is committed. The outbox is filled. */
 void active_batch_stage(struct active_batch *active, size_t outputs);
 
 /* Does the move; one that isn't allowed is a defect and asserted. MOVE_FAIL makes it a recovered
