@@ -16,8 +16,8 @@
  *
  * A batch is what lies first in the consumer's queue. A small one mostly is of one partition then
  * and costs one request; the product's, which are split over the partitions, cost one for each
- * partition, one after the other. With --even each batch has as many records of each partition, as
- * far as there are some left in it, so that it costs as many requests as the product's. */
+ * partition. With --even each batch has as many records of each partition, as far as there are some
+ * left in it, so that it costs as many requests as the product's. */
 #include <librdkafka/rdkafka.h>
 
 #include <inttypes.h>
@@ -163,11 +163,10 @@ static rd_kafka_t *make_producer(const char *bootstrap, const char *transactiona
 
     set(conf, "bootstrap.servers", bootstrap);
     set(conf, "enable.idempotence", "true");
+    set(conf, "max.in.flight.requests.per.connection", IN_FLIGHT);
     if (transactional_id != NULL) {
         set(conf, "transactional.id", transactional_id);
-        set(conf, "max.in.flight.requests.per.connection", "1");
     } else {
-        set(conf, "max.in.flight.requests.per.connection", IN_FLIGHT);
         set(conf, "enable.gapless.guarantee", "true");
         set(conf, "message.timeout.ms", "0");
     }
