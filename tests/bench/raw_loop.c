@@ -16,8 +16,8 @@
  *
  * A batch is what lies first in the consumer's queue. A small one mostly is of one partition then
  * and costs one request; the product's, which are split over the partitions, cost one for each
- * partition. With --even each batch has as many records of each partition, as far as there are some
- * left in it, so that it costs as many requests as the product's. */
+ * partition. With --even a batch takes an equal share from each partition that has records left.
+ * Then it costs as many requests as the product's. */
 #include <librdkafka/rdkafka.h>
 
 #include <inttypes.h>
