@@ -1,6 +1,6 @@
 /* A running job: the order of things.
  *
- *     lock, ledger, clients ─► ready ─► start.c (asked and judged; a batch in doubt is read back)
+ *     lock, ledger, clients ─► ready ─► start.c (asks brokers; reads a batch in doubt back)
  *                                          │
  *            ┌─────────────────────────────┘
  *            ▼

@@ -1,6 +1,6 @@
 /* Who knows what of the job has arrived. Chosen at the start and when a batch in doubt is finished;
- * nobody else asks the settings for the delivery mode, or whether the job is shared. The sender
- * only knows whether its producer has transactions (delivery->transaction).
+ * nobody else decides by the delivery mode in the settings, or by whether the job is shared. The
+ * sender only knows whether its producer has transactions (delivery->transaction).
  *
  *     keeper          for                               after a crash or a broken producer
  *     KEEPER_LEDGER   delivery.mode=idempotent          reads the outputs back

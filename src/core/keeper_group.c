@@ -1,6 +1,6 @@
 /* The group's keeper: delivery.mode=transactional.
  *
- *     no producer, a tainted one, a broken one
+ *     no producer, a broken one, or a tainted one: an answer of its got lost (T2)
  *        │ destroy                          (its requests may still be on the wire)
  *        ▼
  *     new incarnation stored → new producer → init: earlier epochs are refused, what they left open

@@ -6,8 +6,8 @@
  *            └──────────────┬───────────────────┘
  *                   outputs judged (R8)
  *                           │
- *             ┌─► log ends asked → read to there ─┐   until the settle time has passed since the
- *             └───────────────────────────────────┘   beginning and the last of ours (R3, R4)
+ *             ┌─► log ends asked → read to there ─┐   until the settle wait has passed since the
+ *             └───────────────────────────────────┘   beginning and our last record (R3, R4)
  *                           │
  *            delivered: per source and output partition the highest offset found
  *                           │

@@ -2,9 +2,9 @@
  *
  *     offsets read, pending ones waited for (T5): nothing of ours can change them any more
  *        │
- *        ├ known    on from there
- *        ├ untold   the outputs are asked (O4), or the ledger decides; the marks are written (T7)
- *        └ else     refused: another ledger, an old one, a copy, a person */
+ *        ├ our mark   on from there
+ *        ├ no mark    the outputs are asked (O4), or the ledger decides; the marks are written (T7)
+ *        └ else       refused: another ledger, an old one, a copy, a person */
 #include "core/resume.h"
 
 #include "base/log.h"

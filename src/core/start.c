@@ -1,8 +1,8 @@
 /* What is asked of the brokers before the first output.
  *
  *     topic ids and configs ──(in the background)───────┐
- *     partitions of every topic → the group's mark → judged → inputs → outputs, tails, read-back
- *     → first plan
+ *     partitions of every topic → is the group's mark this ledger's? → inputs
+ *     → outputs, their last records, read-back → first plan
  *
  * With a batch in doubt its own definition says which outputs it has (R0). Today's definition is
  * used after it. */
@@ -24,7 +24,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The one place that asks the settings how the job delivers. */
+/* The one place that decides by the settings how the job delivers. */
 const struct keeper *start_choose_keeper(const struct job *job)
 {
     const struct config *config = job->runtime.config;

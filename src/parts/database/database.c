@@ -190,8 +190,9 @@ static int database_work_ahead(void *job)
     return sql_work_ahead(job);
 }
 
-/* The next batch's rows are made while PostgreSQL is at work, but not before the columns are looked
- * at: these may have changed. */
+/* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
+ * has them (delivery_producer_sync). The next batch's rows are made while PostgreSQL is at work,
+ * but not before the columns are looked at: these may have changed. */
 static bool database_write(struct database *database, struct err *err)
 {
     struct job *job = database->job;
