@@ -74,6 +74,7 @@ static uint32_t topic_index(struct output_reader *output_reader, const char *top
     definition->inputs = mem_grow(definition->inputs, count + 1, sizeof(definition->inputs[0]));
     definition->inputs[count] = (struct definition_input){.topic = mem_text(topic)};
     definition->input_count++;
+    source_expect(output_reader->source, topic);
     return (uint32_t)count;
 }
 

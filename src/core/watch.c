@@ -102,10 +102,16 @@ enum {
 static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     const struct recovery *recovery = arg;
+    struct outputs *outputs = &recovery->topics->outputs;
+    const char *topic = rd_kafka_topic_name(message->rkt);
     struct provenance provenance;
+    int64_t at;
 
     (void)span;
     if (record_headers_provenance(message, &provenance)) {
+        for (int32_t p = 0; (at = outputs_find(outputs, topic, p)) >= 0; p++) {
+            outputs->items[at].keeps_headers = true;
+        }
         return true;
     }
     return err_set(
@@ -114,8 +120,7 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
         "' and has none now: something between this job and the brokers removes headers, "
         "and after a crash batch %" PRId64 " and later ones would be there twice; find it, "
         "or set output.provenance=none with delivery.mode=transactional",
-        rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset,
-        recovery->active->plan.number + 1);
+        topic, (int)message->partition, message->offset, recovery->active->plan.number + 1);
 }
 
 /* In each output topic the last record of the batch that was acknowledged: those behind it may be
@@ -127,7 +132,7 @@ static size_t choose(const struct outputs *outputs, struct output_span *spans)
     for (size_t i = 0; i < outputs->count; i++) {
         const struct output *output = &outputs->items[i];
 
-        if (output->last >= 0 &&
+        if (output->last >= 0 && !output->keeps_headers &&
             (count == 0 || strcmp(spans[count - 1].topic, output->topic) != 0)) {
             spans[count++] = (struct output_span){.topic = output->topic,
                                                   .partition = output->partition,

@@ -27,9 +27,9 @@ MUST_CHECK bool watch_step(struct recovery *recovery, bool now, struct err *err)
  * them. Then a recovery would find nothing of its batch, and send it a second time.
  *
  * Every record of the batch under way is acknowledged. The first time that a definition is used in
- * this process, reads back one record of each output topic. ERR_DECISION: it has no header of ours;
- * settle the batch, then stop. A broker that takes more than two seconds for it is asked again with
- * the next batch.
+ * this process, reads back one record of each output topic that hasn't shown one yet. ERR_DECISION:
+ * it has no header of ours; settle the batch, then stop. A broker that takes more than two seconds
+ * for it is asked again with the next batch.
  *
  * With output.provenance=positions there are no headers (R7). Then it looks in each batch whether
  * others stand between its records. */

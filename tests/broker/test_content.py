@@ -95,3 +95,21 @@ def test_an_output_that_loses_our_headers_stops_the_job_behind_the_first_batch(n
     proxy.clear()
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     job.assert_exactly_once(30)
+
+
+def test_an_output_that_has_kept_our_headers_is_not_read_again_when_topics_change(new_job, peer, proxied):
+    """With a thousand outputs each new topic would hold the job up. A second look would find the headers gone."""
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap), settings={
+        "bootstrap.servers": kafka.proxied_bootstrap, "producer.compression.type": "none",
+        "topics.refresh.interval.ms": 1000})
+    job.feed(30)
+    job.service.start()
+    job.service.await_log("batch 1 settled")
+    proxy.add(alter(lambda answer: rename_headers(answer, b"oncesink", b"stranger")),
+              api=Api.FETCH, client=job.name, times=None)
+    job.topics("add_partitions", topic=f"{job.name}-out", count=4)
+    job.feed(1000, first=30, rate=200)      # the first batch with the grown topic has records
+    job.await_relayed(1030)
+    job.service.stop()
+    assert job.service.one("SELECT count(DISTINCT pipeline) FROM oncesink_batch")[0] == 2
