@@ -108,7 +108,8 @@ def test_a_late_commit_of_a_slice_does_not_tear_the_next(new_job, peer, proxied)
 def test_kills_in_slices_lose_and_double_nothing(new_job, partitioner):
     job = new_job(inputs={"a": 2, "b": 1}, outputs={"out": 3}, partitioner=partitioner,
                   settings=SLICED)
-    job.feed(6000, transaction=70, abort_every=3)
+    count = 20_000      # ten slices or more: six are committed or killed before the last start
+    job.feed(count, transaction=70, abort_every=3)
     for slices, failpoint in [(1, None), (1, "transaction-before-offsets:kill@2"),
                               (2, "transaction-before-commit:kill@2"),
                               (1, "transaction-after-commit:kill@1")]:
@@ -120,7 +121,7 @@ def test_kills_in_slices_lose_and_double_nothing(new_job, partitioner):
             job.service.kill()
         assert job.service.in_doubt()
     assert job.service.run("--until-end") == 0, job.service.log_tail()
-    ends_well(job, 6000)
+    ends_well(job, count)
 
 
 # ---- topics that change
