@@ -74,7 +74,6 @@ static uint32_t topic_index(struct output_reader *output_reader, const char *top
     definition->inputs = mem_grow(definition->inputs, count + 1, sizeof(definition->inputs[0]));
     definition->inputs[count] = (struct definition_input){.topic = mem_text(topic)};
     definition->input_count++;
-    source_expect(output_reader->source, topic);
     return (uint32_t)count;
 }
 
@@ -93,7 +92,10 @@ static void make_readings(struct output_reader *output_reader, const struct outp
             .leader_epoch = -1,
             .end_epoch = -1,
         };
-        output_reader->left += spans[i].from < spans[i].until ? 1 : 0;
+        if (spans[i].from < spans[i].until) {
+            source_expect(output_reader->source, spans[i].topic);
+            output_reader->left++;
+        }
     }
 }
 
