@@ -43,7 +43,7 @@ void failpoint_delay_record(void);
 
 /* How many records a loop may send before it does other work: `most`, or fewer if each record is
  * delayed. */
-unsigned failpoint_slice(unsigned most);
+unsigned failpoint_turn(unsigned most);
 
 bool failpoint_without(const char *rule);    /* the test leaves this rule out */
 int64_t failpoint_clock_ms(int64_t boot_ms); /* the boot time that the job clock shall see */
@@ -69,7 +69,7 @@ static inline bool failpoint_without(const char *rule)
 static inline void failpoint_delay_record(void)
 {
 }
-static inline unsigned failpoint_slice(unsigned most)
+static inline unsigned failpoint_turn(unsigned most)
 {
     return most;
 }

@@ -50,7 +50,7 @@ static bool records_wait_for_disk(const struct delivery *delivery)
 /* Once the disk has the plan. */
 static bool release_records(struct delivery *delivery, bool wait, struct err *err)
 {
-    return !records_wait_for_disk(delivery) || delivery_producer_sync(delivery, wait, err);
+    return !records_wait_for_disk(delivery) || delivery_await_disk(delivery, wait, err);
 }
 
 bool delivery_begin(struct delivery *delivery, struct err *err)
@@ -234,7 +234,7 @@ struct progress_of_turn {
 
 static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, struct err *err)
 {
-    const unsigned most = failpoint_slice(TURN_RECORDS);
+    const unsigned most = failpoint_turn(TURN_RECORDS);
 
     for (unsigned i = 0; i < most; i++) {
         struct output_record *record = NULL;

@@ -169,7 +169,7 @@ bool delivery_producer_renew(struct delivery *delivery, struct err *err)
     return delivery_producer_connect(delivery, err);
 }
 
-bool delivery_producer_sync(struct delivery *delivery, bool wait, struct err *err)
+bool delivery_await_disk(struct delivery *delivery, bool wait, struct err *err)
 {
     bool synced = false;
 

@@ -26,7 +26,7 @@ MUST_CHECK bool delivery_producer_renew(struct delivery *delivery, struct err *e
 /* R0: once the disk has the plan, `unsynced` ends and what was handed over goes out. Call it while
  * records are handed over, and with `wait` before anything waits for an acknowledgement.
  * ERR_LEDGER: the plan can't be written there, and nothing goes out. */
-MUST_CHECK bool delivery_producer_sync(struct delivery *delivery, bool wait, struct err *err);
+MUST_CHECK bool delivery_await_disk(struct delivery *delivery, bool wait, struct err *err);
 
 /* Before acknowledgements are believed. ERR_DECISION: they came from another cluster than the
  * outputs'. */

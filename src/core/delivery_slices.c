@@ -180,7 +180,7 @@ bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
         return true;
     }
     if (!producer_drain(delivery->producer, &patience, err) ||
-        !failpoint("deliver-last-acked", err) || !delivery_producer_sync(delivery, true, err) ||
+        !failpoint("deliver-last-acked", err) || !delivery_await_disk(delivery, true, err) ||
         !commit(delivery, last, err)) {
         return false;
     }

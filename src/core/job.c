@@ -225,7 +225,7 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
                     "reading %s",
                     err->text, keeper->asks);
     }
-    if (!delivery_producer_sync(&job->delivery, true, err)) {
+    if (!delivery_await_disk(&job->delivery, true, err)) {
         return false;
     }
     active_batch_move(&job->active, MOVE_FAIL);

@@ -191,7 +191,7 @@ static bool commit(struct settling *settling, struct err *err)
         return false;
     }
     job->delivery.unsynced |= ahead && !is_diary;
-    if (settling->next.range_count == 0 && !delivery_producer_sync(&job->delivery, true, err)) {
+    if (settling->next.range_count == 0 && !delivery_await_disk(&job->delivery, true, err)) {
         return false;
     }
     return failpoint("settle-after-commit", err);

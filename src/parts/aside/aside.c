@@ -275,7 +275,7 @@ bool aside_put_unsent(struct delivery *delivery, struct err *err)
     const struct output *output = &delivery->topics->outputs.items[delivery->record.output];
     rd_kafka_headers_t *headers = delivery->record.headers;
 
-    if (!delivery_producer_sync(delivery, true, err)) {
+    if (!delivery_await_disk(delivery, true, err)) {
         return false;
     }
     err_set(err, ERR_CONTENT, 0, "'%s'[%d] can't take it: %s", output->topic,

@@ -191,7 +191,7 @@ static int database_work_ahead(void *job)
 }
 
 /* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
- * has them (delivery_producer_sync). The next batch's rows are made while PostgreSQL is at work,
+ * has them (delivery_await_disk). The next batch's rows are made while PostgreSQL is at work,
  * but not before the columns are looked at: these may have changed. */
 static bool database_write(struct database *database, struct err *err)
 {
@@ -215,8 +215,8 @@ static bool database_write(struct database *database, struct err *err)
     }
     postgres_wait_with(postgres, patience, database_work_ahead, job);
     ok = database_write_tables(database, &refused, err) && failpoint("database-after-rows", err) &&
-         delivery_producer_sync(&job->delivery, true, err) &&
-         database_refused_store(&refused, err) && database_commit(database, err);
+         delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
+         database_commit(database, err);
     database_refused_deinit(&refused);
     return ok;
 }
