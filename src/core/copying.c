@@ -172,6 +172,7 @@ static void leave_behind(struct delivery *delivery)
 
 /* ---- the record ---- */
 
+/* Two jobs copy each other's records. */
 static bool refuse_circle(const struct delivery *delivery, struct err *err)
 {
     const struct copying *copying = &delivery->copying;
@@ -189,30 +190,41 @@ static bool refuse_circle(const struct delivery *delivery, struct err *err)
     return err_about(err, topic);
 }
 
+/* The partition that relay.c picks, or an error topic's if the record was set aside. */
+static size_t output_of(const struct delivery *delivery, const rd_kafka_message_t *message,
+                        bool *is_aside_out)
+{
+    const struct copying *copying = &delivery->copying;
+    const struct set_aside_record *aside =
+        batch_find_set_aside(&delivery->active->plan, copying->range, message->offset);
+
+    *is_aside_out = aside != NULL;
+    return aside == NULL ? relay_output(copying->relay, copying->range, message)
+                         : (size_t)outputs_find(&delivery->topics->outputs, aside->error_topic,
+                                                aside->error_partition);
+}
+
 /* Makes the record of the next message. Makes none if its output has it already. */
 static bool make_record(struct delivery *delivery, struct err *err)
 {
     struct copying *copying = &delivery->copying;
     struct active_batch *active = delivery->active;
     rd_kafka_message_t *message = copying->messages[copying->at];
-    const struct set_aside_record *aside =
-        batch_find_set_aside(&active->plan, copying->range, message->offset);
-    size_t output = aside != NULL ? (size_t)outputs_find(&delivery->topics->outputs,
-                                                         aside->error_topic, aside->error_partition)
-                                  : relay_output(copying->relay, copying->range, message);
+    bool is_aside;
+    size_t output = output_of(delivery, message, &is_aside);
     struct output *to = &delivery->topics->outputs.items[output];
 
     if (active->recovered &&
         delivered_has(&active->delivered, copying->range, output, message->offset, 0)) {
-        return true;
+        return true; /* the recovery has found it */
     }
-    if (to->next < to->there) { /* R7 */
+    if (to->next < to->there) { /* … or has counted it, in an output without our headers (R7) */
         return positions_leave_out(delivery->topics, to, message, err) &&
                delivered_add(&active->delivered, copying->range, output, message->offset, 0);
     }
     relay_record(copying->relay, copying->range, output, message, delivery->text,
                  &delivery->record);
-    delivery->record.reason = aside != NULL ? "refused by the output topic" : NULL;
+    delivery->record.reason = is_aside ? "refused by the output topic" : NULL;
     delivery->is_made = true;
     return delivery->record.circle[0] == '\0' || refuse_circle(delivery, err);
 }

@@ -175,8 +175,8 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
                : PRODUCER_BROKEN;
 }
 
-/* *full_out: the producer has no room for it now. */
-static bool send_record(struct delivery *delivery, struct output_record *record, bool *full_out,
+/* *no_room_out: the producer can't take it now. */
+static bool send_record(struct delivery *delivery, struct output_record *record, bool *no_room_out,
                         struct err *err)
 {
     bool suspect = is_suspect(delivery, record);
@@ -187,7 +187,7 @@ static bool send_record(struct delivery *delivery, struct output_record *record,
     failpoint_delay_record();
     answer = alone ? send_alone(delivery, record, suspect, err)
                    : producer_add(delivery->producer, record, err);
-    *full_out = answer == PRODUCER_FULL;
+    *no_room_out = answer == PRODUCER_FULL;
     switch (answer) {
     case PRODUCER_TAKEN:
         if (!alone) {
@@ -239,7 +239,7 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
     for (unsigned i = 0; i < most; i++) {
         struct output_record *record = NULL;
         enum supplied answer;
-        bool full = false;
+        bool no_room = false;
 
         if (delivery->suspect_count > 0 && delivery_slice_full(delivery)) {
             return true; /* each suspect takes a round trip */
@@ -255,15 +255,15 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
             turn->all = answer == SUPPLIED_ALL;
             return true;
         }
-        if (answer == SUPPLIED_RECORD && !send_record(delivery, record, &full, err)) {
+        if (answer == SUPPLIED_RECORD && !send_record(delivery, record, &no_room, err)) {
             return false;
         }
         turn->moved = true;
-        if (!full && delivery->sent > 0 && delivery->sent % most == 0 &&
+        if (!no_room && delivery->sent > 0 && delivery->sent % most == 0 &&
             !failpoint("deliver-middle", err)) {
             return false;
         }
-        if (full) {
+        if (no_room) {
             return wait_for_answers(delivery, err);
         }
     }
@@ -320,26 +320,26 @@ static bool send_all(struct delivery *delivery, struct err *err)
     struct progress_of_turn turn = {0};
 
     while (!turn.all) {
-        bool full;
+        bool slice_full;
 
         turn.moved = false;
         if (!delivery_slice_open(delivery, err) || !take_turn(delivery, &turn, err)) {
             return false;
         }
-        full = delivery_slice_full(delivery); /* asked once: time passes */
-        if (!release_records(delivery, turn.all || !turn.moved || full, err) ||
+        slice_full = delivery_slice_full(delivery); /* asked once: time passes */
+        if (!release_records(delivery, turn.all || !turn.moved || slice_full, err) ||
             !loop_turn(&delivery->runtime->loop, err) || !save_progress(delivery, err)) {
             return false;
         }
         if (turn.all) {
             delivery->events.all_sent(delivery->events.arg);
-        } else if (!full && !turn.moved) {
+        } else if (!slice_full && !turn.moved) {
             wait_for_records(delivery);
         }
-        if ((turn.all || full) && !delivery_slice_end(delivery, turn.all, err)) {
+        if ((turn.all || slice_full) && !delivery_slice_end(delivery, turn.all, err)) {
             return false;
         }
-        if (full && delivery->interrupted && !turn.all) {
+        if (slice_full && delivery->interrupted && !turn.all) {
             delivery_cut(delivery);
             return true;
         }

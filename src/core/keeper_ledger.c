@@ -58,6 +58,21 @@ static int64_t settle_ms(const struct recovery *recovery)
     return SETTLE_MS;
 }
 
+/* The log hears it once. */
+static void tell_slow_replica(const struct output_scan *scan, bool *told)
+{
+    const char *topic = scan->spans[scan->hidden].topic;
+    int partition = (int)scan->spans[scan->hidden].partition;
+
+    if (!*told) {
+        log_warning("output '%s'[%d] has records that can't be read yet, because a replica is "
+                    "slow; waiting for them, as they may be ours",
+                    topic, partition);
+    }
+    *told = true;
+    wait_tell_brokers("output '%s'[%d]: a replica is slow", topic, partition);
+}
+
 /* Look at the clock before asking for the end offsets: then the last read covers everything that
  * arrived until the settle wait (R3) was over. Time in which the machine slept doesn't count: what
  * a dead process has left to the system to send goes on only when it wakes up. */
@@ -81,15 +96,8 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
         if (over && scan->found == found && scan->hidden < 0) {
             return output_scan_check_compaction(scan, err);
         }
-        if (over && scan->hidden >= 0 && !told) {
-            log_warning("output '%s'[%d] has records that can't be read yet, because a replica is "
-                        "slow; waiting for them, as they may be ours",
-                        scan->spans[scan->hidden].topic, (int)scan->spans[scan->hidden].partition);
-            told = true;
-        }
         if (over && scan->hidden >= 0) {
-            wait_tell_brokers("output '%s'[%d]: a replica is slow", scan->spans[scan->hidden].topic,
-                              (int)scan->spans[scan->hidden].partition);
+            tell_slow_replica(scan, &told);
         }
         if (!over || scan->hidden >= 0) {
             loop_wait(&recovery->runtime->loop, LOOK_STEP_MS);

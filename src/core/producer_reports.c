@@ -136,13 +136,34 @@ static void note_loss(struct producer *producer, const rd_kafka_message_t *messa
             rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset);
 }
 
+static void note_outcome(struct producer *producer, struct producer_topic *topic,
+                         const rd_kafka_message_t *message, const struct record_origin *origin)
+{
+    size_t output = topic->outputs[message->partition];
+
+    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        note_failure(producer, message, output, origin);
+    } else if (message->offset < 0) {
+        producer->unknown++;
+        producer_break(producer, RD_KAFKA_RESP_ERR_NO_ERROR, topic->name, message->partition,
+                       "acknowledged without an offset (a duplicate, or implied): read back");
+    } else if (producer->unknown > 0) { /* there may be a hole before it */
+        producer->unknown++;
+    } else if (outputs_delivered(&producer->outputs->items[output], message->offset)) {
+        topic->heard_ms[message->partition] =
+            producer->first_alone ? CLOCK_SYSTEM.boot_ms(NULL) : NEVER_HEARD;
+        delivered_add(producer->delivered, origin->range, output, origin->offset, origin->index);
+    } else {
+        note_loss(producer, message);
+    }
+}
+
 void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
 {
     struct producer *producer = opaque;
     struct producer_topic *topic = rd_kafka_topic_opaque(message->rkt);
     void *cookie = sent_record_cookie(message);
     struct record_origin origin;
-    size_t output;
 
     (void)handle;
     assert(producer->in_flight > 0);
@@ -150,23 +171,8 @@ void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message
     producer->in_flight--;
     send_window_remove(&producer->window,
                        sent_record_cost_back(message, producer->owner.keeps_input));
-    output = topic->outputs[message->partition];
     producer->owner.origin(producer->owner.arg, cookie, &origin);
-    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        note_failure(producer, message, output, &origin);
-    } else if (message->offset < 0) {
-        producer->unknown++;
-        producer_break(producer, RD_KAFKA_RESP_ERR_NO_ERROR, topic->name, message->partition,
-                       "acknowledged without an offset (a duplicate, or implied): read back");
-    } else if (producer->unknown > 0) {
-        producer->unknown++;
-    } else if (outputs_delivered(&producer->outputs->items[output], message->offset)) {
-        topic->heard_ms[message->partition] =
-            producer->first_alone ? CLOCK_SYSTEM.boot_ms(NULL) : NEVER_HEARD;
-        delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
-    } else {
-        note_loss(producer, message);
-    }
+    note_outcome(producer, topic, message, &origin);
     producer->owner.release(producer->owner.arg, cookie);
 }
 

@@ -372,23 +372,29 @@ static bool note_foreign(const struct resume *resume, struct err *err)
     return true;
 }
 
+static bool read_marks(struct resume *resume, struct err *err)
+{
+    const struct recovery *recovery = resume->recovery;
+
+    return resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) &&
+           (resume->told > 0 || recovery->active->phase != PHASE_IN_DOUBT ||
+            ask_last_group(resume, err));
+}
+
+static bool ask_outputs(const struct resume *resume, struct err *err)
+{
+    return (resume->told > 0 || note_absent(resume->recovery, err)) &&
+           recovery_ask_outputs(resume->recovery, err);
+}
+
 static bool take_inputs(struct resume *resume, struct err *err)
 {
-    struct recovery *recovery = resume->recovery;
-    bool is_idle = recovery->active->phase == PHASE_IDLE;
-
-    if (!resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) ||
-        (resume->told == 0 && recovery->active->phase == PHASE_IN_DOUBT &&
-         !ask_last_group(resume, err)) ||
-        !resume_check(resume, err)) {
+    if (!read_marks(resume, err) || !resume_check(resume, err) ||
+        (must_ask_outputs(resume) && !ask_outputs(resume, err))) {
         return false;
     }
-    if (must_ask_outputs(resume) && ((resume->told == 0 && !note_absent(recovery, err)) ||
-                                     !recovery_ask_outputs(recovery, err))) {
-        return false;
-    }
-    if (!is_idle) {
-        return resume_adopt(resume, err);
+    if (resume->recovery->active->phase != PHASE_IDLE) {
+        return resume_adopt(resume, err); /* the batch goes on behind what is committed */
     }
     return are_marks_fresh(resume) || (note_foreign(resume, err) && resume_write(resume, err));
 }

@@ -138,6 +138,7 @@ static bool store_next(struct settling *settling, struct err *err)
                                             : topics_outputs_store(&job->topics, err);
 }
 
+/* [txn] */
 static bool settle_steps(void *arg, struct err *err)
 {
     struct settling *settling = arg;
