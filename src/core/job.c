@@ -352,7 +352,7 @@ static bool change_keeper(struct job *job, struct err *err)
     return true;
 }
 
-/* The batch that an earlier process left. The rest of the start belongs to today's definition. */
+/* The batch that an earlier process left is finished with its own settings. Today's come then. */
 static bool finish_recovered(struct job *job, struct err *err)
 {
     if (!changed_apply_policies(job, err) || !job->topics.keeper->inherit(&job->recovery, err) ||
@@ -399,6 +399,7 @@ static bool prepare_batch(struct job *job, struct err *err)
     return true;
 }
 
+/* An error that is about one topic only makes that one stand still (held_add). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;

@@ -96,7 +96,7 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
         if (over && scan->found == found && scan->hidden < 0) {
             return output_scan_check_compaction(scan, err);
         }
-        if (over && scan->hidden >= 0) {
+        if (over && scan->hidden >= 0) { /* an output has records that can't be read yet */
             tell_slow_replica(scan, &told);
         }
         if (!over || scan->hidden >= 0) {

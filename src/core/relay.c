@@ -163,10 +163,10 @@ static bool is_circle(const struct relay *relay, size_t range, const struct prov
            provenance->offset >= relay->outputs->items[index].began;
 }
 
-/* Takes the headers out of the message. If `ours` will be added, another Oncesink job's is dropped.
+/* Takes the headers out of the message. If it gets our header, another Oncesink job's is dropped.
  * A header with the same name but another kind of text is the user's and stays. */
 static rd_kafka_headers_t *take_headers(const struct relay *relay, size_t range,
-                                        rd_kafka_message_t *message, bool ours,
+                                        rd_kafka_message_t *message, bool gets_header,
                                         char circle_out[PROVENANCE_JOB_SIZE])
 {
     rd_kafka_headers_t *headers = NULL;
@@ -180,8 +180,8 @@ static rd_kafka_headers_t *take_headers(const struct relay *relay, size_t range,
         headers == NULL) {
         return NULL;
     }
-    if (!ours || rd_kafka_header_get_last(headers, PROVENANCE_HEADER, &value, &size) !=
-                     RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (!gets_header || rd_kafka_header_get_last(headers, PROVENANCE_HEADER, &value, &size) !=
+                            RD_KAFKA_RESP_ERR_NO_ERROR) {
         return headers;
     }
     kept = rd_kafka_headers_new(rd_kafka_header_cnt(headers) + 2);
@@ -217,8 +217,9 @@ void relay_record(struct relay *relay, size_t range, size_t output, rd_kafka_mes
                   char *text, struct output_record *record_out)
 {
     const struct relay_range *from = &relay->ranges[range];
-    bool ours = relay->batch->definition.provenance == PROVENANCE_HEADERS || output < from->first ||
-                output >= from->first + from->count; /* an error topic's */
+    bool gets_header = relay->batch->definition.provenance == PROVENANCE_HEADERS ||
+                       output < from->first ||
+                       output >= from->first + from->count; /* an error topic's */
     rd_kafka_timestamp_type_t type;
 
     *record_out = (struct output_record){
@@ -230,8 +231,8 @@ void relay_record(struct relay *relay, size_t range, size_t output, rd_kafka_mes
         .timestamp_ms = rd_kafka_message_timestamp(message, &type),
         .cookie = message,
     };
-    record_out->headers = take_headers(relay, range, message, ours, record_out->circle);
-    if (ours) {
+    record_out->headers = take_headers(relay, range, message, gets_header, record_out->circle);
+    if (gets_header) {
         record_out->provenance = text;
         record_out->provenance_size =
             provenance_write(prefix_of(relay, range), message->offset, 0, text);

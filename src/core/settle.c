@@ -138,7 +138,7 @@ static bool store_next(struct settling *settling, struct err *err)
                                             : topics_outputs_store(&job->topics, err);
 }
 
-/* [txn] */
+/* Within one transaction of the ledger. A shared job's plan comes there only now. */
 static bool settle_steps(void *arg, struct err *err)
 {
     struct settling *settling = arg;
