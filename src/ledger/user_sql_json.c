@@ -53,7 +53,6 @@ struct user_sql_json {
     /* what was parsed last */
     char *text;
     size_t size, room;
-    bool has_escapes;
     yyjson_doc *doc;       /* NULL: SQLite must read it */
     bool found_by_escapes; /* the last path led over a name that has escapes in the text */
 };
@@ -87,7 +86,6 @@ static void json_parse(struct user_sql_json *json, const char *text, size_t size
     }
     memcpy(json->text, text, size);
     json->size = size;
-    json->has_escapes = memchr(text, '\\', size) != NULL;
     yyjson_doc_free(json->doc);
     json->doc = yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW);
     if (yyjson_doc_get_val_count(json->doc) > DEPTH_MAX && is_deep(text, size)) {
@@ -302,7 +300,12 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
 
 static bool number_is_whole(yyjson_val *number)
 {
-    return strpbrk(yyjson_get_raw(number), ".eE") == NULL;
+    const char *at = yyjson_get_raw(number) + 1; /* behind the sign, or the first digit */
+
+    while (*at >= '0' && *at <= '9') {
+        at++;
+    }
+    return *at == '\0';
 }
 
 static const char *type_of(yyjson_val *value)
@@ -326,11 +329,12 @@ static const char *type_of(yyjson_val *value)
 static bool give_json(sqlite3_context *context, yyjson_val *value)
 {
     const struct json_function *function = sqlite3_user_data(context);
+    const struct user_sql_json *json = function->json;
     size_t size;
     char *text;
 
-    if (function->json->has_escapes && !function->json->found_by_escapes) {
-        return false; /* SQLite writes them as they were */
+    if (!json->found_by_escapes && memchr(json->text, '\\', json->size) != NULL) {
+        return false; /* SQLite writes escapes as they were */
     }
     text = yyjson_val_write(value, 0, &size);
     if (text == NULL) {
