@@ -70,10 +70,6 @@ static void copying_begin(struct delivery *delivery)
 
         copying->positions[i] = lowest < batch->ranges[i].until ? lowest : batch->ranges[i].until;
     }
-    if (copying->messages == NULL) {
-        copying->messages =
-            mem_array((size_t)runtime->config->fetch_max_records, sizeof(*copying->messages));
-    }
 }
 
 void copying_end(struct copying *copying)
@@ -84,7 +80,7 @@ void copying_end(struct copying *copying)
     relay_free(copying->relay);
     free(copying->positions);
     free(copying->slice_from);
-    *copying = (struct copying){.messages = copying->messages, .clock = copying->clock};
+    *copying = (struct copying){.clock = copying->clock};
 }
 
 int64_t *copying_missing_from(struct delivery *delivery)
@@ -128,6 +124,7 @@ static enum supplied take_messages(struct delivery *delivery, struct err *err)
 {
     const struct reader *reader = delivery->reader;
     struct copying *copying = &delivery->copying;
+    int64_t most = delivery->runtime->config->fetch_max_records;
     bool moved = false;
     size_t done = 0;
 
@@ -145,7 +142,7 @@ static enum supplied take_messages(struct delivery *delivery, struct err *err)
             continue;
         }
         if (!reader_take(delivery->reader, copying->range, copying->messages,
-                         (size_t)delivery->runtime->config->fetch_max_records, &copying->count,
+                         most < SOURCE_TAKE_MAX ? (size_t)most : SOURCE_TAKE_MAX, &copying->count,
                          &moved, err)) {
             return SUPPLIED_ERROR;
         }

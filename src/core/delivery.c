@@ -95,8 +95,6 @@ void delivery_close(struct delivery *delivery)
 {
     delivery_end(delivery);
     delivery_settled(delivery);
-    free(delivery->copying.messages);
-    delivery->copying.messages = NULL;
 }
 
 /* ---- one record ---- */
@@ -207,21 +205,12 @@ static bool send_record(struct delivery *delivery, struct output_record *record,
     return false;
 }
 
-/* Room, and acknowledgements, come with time. When none comes, what lingers is sent, since
- * producer.linger.ms may be a minute. */
-static bool wait_for_answers(struct delivery *delivery, struct err *err)
+static bool wait_for_room(struct delivery *delivery, struct err *err)
 {
-    uint64_t before = producer_in_flight(delivery->producer);
-    int wait_ms;
-
     if (!release_records(delivery, true, err)) {
         return false;
     }
-    wait_ms = delivery->supply->meanwhile(delivery);
-    producer_poll(delivery->producer, wait_ms);
-    if (wait_ms > 0 && producer_in_flight(delivery->producer) == before) {
-        producer_flush(delivery->producer, wait_ms);
-    }
+    producer_await_room(delivery->producer, delivery->supply->meanwhile(delivery));
     return true;
 }
 
@@ -264,7 +253,7 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
             return false;
         }
         if (no_room) {
-            return wait_for_answers(delivery, err);
+            return wait_for_room(delivery, err);
         }
     }
     return true;

@@ -17,7 +17,8 @@
 
 /* What a delivery tells the job. */
 struct delivery_events {
-    void (*all_sent)(void *arg); /* only acknowledgements are missing: prepare the next plan */
+    void (*all_sent)(void *arg);  /* only acknowledgements are missing: prepare the next plan */
+    void (*some_sent)(void *arg); /* more follow at once: does a little other work of the job */
     /* Brokers have something to do: does other work of the job for a moment. Returns how many ms
      * later it wants to go on with that, at the latest; 0 = at once */
     int (*meanwhile)(void *arg);
@@ -68,7 +69,7 @@ struct supply {
  * producer. */
 struct copying {
     struct relay *relay;
-    rd_kafka_message_t **messages; /* fetch.max.records of them; kept from batch to batch */
+    rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     size_t at, count;
     size_t range;             /* of the batch */
     size_t turn;              /* ranges take turns */

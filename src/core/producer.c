@@ -319,6 +319,18 @@ void producer_flush(struct producer *producer, int timeout_ms)
     producer_poll(producer, 0);
 }
 
+/* librdkafka lingers for more records, for a minute if producer.linger.ms says so. A small window
+ * is full long before a request is, so all of it would linger. */
+void producer_await_room(struct producer *producer, int timeout_ms)
+{
+    uint64_t before = producer->in_flight;
+
+    producer_poll(producer, send_window_is_small(&producer->window) ? 0 : timeout_ms);
+    if (timeout_ms > 0 && producer->in_flight == before) {
+        producer_flush(producer, timeout_ms);
+    }
+}
+
 bool producer_is_slow(const struct producer *producer)
 {
     return send_window_is_slow(&producer->window);

@@ -34,7 +34,7 @@ struct producer_owner {
 
 enum producer_answer {
     PRODUCER_TAKEN,
-    PRODUCER_FULL,    /* call producer_poll, then add the same record again */
+    PRODUCER_FULL,    /* call producer_await_room, then add the same record again */
     PRODUCER_REFUSED, /* the record itself can't be sent (ERR_CONTENT); the caller keeps it */
     PRODUCER_BROKEN,  /* the error is producer_check's */
 };
@@ -100,6 +100,9 @@ void producer_poll(struct producer *producer, int timeout_ms);
 /* Sends what was added without waiting for more, and takes acknowledgements until none is missing,
  * for timeout_ms at most. */
 void producer_flush(struct producer *producer, int timeout_ms);
+
+/* After PRODUCER_FULL: waits at most timeout_ms for room, and as long again if none comes. */
+void producer_await_room(struct producer *producer, int timeout_ms);
 
 /* The outputs have taken records slowly for some time: less than memory.max.bytes would allow. */
 bool producer_is_slow(const struct producer *producer);

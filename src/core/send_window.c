@@ -14,6 +14,7 @@
 enum {
     BYTES_MIN = 128 * 1024, /* even 5 KB/s carry this much within 30 s */
     CAREFUL_PART = 8,
+    SMALL_PART = 4,
     SLOW_TURNS = 2, /* a single slow turn can be a broker that was away */
     SLOW_MS = 9000, /* below 25 KB/s two turns of the smallest window take longer */
 };
@@ -89,6 +90,11 @@ void send_window_look(struct send_window *window)
         resize(window, now_ms - window->began_ms);
         begin_turn(window, now_ms);
     }
+}
+
+bool send_window_is_small(const struct send_window *window)
+{
+    return window->bytes < window->options.bytes_max / SMALL_PART;
 }
 
 bool send_window_is_slow(const struct send_window *window)

@@ -44,6 +44,9 @@ void send_window_remove(struct send_window *window, uint64_t bytes);
 /* Call it when all acknowledgements that have come were taken: the turn may be over. */
 void send_window_look(struct send_window *window);
 
+/* It is less than a quarter of what it may become. */
+bool send_window_is_small(const struct send_window *window);
+
 /* For some time now, the outputs have taken records so slowly that the window can't grow. */
 bool send_window_is_slow(const struct send_window *window);
 

@@ -41,6 +41,9 @@ enum source_trouble {
     SOURCE_DAMAGED,  /* what comes next couldn't be decoded */
 };
 
+/* So many messages stay in the processor's cache from source_take until they are used. */
+enum { SOURCE_TAKE_MAX = 500 };
+
 /* What one source_take gave. */
 struct source_taken {
     size_t count;       /* messages put into the array */

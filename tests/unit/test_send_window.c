@@ -254,6 +254,24 @@ static void a_record_larger_than_the_window_goes_alone(void **state)
     assert_true(send_window_takes(&window, MEMORY + 1));
 }
 
+static void a_window_is_small_until_it_has_a_quarter_of_the_memory(void **state)
+{
+    struct send_window window = begin(1e6, false);
+    unsigned turns = 0;
+
+    (void)state;
+    for (; send_window_is_small(&window) && turns < 10; turns++) {
+        uint64_t bytes = window.bytes;
+
+        send_window_add(&window, bytes);
+        clock_ms += 1;
+        send_window_remove(&window, bytes);
+        send_window_look(&window);
+    }
+    assert_int_equal(turns, 5);
+    assert_int_equal(window.bytes, MEMORY / 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +285,7 @@ int main(void)
         cmocka_unit_test(a_window_that_is_not_used_does_not_grow),
         cmocka_unit_test(a_broker_that_was_away_once_is_no_slow_line),
         cmocka_unit_test(a_record_larger_than_the_window_goes_alone),
+        cmocka_unit_test(a_window_is_small_until_it_has_a_quarter_of_the_memory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "kafka/record_headers.h"
 
-enum { TAKE_MAX = 500, IDLE_STEP_MS = 100 };
+enum { IDLE_STEP_MS = 100 };
 
 struct load {
     struct reader *reader;
@@ -13,7 +13,7 @@ struct load {
     const struct patience *patience;
     struct records *records;
     size_t bytes_max;
-    rd_kafka_message_t *messages[TAKE_MAX];
+    rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     bool is_full;
 };
 
@@ -49,7 +49,7 @@ static void note_size(struct load *load)
 static bool take(struct load *load, size_t range, bool *moved, struct err *err)
 {
     size_t count = 0;
-    bool ok = reader_take(load->reader, range, load->messages, TAKE_MAX, &count, moved, err);
+    bool ok = reader_take(load->reader, range, load->messages, SOURCE_TAKE_MAX, &count, moved, err);
 
     for (size_t i = 0; i < count; i++) {
         if (ok) {

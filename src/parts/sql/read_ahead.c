@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-enum { TAKE_MAX = 500 };
-
 void read_ahead_drop(struct read_ahead *ahead)
 {
     free(ahead->readings);
@@ -44,11 +42,11 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
 {
     struct source_reading *reading = &ahead->readings[range];
     int32_t epoch = reading->epoch;
-    rd_kafka_message_t *messages[TAKE_MAX];
+    rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     struct source_taken taken;
     struct err met_again;
 
-    if (!source_take(ahead->source, reading, messages, TAKE_MAX, &taken, &met_again)) {
+    if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &met_again)) {
         return false;
     }
     for (size_t i = 0; i < taken.count; i++) {
