@@ -427,6 +427,7 @@ void user_sql_drop_asides(struct user_sql_run *run)
 static void run_begin(struct user_sql *sql, struct user_sql_run *run)
 {
     outbox_clear(run->outbox);
+    outbox_reserve(run->outbox, sql->sends ? run->limit - run->first : 0);
     rows_begin(&run->outbox->rows, &sql->shape);
     forget_asides(run);
     for (size_t i = run->first; i < run->limit; i++) {

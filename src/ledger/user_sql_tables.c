@@ -201,6 +201,7 @@ static int batch_next(sqlite3_vtab_cursor *base)
 
     cursor->at++;
     skip_set_aside(cursor);
+    records_prefetch(cursor->sql->run->records, cursor->at);
     return SQLITE_OK;
 }
 
@@ -302,13 +303,15 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
     struct outbox_record record = {.timestamp_ms = run->time_ms};
     char *made = NULL;
     struct err err;
+    bool is_last;
 
     (void)argc;
     if (topic == NULL) {
         return refuse(table, "output: the job has several output topics (output.topic has "
                              "{topic}), so each row must name its topic");
     }
-    if (!outbox_topic_is_last(run->outbox, topic) && !output_check_topic(table, "output", topic)) {
+    is_last = outbox_topic_is_last(run->outbox, topic);
+    if (!is_last && !output_check_topic(table, "output", topic)) {
         return SQLITE_ERROR;
     }
     if (sqlite3_value_type(argv[OUT_PARTITION]) != SQLITE_NULL) {
@@ -327,7 +330,7 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
                                 "is no timestamp (ms since 1970, or -1 for none)");
         }
     }
-    record.topic = outbox_topic(run->outbox, topic);
+    record.topic = is_last ? (uint32_t)run->outbox->last_topic : outbox_topic(run->outbox, topic);
     record.partition = (int32_t)partition;
     record.key = user_sql_bytes(argv[OUT_KEY]);
     record.value = user_sql_bytes(argv[OUT_VALUE]);

@@ -15,8 +15,7 @@
 
 enum { VERSION = 1, HAS_REASON = 8, GROUP_BITS = 7, GROUP_MORE = 0x80, NUMBER_SIZE_MAX = 10 };
 
-/* Most batches never grow out of it; what isn't touched takes no memory. */
-enum { ROOM_FIRST = 65536 };
+enum { ROOM_FIRST = 4096 }; /* room that isn't used takes memory, too: that of the batch before */
 
 void outbox_clear(struct outbox *outbox)
 {
@@ -65,11 +64,18 @@ static void copy(struct outbox *outbox, struct bytes *bytes)
     }
 }
 
+void outbox_reserve(struct outbox *outbox, size_t count)
+{
+    if (count > outbox->room) {
+        outbox->room = count;
+        outbox->items = mem_grow(outbox->items, count, sizeof(*outbox->items));
+    }
+}
+
 static struct outbox_record *add(struct outbox *outbox)
 {
     if (outbox->count == outbox->room) {
-        outbox->room = outbox->room == 0 ? ROOM_FIRST : 2 * outbox->room;
-        outbox->items = mem_grow(outbox->items, outbox->room, sizeof(*outbox->items));
+        outbox_reserve(outbox, ROOM_FIRST + 2 * outbox->room);
     }
     return &outbox->items[outbox->count++];
 }
@@ -123,7 +129,7 @@ static void put(struct writer *writer, const void *bytes, size_t size)
     writer->size += size;
 }
 
-static void put_number(struct writer *writer, uint64_t number)
+static inline void put_number(struct writer *writer, uint64_t number)
 {
     make_room(writer, NUMBER_SIZE_MAX);
     while (number >= GROUP_MORE) {

@@ -56,9 +56,21 @@ uint32_t outbox_topic(struct outbox *outbox, const char *topic);
 /* outbox_topic was last called for this topic. */
 bool outbox_topic_is_last(const struct outbox *outbox, const char *topic);
 
+/* Room for so many records: they needn't be moved as they come. */
+void outbox_reserve(struct outbox *outbox, size_t count);
+
 /* Adds a record. Copies its bytes, but for the parts in `same`: these must live as long as the
  * outbox. */
 void outbox_add(struct outbox *outbox, const struct outbox_record *record);
+
+/* For a loop over all records that is at `index`: the processor loads the key of a later one. A
+ * batch is larger than its cache. */
+static inline void outbox_prefetch(const struct outbox *outbox, size_t index)
+{
+    if (index + RECORDS_AHEAD < outbox->count) {
+        __builtin_prefetch(outbox->items[index + RECORDS_AHEAD].key.at);
+    }
+}
 
 /* How much memory its records and rows take, without the parts that are the same. */
 size_t outbox_size(const struct outbox *outbox);

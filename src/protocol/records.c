@@ -6,8 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Most batches never grow out of it; what isn't touched takes no memory. */
-enum { ROOM_FIRST = 65536 };
+enum {
+    ROOM_FIRST = 4096, /* room that isn't used takes memory, too: that of the batch before */
+    CACHE_LINE = 64,
+    PREFETCH_BYTES = 512, /* of a value; behind them the processor goes on by itself */
+};
 
 void records_deinit(struct records *records)
 {
@@ -33,13 +36,20 @@ static bool has_zero(const struct bytes *bytes)
     return bytes->size > 0 && memchr(bytes->at, '\0', (size_t)bytes->size) != NULL;
 }
 
+void records_reserve(struct records *records, size_t count)
+{
+    if (count > records->room) {
+        records->room = count;
+        records->items = mem_grow(records->items, count, sizeof(*records->items));
+    }
+}
+
 void records_add(struct records *records, const struct input_record *record)
 {
     struct input_record *added;
 
     if (records->count == records->room) {
-        records->room = records->room == 0 ? ROOM_FIRST : 2 * records->room;
-        records->items = mem_grow(records->items, records->room, sizeof(*records->items));
+        records_reserve(records, ROOM_FIRST + 2 * records->room);
     }
     added = &records->items[records->count++];
     *added = *record;
@@ -103,6 +113,20 @@ void records_sort(struct records *records, size_t ranges)
     free(records->items);
     records->items = sorted;
     records->room = records->count;
+}
+
+void records_prefetch(const struct records *records, size_t index)
+{
+    const struct input_record *later;
+
+    if (index + RECORDS_AHEAD >= records->count) {
+        return;
+    }
+    later = &records->items[index + RECORDS_AHEAD];
+    __builtin_prefetch(later->key.at);
+    for (int64_t at = 0; at < later->value.size && at < PREFETCH_BYTES; at += CACHE_LINE) {
+        __builtin_prefetch(later->value.at + at);
+    }
 }
 
 int64_t records_find(const struct records *records, size_t range, int64_t offset)

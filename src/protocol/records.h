@@ -50,6 +50,9 @@ struct records {
 
 void records_deinit(struct records *records);
 
+/* Room for so many: they needn't be moved as they come. */
+void records_reserve(struct records *records, size_t count);
+
 /* Adds a record behind those of its range, and copies its bytes. */
 void records_add(struct records *records, const struct input_record *record);
 
@@ -64,6 +67,12 @@ struct own_bytes records_own(const struct records *records, const struct input_r
 
 /* Puts the ranges one behind the other. `ranges`: how many there are. */
 void records_sort(struct records *records, size_t ranges);
+
+enum { RECORDS_AHEAD = 12 }; /* so many are worked on while one comes from memory */
+
+/* For a loop over all records that is at `index`: the processor loads the bytes of a later one. A
+ * batch is larger than its cache. */
+void records_prefetch(const struct records *records, size_t index);
 
 /* Index of the record, or −1. They must be sorted. */
 int64_t records_find(const struct records *records, size_t range, int64_t offset);

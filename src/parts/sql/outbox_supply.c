@@ -62,6 +62,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         return SUPPLIED_AGAIN;
     }
     if (!delivery->is_made) {
+        outbox_prefetch(&active->outbox, delivery->outbox_at);
         make_record(delivery, next);
     }
     *record_out = &delivery->record;
@@ -114,10 +115,14 @@ static int work_meanwhile(struct delivery *delivery)
     return delivery->events.meanwhile(delivery->events.arg);
 }
 
+/* The next batch's SQL takes long: before it, brokers get all that they can work on. */
 static bool take_turn(struct delivery *delivery, struct err *err)
 {
     (void)err;
-    (void)work_meanwhile(delivery);
+    delivery->events.some_sent(delivery->events.arg);
+    if (delivery->outbox_at == delivery->active->outbox.count) {
+        (void)work_meanwhile(delivery);
+    }
     return true;
 }
 

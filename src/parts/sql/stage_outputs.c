@@ -66,6 +66,7 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
     for (size_t i = 0; ok && i < outbox->count; i++) {
         struct outbox_record *record = &outbox->items[i];
 
+        outbox_prefetch(outbox, i);
         record->partition = partition_of(staging, record, counts[record->topic]);
         if (record->partition >= counts[record->topic]) {
             ok = refuse_partition(staging, record, counts[record->topic], err);
