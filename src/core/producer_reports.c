@@ -136,6 +136,7 @@ static void note_loss(struct producer *producer, const rd_kafka_message_t *messa
             rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset);
 }
 
+/* The usual one is the fourth: delivered. All others leave the producer broken. */
 static void note_outcome(struct producer *producer, struct producer_topic *topic,
                          const rd_kafka_message_t *message, const struct record_origin *origin)
 {

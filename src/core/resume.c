@@ -396,6 +396,7 @@ static bool take_inputs(struct resume *resume, struct err *err)
     if (resume->recovery->active->phase != PHASE_IDLE) {
         return resume_adopt(resume, err); /* the batch goes on behind what is committed */
     }
+    /* No batch is under way: only the marks may be due. */
     return are_marks_fresh(resume) || (note_foreign(resume, err) && resume_write(resume, err));
 }
 

@@ -20,7 +20,7 @@ static void begin(struct delivery *delivery)
     delivery->outbox_at = 0;
 }
 
-static void make_record(struct delivery *delivery, struct outbox_record *from)
+static void make_from_outbox(struct delivery *delivery, struct outbox_record *from)
 {
     const struct definition *definition = &delivery->active->plan.definition;
     struct output_record *record = &delivery->record;
@@ -63,7 +63,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
     }
     if (!delivery->is_made) {
         outbox_prefetch(&active->outbox, delivery->outbox_at);
-        make_record(delivery, next);
+        make_from_outbox(delivery, next);
     }
     *record_out = &delivery->record;
     return SUPPLIED_RECORD;
