@@ -266,3 +266,17 @@ def test_a_new_schema_in_a_backlog(new_job, confluent):
     assert job.run("--until-end") == 0, job.log_tail()
     assert seen(job) == 3 * orders
     assert job.one("SELECT count(*) FROM batches WHERE limited_by = 'memory'")[0] > 3
+
+
+@pytest.mark.parametrize("mode", ["idempotent", "transactional"])
+@pytest.mark.parametrize("old", range(2100, 4000, 500))
+def test_a_new_schema_in_the_last_records_that_are_read_ahead(new_job, confluent, mode, old):
+    """A batch that sends little is delivered after a few takes of the next one. Each of them may be the last."""
+    job = new_job(TABLE + "INSERT INTO output (value) SELECT value FROM batch LIMIT 1;",
+                  **{"batch.max.records": 2000, "batch.interval.ms": 0, "delivery.mode": mode})
+    orders = [{"shop": "Oslo", "cents": number} for number in range(old + 10)]
+    confluent.write(job.input, JSON, [{"value": order} for order in orders[:old]])
+    confluent.write(job.input, AVRO_SHORT, [{"value": order} for order in orders[old:]])
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert job.one("SELECT count(*) FROM seen WHERE NOT json_valid(value)")[0] == 0
+    assert seen(job) == orders

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "parts/sql/batch_load.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 void read_ahead_drop(struct read_ahead *ahead)
@@ -93,6 +94,7 @@ bool read_ahead_step(struct read_ahead *ahead)
 void read_ahead_take(struct read_ahead *ahead, int64_t *from, int32_t *epochs,
                      struct records *records_out)
 {
+    assert(!ahead->lacks_schema); /* SQL would see that record's own bytes */
     for (size_t i = 0; i < ahead->count; i++) {
         from[i] = ahead->readings[i].next;
         epochs[i] = ahead->readings[i].epoch;

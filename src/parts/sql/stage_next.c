@@ -3,7 +3,7 @@
  *     a staged batch ─► there is a backlog: the next plan ─► its input read ─► its SQL run, in a
  *     transaction that stays open ─► the batch before is settled: both in one commit ─► staged
  *          ├ the transaction is gone: the batch before is settled alone, and the SQL runs again
- *          └ a stop: nothing of the next batch is left
+ *          └ a stop, or a record's schema isn't known: nothing of the next batch is left
  *
  * So brokers have work while SQL runs, and two batches need one commit (S1). The transaction goes
  * when anything else is written to the ledger, and when brokers take too long: others wait for its
@@ -217,7 +217,7 @@ void sql_begin_next(struct job *job, bool joined)
     if (!is_ahead(job)) {
         return;
     }
-    if (!joined && stop_requested(&job->runtime.loop.stop)) {
+    if (!joined && (job->ahead.lacks_schema || stop_requested(&job->runtime.loop.stop))) {
         sql_drop_next(job);
         return;
     }
