@@ -18,7 +18,7 @@
 /* What a delivery tells the job. */
 struct delivery_events {
     void (*all_sent)(void *arg);  /* only acknowledgements are missing: prepare the next plan */
-    void (*some_sent)(void *arg); /* more follow at once: does a little other work of the job */
+    void (*some_sent)(void *arg); /* after each turn of an outbox: a little other work */
     /* Brokers have something to do: does other work of the job for a moment. Returns how many ms
      * later it wants to go on with that, at the latest; 0 = at once */
     int (*meanwhile)(void *arg);

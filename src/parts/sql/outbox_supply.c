@@ -115,7 +115,7 @@ static int work_meanwhile(struct delivery *delivery)
     return delivery->events.meanwhile(delivery->events.arg);
 }
 
-/* The next batch's SQL takes long: before it, brokers get all that they can work on. */
+/* The next batch's SQL takes long, so the producer gets all records before it. */
 static bool take_turn(struct delivery *delivery, struct err *err)
 {
     (void)err;
