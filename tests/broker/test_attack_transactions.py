@@ -561,8 +561,9 @@ def test_a_transaction_has_no_records_of_a_topic_that_was_hidden(new_job, peer, 
     missing, forbidden = (deny(f"{job.name}-in", code) for code in (NOT_THERE, FORBIDDEN))
     hidden = proxy.add(alter(lambda answer: (missing if answer.count(b"idle-") else forbidden)(answer)),
                        api=Api.METADATA, client=job.name, times=None)
-    hidden.await_hits()
-    time.sleep(0.1)
+    # The job's own look is about all its topics; consumer and producer ask about theirs. At its second it knows.
+    while sum((b"-in" in hit.body) == (b"-out" in hit.body) for hit in list(hidden.hits)) < 2:
+        hidden.await_hits(len(hidden.hits) + 1)
     gate.set()
     if ends:
         assert job.service.wait(120 * SLOWNESS) == 77, job.service.log_tail()
