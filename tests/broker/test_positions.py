@@ -36,15 +36,15 @@ def write(topics, topic, value=FOREIGN):
                                        "value": value}])["offsets"][0]
 
 
-def records(job):
-    return sum(job.output_ends().values())
+def records(job, end=""):
+    return sum(high for (topic, _), high in job.output_ends().items() if topic.endswith(end))
 
 
-def kill_with(job, count, **how):
-    """In the middle of a batch, when the outputs have that many records."""
+def kill_with(job, count, end="", **how):
+    """In the middle of a batch, when the outputs, or the one of that name, have that many records."""
     job.service.start(delay_us=500, **how)
     deadline = time.monotonic() + 120
-    while records(job) < count:
+    while records(job, end) < count:
         assert job.service.running() and time.monotonic() < deadline, job.service.log_tail()
     job.service.kill()
     assert job.service.in_doubt()
@@ -159,8 +159,8 @@ def test_topics_whose_records_cannot_be_counted_are_refused(counted_job, how, wo
 def test_a_topic_that_is_gone_cannot_leave_a_batch_of_which_some_is_there(counted_job, topics):
     """Only the topic tells how far it is delivered."""
     job = counted_job(inputs={"a": 1, "b": 1}, outputs={"a_out": 1, "b_out": 1}, route="{topic}_out")
-    job.feed(1000)
-    kill_with(job, 300)
+    job.feed(4000)
+    kill_with(job, 100, "a_out")    # the batch may begin with either input
     topics("delete_topics", topics=[f"{job.name}-a"])
     assert job.service.run() == 77
     assert f"later records of '{job.name}-a'[0] are delivered already" in job.service.log()
@@ -169,4 +169,4 @@ def test_a_topic_that_is_gone_cannot_leave_a_batch_of_which_some_is_there(counte
     assert job.service.run() == 77
     follow(job.service, "forget")
     assert "set output.provenance = headers" in run(job, 77)    # nothing tells any more how many of its records are there
-    assert job.output_ends()[f"{job.name}-b_out", 0] == 500
+    assert job.output_ends()[f"{job.name}-b_out", 0] == 2000
