@@ -11,7 +11,9 @@ from cluster import Cluster
 from full import in_full_size
 from job import Job
 from kafka import java
+from proxy import Api, delay
 from recover import follow, recover, refused
+from service import PATCHED
 from test_recover_mend import finish, kill_in_mid_batch, refuse_to_run, run_to_end
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
@@ -247,3 +249,26 @@ def test_what_a_running_job_lost_in_mid_batch_is_sent_again(new_job, topics, mod
     run_to_end(job)
     result = job.check()
     assert result["missing"] == result["doubled"] == 0 and result["out"] == 30_300, result
+
+
+@pytest.mark.skipif(not PATCHED, reason="it waits for them, and ends with 75 (partition-gone.patch)")
+@MODES
+def test_records_on_their_way_to_a_topic_that_is_gone_come_back(proxied, peer, new_job, mode):
+    """The producer hears that the topic is gone while it waits for the answer to records."""
+    kafka, proxy = proxied
+    topics = peer.at(kafka.bootstrap)
+    job = make(new_job, mode, at=topics)
+    job.service.settings["bootstrap.servers"] = kafka.proxied_bootstrap
+    job.feed(30_000, size=20, style="plain")
+    job.service.start(delay_us=200)
+    wait_until(lambda: sum(job.output_ends().values()) > 1000)
+    slow = proxy.add(delay(answer_s=0.01), api=Api.PRODUCE, client=job.name, times=None)
+    line = slow.await_hits().connection
+    proxy.add(delay(answer_s=1.5), api=Api.METADATA, when=lambda request: request.connection == line)
+    out = f"{job.name}-out"
+    topics("delete_topics", topics=[out])
+    job.service.await_log(f"the output topic '{out}' isn't there", 60)
+    proxy.remove(slow)
+    topics("create_topics", topics={out: {"partitions": 2}})
+    assert job.service.wait(120) == 77, job.service.log_tail()
+    assert "still in queue or transit" not in job.service.log()
