@@ -156,19 +156,6 @@ void delivery_producer_purge(struct delivery *delivery)
     free(added);
 }
 
-bool delivery_producer_renew(struct delivery *delivery, struct err *err)
-{
-    if (producer_check(delivery->producer, err)) {
-        return true;
-    }
-    if (!producer_is_drained(delivery->producer)) {
-        return false;
-    }
-    log_debug("replacing the producer, every answer of which is known");
-    delivery_producer_end(delivery, false);
-    return delivery_producer_connect(delivery, err);
-}
-
 bool delivery_await_disk(struct delivery *delivery, bool wait, struct err *err)
 {
     bool synced = false;

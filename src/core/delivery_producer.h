@@ -19,10 +19,6 @@ void delivery_producer_end(struct delivery *delivery, bool orderly);
  * of earlier ones. Forgetting those would make refusals in several partitions go on without end. */
 void delivery_producer_purge(struct delivery *delivery);
 
-/* Replaces a broken producer in mid-batch when all its answers are known, so that nothing of it can
- * arrive later. One that isn't broken is kept. ERR_PRODUCER: some answers are missing: recover. */
-MUST_CHECK bool delivery_producer_renew(struct delivery *delivery, struct err *err);
-
 /* R0: once the disk has the plan, `unsynced` ends and what was handed over goes out. Call it while
  * records are handed over, and with `wait` before anything waits for an acknowledgement.
  * ERR_LEDGER: the plan can't be written there, and nothing goes out. */

@@ -203,10 +203,16 @@ static bool put_aside(struct refused *refused, const struct definition_input *in
                 input->topic, (int)message->partition, message->offset, output->topic,
                 (int)output->partition, refused->reason->text);
     note(refused);
-    if (delivery->transaction != NULL) {
-        return producer_check(delivery->producer, err); /* the refusal ended the transaction */
+    if (producer_check(delivery->producer, err)) {
+        return true;
     }
-    return delivery_producer_renew(delivery, err);
+    /* The refusal has ended a transaction, or records may still arrive: the job recovers. */
+    if (delivery->transaction != NULL || !producer_is_drained(delivery->producer)) {
+        return false;
+    }
+    log_debug("replacing the producer, every answer of which is known");
+    delivery_producer_end(delivery, false);
+    return delivery_producer_connect(delivery, err);
 }
 
 static bool put_refused(struct delivery *delivery, size_t range, rd_kafka_message_t *message,
