@@ -158,7 +158,6 @@ static struct producer_topic *topic_new(struct producer *producer, const char *n
     rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(producer->handle);
 
     topic->name = mem_text(name);
-    topic->producer = producer;
     rd_kafka_topic_conf_set_opaque(conf, topic);
     topic->handle = rd_kafka_topic_new(producer->handle, name, conf);
     assert(topic->handle != NULL); /* the topic exists, so its name is valid */
@@ -224,6 +223,21 @@ static void note_first(const struct producer *producer, int64_t *heard_ms)
     }
 }
 
+/* A record that waits for one partition holds the memory of the whole answer that it came in. So
+ * the others may not run far ahead of it. A *lap* is as many records as fill the largest window,
+ * and only two laps are on their way. False: this lap is full, and the one before still waits. */
+static bool find_lap(struct producer *producer)
+{
+    uint64_t bytes_max = producer->window.options.bytes_max;
+
+    if (producer->lap_bytes >= bytes_max && producer->in_lap_before == 0) {
+        producer->is_odd_lap = !producer->is_odd_lap;
+        producer->lap_bytes = 0;
+        producer->in_lap_before = producer->in_flight;
+    }
+    return producer->lap_bytes < bytes_max;
+}
+
 static enum producer_answer refuse(const struct output *to, rd_kafka_resp_err_t code,
                                    const char *why, struct err *err)
 {
@@ -249,7 +263,7 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     sent_record_complete(record);
     cost = sent_record_cost(record, producer->owner.keeps_input);
     topic = topic_of(producer, record->output);
-    if (!send_window_takes(&producer->window, cost) ||
+    if (!send_window_takes(&producer->window, cost) || !find_lap(producer) ||
         topic->heard_ms[to->partition] == FIRST_UNDER_WAY) {
         return PRODUCER_FULL;
     }
@@ -261,11 +275,13 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
 #endif
     /* Look at each result: a refused record doesn't make its transaction fail. That would be
      * committed without the record. */
+    record->is_odd_lap = producer->is_odd_lap;
     error = sent_record_give(producer->handle, topic->handle, to->partition, record);
     if (error == NULL) {
         note_first(producer, &topic->heard_ms[to->partition]);
         record->headers = NULL;
         producer->in_flight++;
+        producer->lap_bytes += cost;
         send_window_add(&producer->window, cost);
         return PRODUCER_TAKEN;
     }

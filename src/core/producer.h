@@ -3,7 +3,7 @@
  *     producer_new → (producer_begin_batch → producer_add… and producer_poll… → producer_drain)…
  *     → producer_free
  *
- * A record's value isn't copied: it must live until the record's cookie comes back through
+ * A record's key and value aren't copied: they must live until its cookie comes back through
  * `owner.release`. Each cookie comes back exactly once, whether the record was acknowledged, has
  * failed or was purged. An acknowledgement with a valid offset is noted in the batch's `delivered`
  * table and in the outputs.

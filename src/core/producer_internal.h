@@ -14,7 +14,6 @@ struct producer_topic {
     size_t *outputs;   /* partition → index into the outputs */
     int64_t *heard_ms; /* partition → when it last acknowledged a record, by the boot clock */
     int32_t partitions;
-    struct producer *producer;
 };
 
 /* Of heard_ms. */
@@ -35,6 +34,9 @@ struct producer {
     uint64_t in_flight;
     struct send_window window; /* of the records in flight, with what is kept beside them */
     uint64_t unknown;          /* records that are neither acknowledged nor refused */
+    uint64_t lap_bytes;        /* handed over in this lap (find_lap in producer.c) */
+    uint64_t in_lap_before;    /* records in flight that are of the lap before */
+    bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
     bool first_alone;          /* R1: a partition's first record travels alone */
     bool broken;

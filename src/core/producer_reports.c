@@ -170,6 +170,7 @@ void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message
     assert(producer->in_flight > 0);
     assert(message->partition >= 0 && message->partition < topic->partitions);
     producer->in_flight--;
+    producer->in_lap_before -= sent_record_is_odd_lap(message) != producer->is_odd_lap ? 1 : 0;
     send_window_remove(&producer->window,
                        sent_record_cost_back(message, producer->owner.keeps_input));
     producer->owner.origin(producer->owner.arg, cookie, &origin);

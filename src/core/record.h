@@ -16,9 +16,9 @@ struct record_origin {
 
 struct output_record {
     size_t output;   /* index into the outputs */
-    const void *key; /* NULL = null key */
+    const void *key; /* NULL = null key; must live until the cookie is released */
     size_t key_size;
-    const void *value; /* NULL = null value; must live until the cookie is released */
+    const void *value; /* the same */
     size_t value_size;
     int64_t timestamp_ms;
     /* the input record's; NULL = none. The producer owns them once it has taken the record. */
@@ -28,7 +28,7 @@ struct output_record {
     /* why the record goes to an error topic: value of the header `oncesink.error`; NULL = it
      * doesn't */
     const char *reason;
-    void *cookie; /* names the record in acknowledgements; an even address */
+    void *cookie; /* names the record in acknowledgements; an address that 4 divides */
     /* Another job made the input record of one that we have sent: the two copy in a circle. The
      * other job's hash; "" = no */
     char circle[9];
@@ -37,6 +37,7 @@ struct output_record {
     /* The producer's notes; false at first. */
     bool headers_complete; /* `headers` has `oncesink.error` */
     bool foreign_headers;  /* there are others than `oncesink`, which `headers` never has */
+    bool is_odd_lap;
 };
 
 #endif

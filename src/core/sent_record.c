@@ -28,24 +28,31 @@ static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_heade
     return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + bytes : 0);
 }
 
-/* What librdkafka gives back with an acknowledgement: the cookie, whose lowest bit tells whether
- * the record has headers other than ours. Most have none, so their size needn't be counted
- * again. */
+/* What librdkafka gives back with an acknowledgement: the cookie, with two notes in its lowest
+ * bits. Most records have no headers but ours, so their size needn't be counted again. */
+enum { FOREIGN_HEADERS = 1, ODD_LAP = 2 };
+
 static void *opaque_of(const struct output_record *record)
 {
-    return (void *)((uintptr_t)record->cookie | (record->foreign_headers ? 1U : 0U));
+    return (void *)((uintptr_t)record->cookie | (record->foreign_headers ? FOREIGN_HEADERS : 0U) |
+                    (record->is_odd_lap ? ODD_LAP : 0U));
 }
 
 void *sent_record_cookie(const rd_kafka_message_t *message)
 {
-    return (void *)((uintptr_t)message->_private & ~(uintptr_t)1);
+    return (void *)((uintptr_t)message->_private & ~(uintptr_t)(FOREIGN_HEADERS | ODD_LAP));
+}
+
+bool sent_record_is_odd_lap(const rd_kafka_message_t *message)
+{
+    return ((uintptr_t)message->_private & ODD_LAP) != 0;
 }
 
 uint64_t sent_record_cost_back(const rd_kafka_message_t *message, bool keeps_input)
 {
     rd_kafka_headers_t *headers = NULL;
 
-    if (((uintptr_t)message->_private & 1) != 0) {
+    if (((uintptr_t)message->_private & FOREIGN_HEADERS) != 0) {
         rd_kafka_message_headers(message, &headers);
     }
     return cost_of(message->key_len, message->len, headers, keeps_input);

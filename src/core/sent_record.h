@@ -21,7 +21,8 @@ rd_kafka_error_t *sent_record_give(rd_kafka_t *producer, rd_kafka_topic_t *topic
 uint64_t sent_record_cost(const struct output_record *record, bool keeps_input);
 uint64_t sent_record_cost_back(const rd_kafka_message_t *message, bool keeps_input);
 
-/* The record's cookie, from its delivery report. */
+/* These two of the record, from its delivery report. */
 void *sent_record_cookie(const rd_kafka_message_t *message);
+bool sent_record_is_odd_lap(const rd_kafka_message_t *message);
 
 #endif

@@ -14,6 +14,8 @@ import service as service_module
 from control_group import MemoryLimit
 from full import FULL, in_full_size
 from job import MODES
+from proxy import Api, answer
+from wire import Error, asked, refusal
 
 MIB = 1 << 20
 BESIDE = 24 * MIB
@@ -156,4 +158,23 @@ def test_a_record_that_is_larger_than_all_the_memory_passes_alone(new_job, mode)
         job.feed(3, first=turn * 10_000 + 5000, size=size, style="plain")
     relay_within(job, 4 * MIB, beside=BESIDE + 3 * size, kill_at=6000)
     job.assert_exactly_once(4 * 3003)
+    drop_topics(job)
+
+
+def test_records_that_wait_for_one_partition_do_not_hold_all_the_others(proxied, peer, new_job):
+    """In a copy by keys, every answer of the input has some of them, and is freed only with its last record."""
+    kafka, proxy = proxied
+    count = 400_000
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 3}, outputs={"out": 32}, partitioner="key",
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "memory.max.bytes": 16 * MIB})
+    job.feed(count, size=100, style="plain")
+    stall = proxy.add(answer(lambda request: refusal(request, Error.NOT_ENOUGH_REPLICAS)), api=Api.PRODUCE,
+                      client=job.name, times=None, when=lambda request: asked(request)[0][1] == [0])
+    job.service.start("--until-end")
+    watch = Watch(job.service.pid)
+    stall.await_hits(7)     # the tries of three seconds
+    proxy.remove(stall)
+    assert job.service.wait(RUN_S_MAX) == 0, job.service.log_tail()
+    assert watch.end().peak <= 16 * MIB + BESIDE, f"{watch.peak / MIB:.1f} MiB"
+    assert sum(job.output_ends().values()) == count
     drop_topics(job)
