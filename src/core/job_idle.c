@@ -134,6 +134,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     }
     if (job->planner.tick.interval_ms == 0) {
         status_idle(job);
+        trim_memory(job);
         loop_wait(&runtime->loop, BUSY_IDLE_MS);
     }
     return rest(job, err) && job->topics.keeper->idle(&job->recovery, err);
