@@ -68,7 +68,7 @@ def test_a_broker_that_stood_still_serves_the_dead_first(own, at, new_job, full)
     for _ in range(3 if full else 1):
         job = new_job(at=at)
         job.feed(40_000)
-        job.service.start(delay_us=20)
+        job.service.start(delay_us=100)     # four seconds, of which the first tally may take some
         await_in_doubt(job, 500)
         still(own)
         time.sleep(0.3)

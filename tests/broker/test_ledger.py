@@ -2,7 +2,6 @@
 
 import subprocess
 import threading
-import time
 
 from service import Service
 
@@ -55,18 +54,17 @@ def test_a_persons_write_transaction_is_waited_out_and_named(new_job):
     job.service.start()
     job.await_relayed(100)
     shell = subprocess.Popen(["sqlite3", str(job.service.ledger)], stdin=subprocess.PIPE,
-                             text=True)
-    shell.stdin.write("BEGIN IMMEDIATE;\n")
+                             stdout=subprocess.PIPE, text=True)
+    shell.stdin.write(".timeout 120000\nBEGIN IMMEDIATE; SELECT 'locked';\n")
     shell.stdin.flush()
-    time.sleep(0.3)
+    assert shell.stdout.readline() == "locked\n"
     job.feed(100, first=100)
     job.service.await_log(f"warning: ledger .* process {shell.pid} has had .* end it there, or: kill {shell.pid}")
     assert job.tally()["records"] == 100        # nothing without a durable plan
     assert job.service.running()
     shell.stdin.write("ROLLBACK;\n.quit\n")
     shell.stdin.flush()
-    shell.wait(120)
-    shell.stdin.close()
+    shell.communicate(timeout=120)
     job.await_relayed(200)
     job.service.stop()
     job.assert_exactly_once(200)

@@ -63,17 +63,17 @@ def test_kills_in_mid_batch_double_and_lose_nothing(counted_job, topics):
                       configs={"out": {"max.message.bytes": 10_000}})
     topics("create_topics", topics={f"{job.name}-in_error": {"partitions": 1}})
     absent = []
-    for first in range(0, 3000, 1000):
+    for first in range(0, 5000, 1000):
         job.feed(1000, first=first)
         absent.append([f"{job.name}-in", 0, write(topics, f"{job.name}-in", BAD)])
     for count in (1000, 1500, 2500):
         kill_with(job, count, clock_speed=20)
     assert job.service.one("SELECT sum(records) FROM oncesink_batch_progress")[0] > 0
     run(job)
-    job.assert_exactly_once(3000, provenance="none", absent=absent)
+    job.assert_exactly_once(5000, provenance="none", absent=absent)
     assert job.tally_errors(f"{job.name}-in_error") == len(absent)
     assert not job.service.rows("SELECT 1 FROM events WHERE kind = 'double'")
-    assert job.service.one("SELECT records, found > 0 FROM batches WHERE outcome = 'recovered'")[:] == (3003, 1)
+    assert job.service.one("SELECT records, found > 0 FROM batches WHERE outcome = 'recovered'")[:] == (5005, 1)
 
 
 def every_third():

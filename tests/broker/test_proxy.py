@@ -121,8 +121,10 @@ def test_delay(connect, echo, proxy, how):
     client = connect()
     began = time.monotonic()
     client.send(Api.FETCH, b"a")
-    time.sleep(0.1)
-    assert echo.executed == ([] if "request_s" in how else [b"a"])
+    while not echo.executed:
+        assert time.monotonic() - began < 120
+        time.sleep(0.01)
+    assert time.monotonic() - began >= how.get("request_s", 0)
     assert client.receive() == (1, b"a")
     assert time.monotonic() - began >= 0.3
     assert len(rule.hits) == 1

@@ -274,8 +274,9 @@ def test_a_stop_while_a_read_hangs(proxied, peer, new_job, mode, again):
     job.service.settings["bootstrap.servers"] = kafka.proxied_bootstrap
     job.feed(300)
     job.service.start()
-    job.service.await_log("batch 1 settled")    # it has read its headers back, and only fetches the inputs now
+    job.service.await_log("batch 1 settled")
     rule = proxy.add(hold(), api=Api.FETCH, client=job.name, times=None)
+    proxy.cut()     # a fetch that waits at the broker would bring the records
     rule.await_hits()
     job.feed(600, first=300)
     deadline = time.monotonic() + 120 * SLOWNESS

@@ -42,11 +42,11 @@ def lose_last_commit(ledger):
 
 
 def await_standstill(service):
-    """Records that aren't held would be sent meanwhile."""
+    """Records that aren't held would be sent meanwhile. The first batch may be slow: it has to connect."""
     last, since = None, time.monotonic()
     while time.monotonic() - since < STANDS_S:
         batch = service.in_doubt()
-        if last is None or batch is None or batch["batch"] != last:
+        if last in (None, 1) or batch is None or batch["batch"] != last:
             last, since = batch["batch"] if batch else None, time.monotonic()
         assert service.running(), service.log_tail()
         time.sleep(0.05)
