@@ -177,7 +177,7 @@ static bool send_one(struct replay_sender *sender, size_t range, rd_kafka_messag
     }
     relay_record(sender->relay, range, output, message, text, &record);
     while ((answer = producer_add(sender->producer, &record, err)) == PRODUCER_FULL) {
-        producer_poll(sender->producer, WAIT_STEP_MS);
+        producer_await_room(sender->producer, WAIT_STEP_MS);
     }
     if (answer == PRODUCER_TAKEN) {
         sender->sent++;
