@@ -223,7 +223,7 @@ static void note_first(const struct producer *producer, int64_t *heard_ms)
     }
 }
 
-/* A record that waits for one partition holds the memory of the whole answer that it came in. So
+/* A copied record that waits for its partition holds the memory of the answer that it came in. So
  * the others may not run far ahead of it. A *lap* is as many records as fill the largest window,
  * and only two laps are on their way. False: this lap is full, and the one before still waits. */
 static bool find_lap(struct producer *producer)
