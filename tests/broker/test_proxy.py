@@ -126,6 +126,7 @@ def test_delay(connect, echo, proxy, how):
         time.sleep(0.01)
     assert time.monotonic() - began >= how.get("request_s", 0)
     assert client.receive() == (1, b"a")
+    assert time.monotonic() - rule.hits[0].answered_s >= how.get("answer_s", 0)
     assert time.monotonic() - began >= 0.3
     assert len(rule.hits) == 1
 

@@ -254,7 +254,8 @@ def test_what_a_running_job_lost_in_mid_batch_is_sent_again(new_job, topics, mod
 @pytest.mark.skipif(not PATCHED, reason="it waits for them, and ends with 75 (partition-gone.patch)")
 @MODES
 def test_records_on_their_way_to_a_topic_that_is_gone_come_back(proxied, peer, new_job, mode):
-    """The producer hears that the topic is gone while it waits for the answer to records."""
+    """The producer hears that the topic is gone while it waits for the answer to records. Without the patch only a
+    transactional one keeps them; the patch changes their way in both modes."""
     kafka, proxy = proxied
     topics = peer.at(kafka.bootstrap)
     job = make(new_job, mode, at=topics)
