@@ -288,16 +288,6 @@ void topics_ask_anew(struct topics *topics)
     topics_recheck_soon(topics);
 }
 
-void topics_name_outputs(struct topics *topics, const struct config_list *names)
-{
-    topics->named =
-        mem_grow(topics->named, topics->named_count + names->count, sizeof(*topics->named));
-    for (size_t i = 0; i < names->count; i++) {
-        topics->named[topics->named_count++] = mem_text(names->items[i]);
-    }
-    topics_ask_anew(topics);
-}
-
 /* ---- what brokers have told ---- */
 
 void topics_ask(struct topics *topics)
@@ -306,23 +296,10 @@ void topics_ask(struct topics *topics)
     topic_sides_ask(&topics->metadata);
 }
 
-static bool topics_is_fresh(const struct topic_info *info)
-{
-    return info->configured && wait_now_ms() - info->configured_ms < SETTINGS_AGE_MS;
-}
-
 void topics_ask_and_wait(struct topics *topics)
 {
     topics_ask(topics);
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
-}
-
-bool topics_settings_are_fresh(struct topics *topics, const struct topic_info *info)
-{
-    if (info != NULL && !topics_is_fresh(info)) {
-        topics_ask_and_wait(topics);
-    }
-    return info != NULL && topics_is_fresh(info);
 }
 
 bool topics_is_there(const struct topics *topics, const char *input)

@@ -22,10 +22,7 @@
 #include "protocol/outputs.h"
 #include "runtime/runtime.h"
 
-enum {
-    METADATA_WAIT_MS = 500, /* so long topic ids and configurations are waited for */
-    SETTINGS_AGE_MS = 1000, /* records are set aside by settings that are no older */
-};
+enum { METADATA_WAIT_MS = 500 }; /* so long topic ids and configurations are waited for */
 
 struct topics {
     struct runtime *runtime;
@@ -86,10 +83,6 @@ void topics_recheck_soon(struct topics *topics);
 /* The list of topics has changed: makes it anew, and asks about all of them. */
 void topics_ask_anew(struct topics *topics);
 
-/* Rows of a SQL pipeline name output topics that aren't known yet. topics_refresh takes them up
- * then. */
-void topics_name_outputs(struct topics *topics, const struct config_list *names);
-
 /* ── what brokers have told ──────────────────────────────────────────────────────────────────── */
 
 /* Asks for topic ids, configurations and permissions, in the background. */
@@ -97,11 +90,6 @@ void topics_ask(struct topics *topics);
 
 /* The same, and waits METADATA_WAIT_MS at most for the answers. */
 void topics_ask_and_wait(struct topics *topics);
-
-/* Are the topic's settings known as they were in the last SETTINGS_AGE_MS? Asks for them again if
- * they are older, and waits a moment for the answer. `info`: of `metadata`; NULL = a topic that it
- * doesn't have. */
-bool topics_settings_are_fresh(struct topics *topics, const struct topic_info *info);
 
 /* The input topic has partitions. */
 bool topics_is_there(const struct topics *topics, const char *input);

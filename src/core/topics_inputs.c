@@ -79,20 +79,6 @@ bool topics_inputs_load(struct topics *topics, struct err *err)
     return ledger_inputs_load(topics->runtime->ledger, &topics->inputs, err);
 }
 
-bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *input, int64_t offset,
-                          const char *reader, struct err *err)
-{
-    struct ledger_input moved = *input;
-
-    moved.next_offset = offset;
-    moved.leader_epoch = -1;
-    return runtime_event(runtime, EVENT_TOPIC, 0, err,
-                         "'%s'[%" PRId32 "] goes on at %" PRId64 " instead of %" PRId64
-                         ": it was read by %s",
-                         input->topic, input->partition, offset, input->next_offset, reader) &&
-           ledger_input_put(runtime->ledger, &moved, err);
-}
-
 /* The partitions that the ledger doesn't know: those that are read from their beginning, or the
  * others. `found_late`: so are topics that only a pattern chooses. In a ledger that comes from
  * schema 3 so are those that were added by name: auto.offset.reset was for new ledgers only. */

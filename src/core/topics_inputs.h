@@ -9,11 +9,6 @@
 /* Reads them from the ledger. */
 MUST_CHECK bool topics_inputs_load(struct topics *topics, struct err *err);
 
-/* [txn] The partition goes on at `offset`: up to there it was read by `reader`, as the event says.
- * The ledger only; the caller changes or loads `inputs`. */
-MUST_CHECK bool topics_inputs_follow(struct runtime *runtime, const struct ledger_input *input,
-                                     int64_t offset, const char *reader, struct err *err);
-
 /* NULL: the ledger doesn't know the partition. Valid until topics_inputs_load. */
 const struct ledger_input *topics_inputs_find(const struct topics *topics, const char *topic,
                                               int32_t partition);

@@ -12,6 +12,7 @@
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
 #include "parts/held/held.h"
+#include "parts/sql/staging.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -112,7 +113,7 @@ static void the_missing_outputs_of_a_sql_pipeline_are_told_together(void **state
     struct err err;
 
     (void)state;
-    topics_name_outputs(&job->topics, &named);
+    staging_name_topics(&job->topics, &named);
     assert_true(topic_sides_refresh(&job->topics.metadata, &patience, &err));
     assert_true(hold(job, ERR_DECISION, "gone"));
     assert_false(topics_definition_make(&job->topics, &definition, &err));

@@ -21,7 +21,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TOPIC_LOOK_MS = 100 };
+enum {
+    TOPIC_LOOK_MS = 100,
+    SETTINGS_AGE_MS = 1000, /* records are set aside by settings that are no older */
+};
 
 /* A record that is to be set aside. */
 struct refused {
@@ -263,11 +266,20 @@ bool aside_put(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_b
     return put_refused(delivery, copying->range, message, &refusal, err);
 }
 
+static bool settings_are_fresh(const struct topic_info *info)
+{
+    return info != NULL && info->configured &&
+           wait_now_ms() - info->configured_ms < SETTINGS_AGE_MS;
+}
+
 bool aside_is_sure(struct delivery *delivery)
 {
     struct copying *copying = &delivery->copying;
 
-    if (!topics_settings_are_fresh(delivery->topics, copying->view.topic)) {
+    if (copying->view.topic != NULL && !settings_are_fresh(copying->view.topic)) {
+        topics_ask_and_wait(delivery->topics);
+    }
+    if (!settings_are_fresh(copying->view.topic)) {
         return false;
     }
     copying->view.wall_ms = clock_wall_ms(&delivery->runtime->clock);

@@ -18,6 +18,7 @@
 #include "core/topics_inputs.h"
 #include "ledger/ledger_repair.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -173,8 +174,8 @@ static bool follow(void *arg, struct err *err)
 
         ok = input == NULL || input->next_offset == item->offset ||
              !is_own_member(following->recovery, item) ||
-             topics_inputs_follow(following->recovery->runtime, input, item->offset,
-                                  ALONE_NOT_NOTED, err);
+             alone_follow_input(following->recovery->runtime, input, item->offset, ALONE_NOT_NOTED,
+                                err);
     }
     return ok;
 }
@@ -210,4 +211,18 @@ bool members_take_batch(struct recovery *recovery, struct err *err)
     return active->phase == PHASE_IDLE || active->plan.is_staged ||
            !active_batch_is_transactional(active) ||
            runtime_transaction(recovery->runtime, drop_batch, recovery, err);
+}
+
+bool alone_follow_input(struct runtime *runtime, const struct ledger_input *input, int64_t offset,
+                        const char *reader, struct err *err)
+{
+    struct ledger_input moved = *input;
+
+    moved.next_offset = offset;
+    moved.leader_epoch = -1;
+    return runtime_event(runtime, EVENT_TOPIC, 0, err,
+                         "'%s'[%" PRId32 "] goes on at %" PRId64 " instead of %" PRId64
+                         ": it was read by %s",
+                         input->topic, input->partition, offset, input->next_offset, reader) &&
+           ledger_input_put(runtime->ledger, &moved, err);
 }

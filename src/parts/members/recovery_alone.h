@@ -11,6 +11,11 @@
 MUST_CHECK bool alone_end(struct recovery *recovery, struct group_offset *items, size_t count,
                           char uuid_out[UUID_SIZE], struct err *err);
 
+/* [txn] The partition goes on at `offset`: up to there it was read by `reader`, as the event says.
+ * The ledger only; the caller changes or loads `inputs`. */
+MUST_CHECK bool alone_follow_input(struct runtime *runtime, const struct ledger_input *input,
+                                   int64_t offset, const char *reader, struct err *err);
+
 /* The last reader of a partition, where the ledger hasn't heard of its last batch. */
 #define ALONE_NOT_NOTED "this process, and not noted"
 

@@ -329,8 +329,8 @@ static bool put_jumps(void *arg, struct err *err)
         const struct ledger_input *input = input_of(taking, i);
 
         ok = item->offset == input->next_offset || is_under_way(taking->recovery, item) ||
-             topics_inputs_follow(taking->recovery->runtime, input, item->offset,
-                                  last_reader(taking, item), err);
+             alone_follow_input(taking->recovery->runtime, input, item->offset,
+                                last_reader(taking, item), err);
     }
     return ok;
 }

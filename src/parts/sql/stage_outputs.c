@@ -121,12 +121,22 @@ static bool refuse_topic(struct job *job, struct err *err)
     return false;
 }
 
+void staging_name_topics(struct topics *topics, const struct config_list *names)
+{
+    topics->named =
+        mem_grow(topics->named, topics->named_count + names->count, sizeof(*topics->named));
+    for (size_t i = 0; i < names->count; i++) {
+        topics->named[topics->named_count++] = mem_text(names->items[i]);
+    }
+    topics_ask_anew(topics);
+}
+
 /* What has become of the inputs meanwhile concerns the next batch: this one has been read. */
 bool staging_learn_topics(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
 
-    topics_name_outputs(&job->topics, &staging->unknown);
+    staging_name_topics(&job->topics, &staging->unknown);
     config_list_deinit(&staging->unknown);
     while (!start_refresh(job, err)) {
         if (!held_add(&job->topics, err)) {

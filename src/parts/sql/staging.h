@@ -67,6 +67,9 @@ void retry_free(struct retry *retry); /* accepts NULL */
  * False with `unknown` filled: rows name others. */
 MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
 
+/* Rows name these output topics, which aren't known yet. topics_refresh takes them up. */
+void staging_name_topics(struct topics *topics, const struct config_list *names);
+
 /* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
  */
 MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
