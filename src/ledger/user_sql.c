@@ -438,6 +438,7 @@ static void run_begin(struct user_sql *sql, struct user_sql_run *run)
     run->rows_changed = 0;
     sql->run = run;
     sql->last = NULL;
+    sql->was_default_topic = false;
     sql->is_stopped = false;
     sql->until_ms = wait_now_ms() + RUN_MS_MAX;
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */

@@ -42,6 +42,7 @@ struct user_sql {
     struct config_list filled; /* the tables of the user's that some statement writes to */
     struct user_sql_run *run;  /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
+    bool was_default_topic;    /* the last row of this run for `output` named no topic */
     int64_t until_ms;          /* CLOCK_MONOTONIC: when the run has taken too long */
     bool is_stopped;           /* else a statement that was interrupted took too long */
     struct user_sql_json *json;

@@ -35,6 +35,7 @@ enum {
     DEPTH_MAX = 900,    /* every SQLite since 3.40 reads so many levels; some read no 1001 */
     DIGITS_MAX = 9,     /* of an index in a path */
     SUBTYPE_JSON = 'J', /* tells SQLite's other JSON functions that a text is JSON */
+    POOL_BYTES = 32 * 1024,
 };
 
 /* The functions. From ARROW on, a path may be a name alone. */
@@ -55,6 +56,7 @@ struct user_sql_json {
     size_t size, room;
     yyjson_doc *doc;       /* NULL: SQLite must read it */
     bool found_by_escapes; /* the last path led over a name that has escapes in the text */
+    char *pool;            /* `doc` lies here if it surely fits, which saves allocations */
 };
 
 /* ---- parsing ---- */
@@ -80,6 +82,9 @@ static bool is_deep(const char *text, size_t size)
 
 static void json_parse(struct user_sql_json *json, const char *text, size_t size)
 {
+    bool fits = yyjson_read_max_memory_usage(size, 0) <= POOL_BYTES;
+    yyjson_alc pool;
+
     if (size >= json->room) {
         json->room = size + 1;
         json->text = mem_grow(json->text, json->room, 1);
@@ -87,7 +92,9 @@ static void json_parse(struct user_sql_json *json, const char *text, size_t size
     memcpy(json->text, text, size);
     json->size = size;
     yyjson_doc_free(json->doc);
-    json->doc = yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW);
+    fits = fits && yyjson_alc_pool_init(&pool, json->pool, POOL_BYTES);
+    json->doc =
+        yyjson_read_opts(json->text, size, YYJSON_READ_NUMBER_AS_RAW, fits ? &pool : NULL, NULL);
     if (yyjson_doc_get_val_count(json->doc) > DEPTH_MAX && is_deep(text, size)) {
         yyjson_doc_free(json->doc);
         json->doc = NULL;
@@ -507,6 +514,7 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
     bool ok;
 
     *json_out = json;
+    json->pool = mem_grow(NULL, POOL_BYTES, 1);
     ok = sqlite3_open_v2(":memory:", &json->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
                          NULL) == SQLITE_OK;
     for (size_t i = 0; ok && i < FUNCTION_COUNT; i++) {
@@ -543,5 +551,6 @@ void user_sql_json_free(struct user_sql_json *json)
         sqlite3_finalize(json->functions[i].own);
     }
     sqlite3_close(json->db);
+    free(json->pool);
     free(json);
 }

@@ -291,61 +291,85 @@ static bool output_write_row(const struct user_sql *sql, const char *topic,
     return run->write_row(run->write_arg, topic, sql->last, &own, record, made, err);
 }
 
+/* The index of a row's topic in the outbox. False: the row is refused. */
+static bool output_find_topic(sqlite3_vtab *table, sqlite3_value *given, uint32_t *topic_out)
+{
+    struct user_sql *sql = user_table_sql(table);
+    struct outbox *outbox = sql->run->outbox;
+    bool is_default = sqlite3_value_type(given) == SQLITE_NULL;
+    const char *topic = is_default ? sql->run->default_topic : value_text(given);
+
+    if (topic == NULL) {
+        refuse(table, "output: the job has several output topics (output.topic has {topic}), so "
+                      "each row must name its topic");
+        return false;
+    }
+    if (!(is_default && sql->was_default_topic) && !outbox_topic_is_last(outbox, topic)) {
+        if (!output_check_topic(table, "output", topic)) {
+            return false;
+        }
+        outbox_topic(outbox, topic);
+    }
+    sql->was_default_topic = is_default;
+    *topic_out = (uint32_t)outbox->last_topic;
+    return true;
+}
+
+/* *number stays if the value is NULL. False: the row is refused, and `why` says it. */
+static bool output_read_number(sqlite3_vtab *table, sqlite3_value *value, int64_t min, int64_t max,
+                               const char *why, int64_t *number)
+{
+    int type = sqlite3_value_type(value);
+
+    if (type == SQLITE_NULL) {
+        return true;
+    }
+    *number = sqlite3_value_int64(value);
+    return (type == SQLITE_INTEGER && *number >= min && *number <= max) ||
+           refuse_value(table, "output", value_text(value), why) == SQLITE_OK;
+}
+
 static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
 {
     enum { OUT_TOPIC = ROW, OUT_PARTITION, OUT_KEY, OUT_VALUE, OUT_HEADERS, OUT_TIMESTAMP };
     struct user_sql *sql = user_table_sql(table);
     struct user_sql_run *run = sql->run;
-    const char *topic = sqlite3_value_type(argv[OUT_TOPIC]) != SQLITE_NULL
-                            ? value_text(argv[OUT_TOPIC])
-                            : run->default_topic;
     int64_t partition = OUTBOX_BY_KEY;
-    struct outbox_record record = {.timestamp_ms = run->time_ms};
+    int64_t timestamp_ms = run->time_ms;
+    uint32_t topic = 0;
+    struct outbox_record record;
     char *made = NULL;
     struct err err;
-    bool is_last;
 
     (void)argc;
-    if (topic == NULL) {
-        return refuse(table, "output: the job has several output topics (output.topic has "
-                             "{topic}), so each row must name its topic");
-    }
-    is_last = outbox_topic_is_last(run->outbox, topic);
-    if (!is_last && !output_check_topic(table, "output", topic)) {
+    if (!output_read_number(table, argv[OUT_PARTITION], 0, INT32_MAX, "is no partition",
+                            &partition) ||
+        !output_read_number(table, argv[OUT_TIMESTAMP], NO_TIMESTAMP, INT64_MAX,
+                            "is no timestamp (ms since 1970, or -1 for none)", &timestamp_ms) ||
+        !output_find_topic(table, argv[OUT_TOPIC], &topic)) {
         return SQLITE_ERROR;
     }
-    if (sqlite3_value_type(argv[OUT_PARTITION]) != SQLITE_NULL) {
-        partition = sqlite3_value_int64(argv[OUT_PARTITION]);
-        if (sqlite3_value_type(argv[OUT_PARTITION]) != SQLITE_INTEGER || partition < 0 ||
-            partition > INT32_MAX) {
-            return refuse_value(table, "output", value_text(argv[OUT_PARTITION]),
-                                "is no partition");
-        }
-    }
-    if (sqlite3_value_type(argv[OUT_TIMESTAMP]) != SQLITE_NULL) {
-        record.timestamp_ms = sqlite3_value_int64(argv[OUT_TIMESTAMP]);
-        if (sqlite3_value_type(argv[OUT_TIMESTAMP]) != SQLITE_INTEGER ||
-            record.timestamp_ms < NO_TIMESTAMP) {
-            return refuse_value(table, "output", value_text(argv[OUT_TIMESTAMP]),
-                                "is no timestamp (ms since 1970, or -1 for none)");
-        }
-    }
-    record.topic = is_last ? (uint32_t)run->outbox->last_topic : outbox_topic(run->outbox, topic);
-    record.partition = (int32_t)partition;
-    record.key = user_sql_bytes(argv[OUT_KEY]);
-    record.value = user_sql_bytes(argv[OUT_VALUE]);
-    record.headers = user_sql_bytes(argv[OUT_HEADERS]);
+    record = (struct outbox_record){
+        .key = user_sql_bytes(argv[OUT_KEY]),
+        .value = user_sql_bytes(argv[OUT_VALUE]),
+        .headers = user_sql_bytes(argv[OUT_HEADERS]),
+        .timestamp_ms = timestamp_ms,
+        .topic = topic,
+        .partition = (int32_t)partition,
+    };
     find_same(sql, &record);
-    if ((record.same & OUTBOX_HEADERS) == 0 && !user_sql_headers_read(&record.headers, &made)) {
+    if (record.headers.size > 0 && (record.same & OUTBOX_HEADERS) == 0 &&
+        !user_sql_headers_read(&record.headers, &made)) {
         return refuse(table, "output: headers are those that batch has, or "
                              "set_header(headers, 'name', 'value')");
     }
-    if (run->write_row != NULL && !output_write_row(sql, topic, &record, &made, &err)) {
+    if (run->write_row != NULL &&
+        !output_write_row(sql, run->outbox->topics[topic], &record, &made, &err)) {
         free(made);
         return refuse(table, "output: %s", err.text);
     }
     outbox_add(run->outbox, &record);
-    free(made);
+    mem_free_rare(made);
     if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
         return SQLITE_NOMEM; /* as if SQLite had no room for the row */
     }

@@ -65,7 +65,7 @@ void outbox_add(struct outbox *outbox, const struct outbox_record *record);
 
 /* For a loop over all records that is at `index`: the processor loads the key of a later one. A
  * batch is larger than its cache. */
-static inline void outbox_prefetch(const struct outbox *outbox, size_t index)
+static PREFETCHES void outbox_prefetch(const struct outbox *outbox, size_t index)
 {
     if (index + RECORDS_AHEAD < outbox->count) {
         __builtin_prefetch(outbox->items[index + RECORDS_AHEAD].key.at);

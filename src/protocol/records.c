@@ -6,11 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    ROOM_FIRST = 4096, /* room that isn't used takes memory, too: that of the batch before */
-    CACHE_LINE = 64,
-    PREFETCH_BYTES = 512, /* of a value; behind them the processor goes on by itself */
-};
+enum { ROOM_FIRST = 4096 }; /* room that isn't used takes memory, too: that of the batch before */
 
 void records_deinit(struct records *records)
 {
@@ -46,17 +42,21 @@ void records_reserve(struct records *records, size_t count)
 
 void records_add(struct records *records, const struct input_record *record)
 {
-    struct input_record *added;
-
     if (records->count == records->room) {
         records_reserve(records, ROOM_FIRST + 2 * records->room);
     }
-    added = &records->items[records->count++];
-    *added = *record;
-    added->key = copy(records, &record->key);
-    added->value = copy(records, &record->value);
-    added->headers = copy(records, &record->headers);
-    added->has_zero_bytes = has_zero(&record->key) || has_zero(&record->value);
+    records->items[records->count++] = (struct input_record){
+        .key = copy(records, &record->key),
+        .value = copy(records, &record->value),
+        .headers = copy(records, &record->headers),
+        .offset = record->offset,
+        .timestamp_ms = record->timestamp_ms,
+        .range = record->range,
+        .leader_epoch = record->leader_epoch,
+        .place = RECORD_IN_BATCH,
+        .has_zero_bytes = has_zero(&record->key) || has_zero(&record->value),
+        .own = 0,
+    };
 }
 
 static bool is_end(const struct bytes *part, const struct bytes *whole)
@@ -124,9 +124,7 @@ void records_prefetch(const struct records *records, size_t index)
     }
     later = &records->items[index + RECORDS_AHEAD];
     __builtin_prefetch(later->key.at);
-    for (int64_t at = 0; at < later->value.size && at < PREFETCH_BYTES; at += CACHE_LINE) {
-        __builtin_prefetch(later->value.at + at);
-    }
+    bytes_prefetch(later->value);
 }
 
 int64_t records_find(const struct records *records, size_t range, int64_t offset)

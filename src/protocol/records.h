@@ -11,6 +11,19 @@ struct bytes {
     int64_t size; /* −1 = null; an empty value isn't null */
 };
 
+/* gcc takes a function that only prefetches for one without effect, and drops its calls. */
+#define PREFETCHES __attribute__((always_inline)) inline
+
+/* The processor loads their beginning, for later. Behind that it goes on by itself. */
+static PREFETCHES void bytes_prefetch(struct bytes bytes)
+{
+    enum { CACHE_LINE = 64, BYTES_MAX = 512 };
+
+    for (int64_t at = 0; at < bytes.size && at < BYTES_MAX; at += CACHE_LINE) {
+        __builtin_prefetch(bytes.at + at);
+    }
+}
+
 enum record_place {
     RECORD_IN_BATCH,
     RECORD_LEAVING, /* set aside by the statement that runs: that one still sees it */

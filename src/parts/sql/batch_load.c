@@ -3,6 +3,7 @@
 #include "parts/sql/batch_load.h"
 
 #include "base/mem.h"
+#include "core/source_partition.h"
 #include "kafka/record_headers.h"
 
 enum { IDLE_STEP_MS = 100 };
@@ -22,7 +23,7 @@ static struct bytes bytes_of(const void *at, size_t size)
     return (struct bytes){.at = at, .size = at == NULL ? -1 : (int64_t)size};
 }
 
-void batch_load_add(struct records *records, size_t range, const rd_kafka_message_t *message)
+static void add_message(struct records *records, size_t range, const rd_kafka_message_t *message)
 {
     size_t headers_size = 0;
     void *headers = record_headers_pack(message, &headers_size);
@@ -41,6 +42,28 @@ void batch_load_add(struct records *records, size_t range, const rd_kafka_messag
     mem_free_rare(headers);
 }
 
+bool batch_load_add(struct records *records, size_t range, rd_kafka_message_t **messages,
+                    size_t count, struct translator *translator, const struct patience *patience,
+                    struct err *err)
+{
+    bool ok = true;
+
+    for (size_t i = 0; i < count; i++) {
+        if (i + RECORDS_AHEAD < count) { /* another thread has fetched its bytes */
+            const rd_kafka_message_t *later = messages[i + RECORDS_AHEAD];
+
+            bytes_prefetch(bytes_of(later->key, 1));
+            bytes_prefetch(bytes_of(later->payload, later->len));
+        }
+        if (ok) {
+            add_message(records, range, messages[i]);
+            ok = translator_read(translator, records, records->count - 1, patience, err);
+        }
+        rd_kafka_message_destroy(messages[i]);
+    }
+    return ok;
+}
+
 static void note_size(struct load *load)
 {
     load->is_full = load->bytes_max > 0 && records_size(load->records) >= load->bytes_max;
@@ -49,16 +72,14 @@ static void note_size(struct load *load)
 static bool take(struct load *load, size_t range, bool *moved, struct err *err)
 {
     size_t count = 0;
-    bool ok = reader_take(load->reader, range, load->messages, SOURCE_TAKE_MAX, &count, moved, err);
+    bool ok;
 
-    for (size_t i = 0; i < count; i++) {
-        if (ok) {
-            batch_load_add(load->records, range, load->messages[i]);
-            ok = translator_read(load->translator, load->records, load->records->count - 1,
-                                 load->patience, err);
-        }
-        rd_kafka_message_destroy(load->messages[i]);
+    if (!reader_take(load->reader, range, load->messages, SOURCE_TAKE_MAX, &count, moved, err)) {
+        source_partition_drop(load->messages, count);
+        return false;
     }
+    ok = batch_load_add(load->records, range, load->messages, count, load->translator,
+                        load->patience, err);
     note_size(load);
     return ok;
 }

@@ -18,7 +18,10 @@ MUST_CHECK bool batch_load(struct reader *reader, const int64_t *from, size_t by
                            struct records *records, int64_t *until_out, int32_t *epochs,
                            struct err *err);
 
-/* Adds a copy of the message to those of that range. */
-void batch_load_add(struct records *records, size_t range, const rd_kafka_message_t *message);
+/* Adds copies of the messages to the records of that range, and destroys the messages, also when
+ * it fails. `translator`, `patience` and the errors are those of translator_read. */
+MUST_CHECK bool batch_load_add(struct records *records, size_t range, rd_kafka_message_t **messages,
+                               size_t count, struct translator *translator,
+                               const struct patience *patience, struct err *err);
 
 #endif

@@ -50,12 +50,8 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
     if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &met_again)) {
         return false;
     }
-    for (size_t i = 0; i < taken.count; i++) {
-        batch_load_add(&ahead->records, range, messages[i]);
-        ahead->lacks_schema |= !translator_read(ahead->translator, &ahead->records,
-                                                ahead->records.count - 1, NULL, &met_again);
-        rd_kafka_message_destroy(messages[i]);
-    }
+    ahead->lacks_schema = !batch_load_add(&ahead->records, range, messages, taken.count,
+                                          ahead->translator, NULL, &met_again);
     *count_out = taken.count;
     ahead->done += reading->done ? 1 : 0;
     if (taken.empty_from >= 0) {
