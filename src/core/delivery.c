@@ -73,11 +73,16 @@ bool delivery_begin(struct delivery *delivery, struct err *err)
     return is_staged || reader_begin(delivery->reader, delivery->copying.positions, NULL, err);
 }
 
+static void drop_headers(rd_kafka_headers_t *headers)
+{
+    if (headers != NULL) {
+        rd_kafka_headers_destroy(headers);
+    }
+}
+
 void delivery_end(struct delivery *delivery)
 {
-    if (delivery->is_made && delivery->record.headers != NULL) {
-        rd_kafka_headers_destroy(delivery->record.headers);
-    }
+    drop_headers(delivery->is_made ? delivery->record.headers : NULL);
     delivery->is_made = false;
     copying_end(&delivery->copying);
     delivery->sent = 0;
@@ -115,13 +120,6 @@ static bool is_suspect(const struct delivery *delivery, const struct output_reco
         }
     }
     return false;
-}
-
-static void drop_headers(rd_kafka_headers_t *headers)
-{
-    if (headers != NULL) {
-        rd_kafka_headers_destroy(headers);
-    }
 }
 
 /* Hands a record over that travels alone, and waits until it is acknowledged. If a suspect is
@@ -210,6 +208,7 @@ static bool wait_for_room(struct delivery *delivery, struct err *err)
     if (!release_records(delivery, true, err)) {
         return false;
     }
+    producer_poll(delivery->producer, 0); /* brokers get all there is before other work is done */
     producer_await_room(delivery->producer, delivery->supply->meanwhile(delivery));
     return true;
 }
@@ -265,7 +264,14 @@ static bool take_turn(struct delivery *delivery, struct progress_of_turn *turn, 
         return false;
     }
     producer_poll(delivery->producer, 0);
-    return producer_check(delivery->producer, err) && delivery->supply->turn(delivery, err);
+    if (!producer_check(delivery->producer, err)) {
+        return false;
+    }
+    if (turn->all && delivery->supply->meanwhile(delivery) == 0 && !delivery_slice_full(delivery)) {
+        turn->all = false; /* neither disk nor brokers are waited for while there is other work */
+        turn->moved = true;
+    }
+    return delivery->supply->turn(delivery, err);
 }
 
 static bool save_progress(struct delivery *delivery, struct err *err)

@@ -17,8 +17,7 @@
 
 /* What a delivery tells the job. */
 struct delivery_events {
-    void (*all_sent)(void *arg);  /* only acknowledgements are missing: prepare the next plan */
-    void (*some_sent)(void *arg); /* after each turn of an outbox: a little other work */
+    void (*all_sent)(void *arg); /* only acknowledgements are missing: prepare the next plan */
     /* Brokers have something to do: does other work of the job for a moment. Returns how many ms
      * later it wants to go on with that, at the latest; 0 = at once */
     int (*meanwhile)(void *arg);
@@ -62,7 +61,8 @@ struct supply {
     void (*origin)(const struct delivery *delivery, const void *cookie,
                    struct record_origin *origin_out);
     void (*release)(struct delivery *delivery, void *cookie);
-    bool keeps_input; /* each cookie holds an input message until it is released */
+    record_maker *make; /* gets the delivery; may be NULL */
+    bool keeps_input;   /* each cookie holds an input message until it is released */
 };
 
 /* A plain copy: the messages taken from one range of the batch, and not yet handed to the
@@ -101,10 +101,10 @@ struct delivery {
     struct output_record record; /* the next one, */
     bool is_made;                /* … once it is made */
     char text[PROVENANCE_TEXT_SIZE];
+    struct provenance_prefix outbox_prefix; /* a SQL pipeline's: how our headers begin */
     struct copying copying;
-    size_t outbox_at;                       /* a SQL pipeline's: the next record's position, */
-    struct provenance_prefix outbox_prefix; /* … and how their headers begin */
-    uint64_t sent;                          /* records of it, by this producer's delivery */
+    size_t outbox_at; /* a SQL pipeline's: the next record's position */
+    uint64_t sent;    /* records of it, by this producer's delivery */
     void *lone; /* cookie of the record that travels alone; NULL = it is back, or there is none */
     /* The group has news: the batch ends with the slice under way. Its rest is for whoever has the
      * partitions next. */

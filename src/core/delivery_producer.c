@@ -76,6 +76,7 @@ bool delivery_producer_connect(struct delivery *delivery, struct err *err)
     struct producer_owner owner = {
         .origin = find_origin,
         .release = release,
+        .make = delivery->supply->make,
         .arg = delivery,
         .keeps_input = delivery->supply->keeps_input,
     };

@@ -54,11 +54,6 @@ static void plan_ahead(void *arg)
     }
 }
 
-static void read_ahead(void *arg)
-{
-    sql_read_ahead(arg);
-}
-
 static int work_ahead(void *arg)
 {
     return sql_work_ahead(arg);
@@ -86,7 +81,6 @@ static void link_steps(struct job *job)
         .reader = &job->reader,
         .mark = &job->mark,
         .events = {.all_sent = plan_ahead,
-                   .some_sent = read_ahead,
                    .meanwhile = work_ahead,
                    .gap_seen = read_gaps,
                    .arg = job},

@@ -9,6 +9,7 @@
 #include "core/sent_record.h"
 #include "kafka/client.h"
 #include "kafka/client_conf.h"
+#include "parts/bundles/bundles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -90,12 +91,14 @@ void producer_learn_partitions(struct producer *producer)
 
 void producer_purge_unsent(struct producer *producer)
 {
+    bundles_give_up(producer->bundles);
     rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE);
     producer_poll(producer, 0);
 }
 
 void producer_purge(struct producer *producer)
 {
+    bundles_give_up(producer->bundles);
     rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     for (unsigned round = 0; producer->in_flight > 0 && round < PURGE_ROUNDS_MAX; round++) {
         rd_kafka_poll(producer->handle, PURGE_POLL_MS);
@@ -130,6 +133,7 @@ void producer_free(struct producer *producer)
         free(producer->topics[i]->heard_ms);
         free(producer->topics[i]);
     }
+    bundles_free(producer->bundles);
     free(producer->topics);
     free(producer->topic_of);
     free(producer->suspects);
@@ -148,6 +152,9 @@ void producer_begin_batch(struct producer *producer, struct delivered *delivered
     free(producer->topic_of);
     producer->topic_of = NULL;
     producer->topic_of_count = 0;
+    if (owner->make != NULL || producer->bundles != NULL) {
+        bundles_begin(producer);
+    }
 }
 
 /* The handle asks for the topic's leaders at once. Records that name their topic instead would
@@ -250,8 +257,8 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
                                   struct err *err)
 {
     const struct output *to = &producer->outputs->items[record->output];
-    const struct producer_topic *topic;
-    rd_kafka_error_t *error;
+    struct producer_topic *topic;
+    rd_kafka_error_t *error = NULL;
     enum producer_answer answer;
     uint64_t cost;
 
@@ -276,7 +283,11 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     /* Look at each result: a refused record doesn't make its transaction fail. That would be
      * committed without the record. */
     record->is_odd_lap = producer->is_odd_lap;
-    error = sent_record_give(producer->handle, topic->handle, to->partition, record);
+    if (producer->bundles != NULL) {
+        bundles_add(producer->bundles, topic, record, cost);
+    } else {
+        error = sent_record_give(producer->handle, topic->handle, to->partition, record);
+    }
     if (error == NULL) {
         note_first(producer, &topic->heard_ms[to->partition]);
         record->headers = NULL;
@@ -319,6 +330,9 @@ void producer_poll(struct producer *producer, int timeout_ms)
 {
     uint64_t ticks;
 
+    if (producer->bundles != NULL) {
+        bundles_hand_over(producer->bundles);
+    }
     /* Only a queue that was empty wakes the descriptor: clear that first, then empty the queue. */
     if (read(producer->fd, &ticks, sizeof(ticks)) < 0) {
         ticks = 0;
@@ -331,6 +345,9 @@ void producer_poll(struct producer *producer, int timeout_ms)
 void producer_flush(struct producer *producer, int timeout_ms)
 {
     assert(!producer->holding);
+    if (producer->bundles != NULL) {
+        bundles_hand_over(producer->bundles);
+    }
     rd_kafka_flush(producer->handle, timeout_ms);
     producer_poll(producer, 0);
 }

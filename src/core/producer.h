@@ -28,6 +28,7 @@ struct producer;
 struct producer_owner {
     void (*origin)(void *arg, const void *cookie, struct record_origin *origin_out);
     void (*release)(void *arg, void *cookie);
+    record_maker *make; /* NULL: records always come whole */
     void *arg;
     bool keeps_input; /* each cookie holds an input message until it is released */
 };

@@ -13,13 +13,14 @@
  *     any, after an unknown     unknown: there may be a hole before it
  *
  * What arrived of the unknown ones is found by reading the outputs back (R4). A broken producer
- * takes no further record. */
+ * takes no further record. A bundle's report (parts/bundles) is that of each of its records. */
 #include "core/producer_internal.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "core/sent_record.h"
 #include "kafka/client.h"
+#include "parts/bundles/bundles.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -113,69 +114,84 @@ static bool has_not_arrived(const rd_kafka_message_t *message)
 
 /* Without the broker's own words (rd_kafka_message_produce_errstr): librdkafka 2.8 frees them
  * before its report comes. */
-static void note_failure(struct producer *producer, const rd_kafka_message_t *message,
+static void note_failure(struct producer *producer, const struct producer_report *report,
                          size_t output, const struct record_origin *origin)
 {
-    if (client_errors_kind(message->err) == ERR_CONTENT) {
+    if (client_errors_kind(report->code) == ERR_CONTENT) {
         suspect_add(producer, origin, output);
     }
-    if (!has_not_arrived(message)) {
+    if (!report->has_not_arrived) {
         producer->unknown++;
     }
-    producer_break(producer, message->err, rd_kafka_topic_name(message->rkt), message->partition,
-                   words_of(message->err));
+    producer_break(producer, report->code, report->topic->name, report->partition,
+                   words_of(report->code));
 }
 
 /* R8: the outputs know it now, and the job stores it and stops. */
-static void note_loss(struct producer *producer, const rd_kafka_message_t *message)
+static void note_loss(struct producer *producer, const struct producer_report *report)
 {
     producer->unknown++;
     producer->broken = true;
     err_set(&producer->trouble, ERR_DECISION, 0,
             "output '%s'[%d] has lost records: the next one came to stand at offset %" PRId64,
-            rd_kafka_topic_name(message->rkt), (int)message->partition, message->offset);
+            report->topic->name, (int)report->partition, report->offset);
 }
 
-/* The usual one is the fourth: delivered. All others leave the producer broken. */
-static void note_outcome(struct producer *producer, struct producer_topic *topic,
-                         const rd_kafka_message_t *message, const struct record_origin *origin)
+/* The usual outcome is the fourth: delivered. All others leave the producer broken. */
+void producer_note_report(struct producer *producer, const struct producer_report *report,
+                          void *cookie)
 {
-    size_t output = topic->outputs[message->partition];
+    struct producer_topic *topic = report->topic;
+    size_t output = topic->outputs[report->partition];
+    struct record_origin origin;
 
-    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        note_failure(producer, message, output, origin);
-    } else if (message->offset < 0) {
+    producer->owner.origin(producer->owner.arg, cookie, &origin);
+    if (report->code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        note_failure(producer, report, output, &origin);
+    } else if (report->offset < 0) {
         producer->unknown++;
-        producer_break(producer, RD_KAFKA_RESP_ERR_NO_ERROR, topic->name, message->partition,
+        producer_break(producer, RD_KAFKA_RESP_ERR_NO_ERROR, topic->name, report->partition,
                        "acknowledged without an offset (a duplicate, or implied): read back");
     } else if (producer->unknown > 0) { /* there may be a hole before it */
         producer->unknown++;
-    } else if (outputs_delivered(&producer->outputs->items[output], message->offset)) {
-        topic->heard_ms[message->partition] =
+    } else if (outputs_delivered(&producer->outputs->items[output], report->offset)) {
+        topic->heard_ms[report->partition] =
             producer->first_alone ? CLOCK_SYSTEM.boot_ms(NULL) : NEVER_HEARD;
-        delivered_add(producer->delivered, origin->range, output, origin->offset, origin->index);
+        delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
     } else {
-        note_loss(producer, message);
+        note_loss(producer, report);
     }
+    producer->owner.release(producer->owner.arg, cookie);
+}
+
+void producer_count_back(struct producer *producer, uint64_t count, uint64_t cost, bool is_odd_lap)
+{
+    assert(producer->in_flight >= count);
+    producer->in_flight -= count;
+    producer->in_lap_before -= is_odd_lap != producer->is_odd_lap ? count : 0;
+    send_window_remove(&producer->window, cost);
 }
 
 void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
 {
     struct producer *producer = opaque;
-    struct producer_topic *topic = rd_kafka_topic_opaque(message->rkt);
-    void *cookie = sent_record_cookie(message);
-    struct record_origin origin;
+    struct producer_report report = {
+        .topic = rd_kafka_topic_opaque(message->rkt),
+        .partition = message->partition,
+        .code = message->err,
+        .offset = message->offset,
+        .has_not_arrived = message->err != RD_KAFKA_RESP_ERR_NO_ERROR && has_not_arrived(message),
+    };
 
     (void)handle;
-    assert(producer->in_flight > 0);
-    assert(message->partition >= 0 && message->partition < topic->partitions);
-    producer->in_flight--;
-    producer->in_lap_before -= sent_record_is_odd_lap(message) != producer->is_odd_lap ? 1 : 0;
-    send_window_remove(&producer->window,
-                       sent_record_cost_back(message, producer->owner.keeps_input));
-    producer->owner.origin(producer->owner.arg, cookie, &origin);
-    note_outcome(producer, topic, message, &origin);
-    producer->owner.release(producer->owner.arg, cookie);
+    assert(message->partition >= 0 && message->partition < report.topic->partitions);
+    if (producer->bundles != NULL) {
+        bundles_report(message->_private, &report);
+        return;
+    }
+    producer_count_back(producer, 1, sent_record_cost_back(message, producer->owner.keeps_input),
+                        sent_record_is_odd_lap(message));
+    producer_note_report(producer, &report, sent_record_cookie(message));
 }
 
 void producer_look_for_fatal(struct producer *producer)

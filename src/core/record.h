@@ -28,7 +28,8 @@ struct output_record {
     /* why the record goes to an error topic: value of the header `oncesink.error`; NULL = it
      * doesn't */
     const char *reason;
-    void *cookie; /* names the record in acknowledgements; an address that 4 divides */
+    size_t later_size; /* of all these bytes, if they are made later (producer_owner.make) */
+    void *cookie;      /* names the record in acknowledgements; an address that 4 divides */
     /* Another job made the input record of one that we have sent: the two copy in a circle. The
      * other job's hash; "" = no */
     char circle[9];
@@ -39,5 +40,10 @@ struct output_record {
     bool foreign_headers;  /* there are others than `oncesink`, which `headers` never has */
     bool is_odd_lap;
 };
+
+/* Makes the record of the first of `count` cookies; the others are made next. Any thread, and the
+ * same record each time. `text`: PROVENANCE_TEXT_SIZE bytes for its provenance. */
+typedef void record_maker(const void *arg, void *const *cookies, size_t count,
+                          struct output_record *record_out, char *text);
 
 #endif

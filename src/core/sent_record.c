@@ -75,7 +75,7 @@ void sent_record_complete(struct output_record *record)
 
 uint64_t sent_record_cost(const struct output_record *record, bool keeps_input)
 {
-    return cost_of(record->key_size, record->value_size,
+    return cost_of(record->key_size, record->value_size + record->later_size,
                    record->foreign_headers ? record->headers : NULL, keeps_input);
 }
 

@@ -3,6 +3,7 @@
 #include "parts/sql/sql.h"
 
 #include "kafka/record_headers.h"
+#include "parts/bundles/bundles.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,32 +19,74 @@ static void begin(struct delivery *delivery)
     memcpy(provenance.incarnation, runtime->incarnation, INCARNATION_SIZE);
     provenance_prefix(&provenance, &delivery->outbox_prefix);
     delivery->outbox_at = 0;
+    delivery->record = (struct output_record){0};
 }
 
-static void make_from_outbox(struct delivery *delivery, struct outbox_record *from)
+static size_t bytes_of(const struct outbox_record *record)
 {
-    const struct definition *definition = &delivery->active->plan.definition;
-    struct output_record *record = &delivery->record;
+    const struct bytes parts[] = {record->key, record->value, record->headers};
+    size_t bytes = 0;
 
-    *record = (struct output_record){
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        bytes += parts[i].size < 0 ? 0 : (size_t)parts[i].size;
+    }
+    return bytes;
+}
+
+/* An outbox is larger than the processor's cache. It loads a later record, and the bytes of one
+ * that it has loaded by now. */
+static PREFETCHES void prefetch_later(void *const *cookies, size_t count)
+{
+    if (count > 2 * RECORDS_AHEAD) {
+        const struct outbox_record *later = cookies[2 * RECORDS_AHEAD];
+
+        __builtin_prefetch(later);
+        __builtin_prefetch(&later->reason);
+    }
+    if (count > RECORDS_AHEAD) {
+        const struct outbox_record *soon = cookies[RECORDS_AHEAD];
+
+        __builtin_prefetch(soon->key.at);
+        bytes_prefetch(soon->value);
+    }
+}
+
+/* Any thread: outbox, definition and prefix don't change while records are on their way. */
+static void make_from_outbox(const void *arg, void *const *cookies, size_t count,
+                             struct output_record *record_out, char *text)
+{
+    const struct delivery *delivery = arg;
+    const struct active_batch *active = delivery->active;
+    const struct outbox_record *from = cookies[0];
+    int64_t position = from - active->outbox.items;
+    bool has_provenance =
+        active->plan.definition.provenance == PROVENANCE_HEADERS || from->reason != NULL;
+
+    prefetch_later(cookies, count);
+    /* With every field named, the compiler doesn't clear the record first. */
+    *record_out = (struct output_record){
         .output = from->output,
         .key = from->key.at,
         .key_size = from->key.size < 0 ? 0 : (size_t)from->key.size,
         .value = from->value.at,
         .value_size = from->value.size < 0 ? 0 : (size_t)from->value.size,
         .timestamp_ms = from->timestamp_ms,
+        .headers = from->headers.size <= 0
+                       ? NULL
+                       : record_headers_unpack(from->headers.at, (size_t)from->headers.size, 2),
+        .provenance = has_provenance ? text : NULL,
+        .provenance_size = has_provenance
+                               ? provenance_write_position(&delivery->outbox_prefix, position, text)
+                               : 0,
         .reason = from->reason,
-        .cookie = from,
+        .later_size = 0,
+        .cookie = cookies[0],
+        .circle = "",
+        .is_doubtful = false,
+        .headers_complete = false,
+        .foreign_headers = false,
+        .is_odd_lap = false,
     };
-    if (from->headers.size > 0) {
-        record->headers = record_headers_unpack(from->headers.at, (size_t)from->headers.size, 2);
-    }
-    if (definition->provenance == PROVENANCE_HEADERS || from->reason != NULL) {
-        record->provenance = delivery->text;
-        record->provenance_size = provenance_write_position(
-            &delivery->outbox_prefix, (int64_t)delivery->outbox_at, delivery->text);
-    }
-    delivery->is_made = true;
 }
 
 static enum supplied next_record(struct delivery *delivery, struct output_record **record_out,
@@ -61,9 +104,14 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         delivery->outbox_at++;
         return SUPPLIED_AGAIN;
     }
-    if (!delivery->is_made) {
-        outbox_prefetch(&active->outbox, delivery->outbox_at);
-        make_from_outbox(delivery, next);
+    if (bundles_are_used(delivery->producer)) {
+        delivery->record.output = next->output;
+        delivery->record.later_size =
+            bytes_of(next) + (next->reason == NULL ? 0 : strlen(next->reason));
+        delivery->record.cookie = next;
+    } else if (!delivery->is_made) {
+        make_from_outbox(delivery, (void *[]){next}, 1, &delivery->record, delivery->text);
+        delivery->is_made = true;
     }
     *record_out = &delivery->record;
     return SUPPLIED_RECORD;
@@ -74,17 +122,6 @@ static void record_sent(struct delivery *delivery, bool is_there)
     (void)is_there;
     delivery->outbox_at++;
     delivery->is_made = false;
-}
-
-static size_t bytes_of(const struct outbox_record *record)
-{
-    const struct bytes parts[] = {record->key, record->value, record->headers};
-    size_t bytes = 0;
-
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        bytes += parts[i].size < 0 ? 0 : (size_t)parts[i].size;
-    }
-    return bytes;
 }
 
 static bool refuse_record(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_broker,
@@ -115,14 +152,10 @@ static int work_meanwhile(struct delivery *delivery)
     return delivery->events.meanwhile(delivery->events.arg);
 }
 
-/* The next batch's SQL takes long, so the producer gets all records before it. */
-static bool take_turn(struct delivery *delivery, struct err *err)
+static bool do_nothing(struct delivery *delivery, struct err *err)
 {
+    (void)delivery;
     (void)err;
-    delivery->events.some_sent(delivery->events.arg);
-    if (delivery->outbox_at == delivery->active->outbox.count) {
-        (void)work_meanwhile(delivery);
-    }
     return true;
 }
 
@@ -146,8 +179,9 @@ const struct supply OUTBOX_SUPPLY = {
     .next = next_record,
     .sent = record_sent,
     .refused = refuse_record,
-    .turn = take_turn,
+    .turn = do_nothing,
     .meanwhile = work_meanwhile,
     .origin = find_origin,
     .release = release_nothing,
+    .make = make_from_outbox,
 };

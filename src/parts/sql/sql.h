@@ -40,11 +40,8 @@ MUST_CHECK bool sql_plan_retry(struct job *job, struct err *err);
  * input that its outbox needs (S3). */
 void sql_plan_next(struct job *job);
 
-/* Reads some of its records that are there. */
-void sql_read_ahead(struct job *job);
-
-/* Does some work for it, which may be its SQL. Returns how many ms later there may be more;
- * 0 = there is. */
+/* Does some work for it: reads some records, or runs its SQL. Returns how many ms later there may
+ * be more; 0 = there is. */
 int sql_work_ahead(struct job *job);
 
 /* If its SQL has run, that is undone: it runs again when the batch has its turn. */

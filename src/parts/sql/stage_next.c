@@ -25,7 +25,6 @@ enum {
     OPEN_MS_MAX = 1000,
     READ_MS = 2, /* so soon there may be more records; later if there are none then */
     REST_MS = 20,
-    READ_STEPS = 3, /* take more than a turn sends: the input is there when all is sent */
 };
 
 static bool is_ahead(const struct job *job)
@@ -151,15 +150,6 @@ static int wait_longer(struct staging *staging)
 
     staging->read_ms = 2 * wait_ms < REST_MS ? 2 * wait_ms : REST_MS;
     return wait_ms;
-}
-
-void sql_read_ahead(struct job *job)
-{
-    bool may = is_ahead(job) && !stop_requested(&job->runtime.loop.stop);
-
-    for (int i = 0; may && i < READ_STEPS; i++) {
-        may = read_ahead_step(&job->ahead);
-    }
 }
 
 int sql_work_ahead(struct job *job)
