@@ -93,12 +93,13 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
                                  struct err *err)
 {
     const struct active_batch *active = delivery->active;
-    struct outbox_record *next = &active->outbox.items[delivery->outbox_at];
+    struct outbox_record *next;
 
     (void)err;
     if (delivery->outbox_at == active->outbox.count) {
         return SUPPLIED_ALL;
     }
+    next = &active->outbox.items[delivery->outbox_at];
     if (next->is_lost || (active->recovered && delivered_has(&active->delivered, 0, next->output,
                                                              (int64_t)delivery->outbox_at, 0))) {
         delivery->outbox_at++;
