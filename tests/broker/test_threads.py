@@ -59,6 +59,8 @@ def test_a_service_waits_until_it_may_have_enough_threads(new_job, tmp_path, mod
         refused = 0
         while service.one("SELECT total_records FROM oncesink_ledger")[0] < 300:      # until it is settled
             if mends(limit) in get(service, "/readyz")[1]:
+                if refused == 0:
+                    time.sleep(2)       # what is over sooner is no event
                 refused += 1
                 limit.change(limit.limit + 6)
             assert limit.limit < TASKS_MAX and service.running(), service.log_tail()
