@@ -239,14 +239,16 @@ static void records_of_all_kinds_arrive_in_their_order(void **state)
     send_all(*state, 500);   /* each record is */
 }
 
+/* No connection ends here: it could take the answer to another partition's request with it, which
+ * the mock cluster would then write twice. broker/test_bundles.py loses answers. */
 static void a_request_that_is_sent_again_has_the_same_records(void **state)
 {
     struct mock *mock = *state;
 
-    rd_kafka_mock_push_request_errors(mock->cluster, PRODUCE, 5, RD_KAFKA_RESP_ERR_NO_ERROR,
-                                      RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS,
-                                      RD_KAFKA_RESP_ERR__TRANSPORT, RD_KAFKA_RESP_ERR_NO_ERROR,
-                                      RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION);
+    rd_kafka_mock_push_request_errors(
+        mock->cluster, PRODUCE, 5, RD_KAFKA_RESP_ERR_NO_ERROR,
+        RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR,
+        RD_KAFKA_RESP_ERR_NO_ERROR, RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION);
     send_all(mock, 20000);
 }
 
