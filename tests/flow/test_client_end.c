@@ -1,11 +1,11 @@
 /* A consumer ends, and one of its threads chooses a broker whose own thread is just ending
  * (broker-ends-unused.patch). Sleeps put the threads into this order:
  *
- *     step 0   the coordinator's connection ends; its thread wants to ask about the topic
- *     step 1   the client lets go of the topic and the broker
- *     step 2   the coordinator's thread takes the client's lock, and sees that the broker is up
- *     step 3   the broker's thread ends its connection, and sees that nobody uses the broker
- *     step 4   the coordinator's thread takes the broker
+ *     0. The coordinator's connection ends. Its thread wants to ask about the topic.
+ *     1. The client lets go of the topic and the broker.
+ *     2. The coordinator's thread takes the client's lock, and sees that the broker is up.
+ *     3. The broker's thread ends its connection, and sees that nobody uses the broker.
+ *     4. The coordinator's thread takes the broker.
  *
  * A slow machine may miss that order, which fails no test. The program is linked with --wrap for
  * two functions. That reaches our librdkafka, which is static, and no system's. */
