@@ -15,6 +15,8 @@
 
 enum { FILE_BYTES = 400000, STEPS = 5000, ROWS = 10000, SORTED_PAGES = ROWS * 200 / 4096 };
 
+enum { MIB = 1 << 20 };
+
 /* Two megabytes to sort: the numbers below ROWS, shuffled. */
 static const char SORT[] =
     "WITH RECURSIVE n(i) AS (VALUES (0) UNION ALL SELECT i + 1 FROM n WHERE i < 9999) "
@@ -34,6 +36,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
+    sqlite3_hard_heap_limit64(0);
     ledger_close(ledger);
     place_remove(&place);
     fault_vfs_remove();
@@ -67,9 +70,14 @@ static void a_file_holds_what_was_written(void **state)
         int kind = draw(&seed, 40);
         int size = 1 + draw(&seed, draw(&seed, 20) == 0 ? 100000 : 8192);
 
-        if (kind == 0 && end > 0) {
-            assert_int_equal(file->pMethods->xRead(file, found, end, 0), SQLITE_OK);
-            assert_memory_equal(found, model, (size_t)end);
+        if (step == STEPS / 2) {
+            sqlite3_hard_heap_limit64(MIB); /* the file may keep two pieces more */
+        }
+        if ((kind == 0 || kind == 4) && end > 0) {
+            int from = kind == 0 ? 0 : draw(&seed, end);
+
+            assert_int_equal(file->pMethods->xRead(file, found, end - from, from), SQLITE_OK);
+            assert_memory_equal(found, model + from, (size_t)(end - from));
         } else if (kind == 1) {
             assert_int_equal(file->pMethods->xFileSize(file, &told), SQLITE_OK);
             assert_int_equal(told, end);
@@ -130,10 +138,40 @@ static void a_sort_takes_few_writes_and_is_right_or_fails(void **state)
     assert_in_range(nth, SORTED_PAGES / 20, SORTED_PAGES / 10);
 }
 
+static int sort_on_full_disk(void)
+{
+    int code;
+
+    fault_vfs_arm(&(struct fault_plan){
+        .calls = FAULT_WRITE, .kind = FAULT_DISK_FULL, .nth = 1, .lasting = true});
+    code = sort();
+    fault_vfs_disarm();
+    return code;
+}
+
+static void all_sorts_together_keep_an_eighth_of_the_memory_limit(void **state)
+{
+    sqlite3_stmt *other = NULL;
+
+    (void)state;
+    sqlite3_hard_heap_limit64(24 * MIB); /* enough for one, and not for two */
+    assert_int_equal(sort_on_full_disk(), SQLITE_DONE);
+
+    assert_int_equal(sqlite3_prepare_v2(ledger->db, SORT, -1, &other, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_step(other), SQLITE_ROW);
+    assert_int_equal(sort(), SQLITE_DONE);
+    assert_int_equal(sort_on_full_disk(), SQLITE_FULL);
+
+    sqlite3_finalize(other);
+    assert_int_equal(sort_on_full_disk(), SQLITE_DONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_file_holds_what_was_written, setup, teardown),
+        cmocka_unit_test_setup_teardown(all_sorts_together_keep_an_eighth_of_the_memory_limit,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_sort_takes_few_writes_and_is_right_or_fails, setup,
                                         teardown),
     };
