@@ -129,14 +129,19 @@ static void put(struct writer *writer, const void *bytes, size_t size)
     writer->size += size;
 }
 
+static inline char *number_write(char *to, uint64_t number)
+{
+    for (; number >= GROUP_MORE; number >>= GROUP_BITS) {
+        *to++ = (char)(number | GROUP_MORE);
+    }
+    *to++ = (char)number;
+    return to;
+}
+
 static inline void put_number(struct writer *writer, uint64_t number)
 {
     make_room(writer, NUMBER_SIZE_MAX);
-    while (number >= GROUP_MORE) {
-        writer->bytes[writer->size++] = (char)(number | GROUP_MORE);
-        number >>= GROUP_BITS;
-    }
-    writer->bytes[writer->size++] = (char)number;
+    writer->size = (size_t)(number_write(writer->bytes + writer->size, number) - writer->bytes);
 }
 
 /* Small numbers of either sign become small ones. */
@@ -158,16 +163,20 @@ static void put_record(struct writer *writer, const struct outbox_record *record
 {
     const struct range *range = record->same == 0 ? NULL : &batch->ranges[record->range];
     unsigned same = range == NULL || whole[range->input] ? 0 : record->same;
+    char *to;
 
-    put_number(writer, same | (record->reason != NULL ? HAS_REASON : 0));
-    put_number(writer, record->topic);
-    put_number(writer, (uint64_t)record->partition);
-    put_number(writer, fold(record->timestamp_ms - *timestamp_ms));
+    make_room(writer, 6 * NUMBER_SIZE_MAX);
+    to = writer->bytes + writer->size;
+    to = number_write(to, same | (record->reason != NULL ? HAS_REASON : 0));
+    to = number_write(to, record->topic);
+    to = number_write(to, (uint64_t)record->partition);
+    to = number_write(to, fold(record->timestamp_ms - *timestamp_ms));
     *timestamp_ms = record->timestamp_ms;
     if (same != 0) {
-        put_number(writer, record->range);
-        put_number(writer, (uint64_t)(record->offset - range->from));
+        to = number_write(to, record->range);
+        to = number_write(to, (uint64_t)(record->offset - range->from));
     }
+    writer->size = (size_t)(to - writer->bytes);
     if ((same & OUTBOX_KEY) == 0) {
         put_bytes(writer, &record->key);
     }

@@ -318,6 +318,7 @@ void staging_free(struct staging *staging)
     free(staging->inputs);
     free(staging->input_records);
     free(staging->epochs);
+    free(staging->reached);
     free(staging);
 }
 

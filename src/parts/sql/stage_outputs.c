@@ -52,6 +52,9 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
     size_t *firsts = mem_array(outbox->topic_count, sizeof(*firsts));
     bool ok = true;
 
+    free(staging->reached);
+    staging->reached = mem_array(outputs->count, sizeof(*staging->reached));
+    staging->reached_count = outputs->count;
     for (size_t i = 0; i < outbox->topic_count; i++) {
         int found = definition_find_output(definition, outbox->topics[i]);
 
@@ -73,6 +76,7 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
             break;
         }
         record->output = firsts[record->topic] + (size_t)record->partition;
+        staging->reached[record->output] = true;
     }
     free(counts);
     free(firsts);
@@ -81,14 +85,10 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
 
 void staging_mark_reached(const struct staging *staging)
 {
-    const struct outbox *outbox = &staging->active->outbox;
     struct outputs *outputs = &staging->job->topics.outputs;
 
     for (size_t i = 0; i < outputs->count; i++) {
-        outputs->items[i].reached = false;
-    }
-    for (size_t i = 0; i < outbox->count; i++) {
-        outputs->items[outbox->items[i].output].reached = true;
+        outputs->items[i].reached = i < staging->reached_count && staging->reached[i];
     }
 }
 

@@ -17,6 +17,9 @@ struct staging {
     uint32_t turn;       /* of the next row without a key; another one in each batch */
     struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
 
+    bool *reached; /* beside the outputs that there were when the SQL ran: a row goes there */
+    size_t reached_count;
+
     /* Beside the batch's ranges. */
     struct ledger_input *inputs;
     int64_t *input_records;
