@@ -2,8 +2,8 @@
  * json_extract(X, P), X -> P and X ->> P.
  *
  * A statement mostly asks several things of one record. SQLite's own functions copy the record,
- * parse it and look for that parse again at each call. These parse with yyjson and keep what they
- * parsed last.
+ * parse it and look for that parse again at each call. These keep what they read last
+ * (formats/json_reader.h), and where their paths have led.
  *
  * They answer what is plain: valid JSON, and a path. All else SQLite's own functions answer, on a
  * connection that has them: broken texts and paths, and where SQLite's versions differ. So every
@@ -18,9 +18,9 @@
 #include "ledger/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "formats/json_reader.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
@@ -32,10 +32,8 @@
 #endif
 
 enum {
-    DEPTH_MAX = 900,    /* every SQLite since 3.40 reads so many levels; some read no 1001 */
     DIGITS_MAX = 9,     /* of an index in a path */
     SUBTYPE_JSON = 'J', /* tells SQLite's other JSON functions that a text is JSON */
-    POOL_BYTES = 32 * 1024,
 };
 
 /* The functions. From ARROW on, a path may be a name alone. */
@@ -51,55 +49,11 @@ struct user_sql_json {
     struct json_function functions[FUNCTION_COUNT];
     sqlite3 *db; /* has SQLite's functions */
 
-    /* what was parsed last */
-    char *text;
-    size_t size, room;
-    yyjson_doc *doc;       /* NULL: SQLite must read it */
+    struct json_reader reader;
     bool found_by_escapes; /* the last path led over a name that has escapes in the text */
-    char *pool;            /* `doc` lies here if it surely fits, which saves allocations */
 };
 
 /* ---- parsing ---- */
-
-/* `text` is valid JSON: a backslash is in a string, and the next character belongs to it. */
-static bool is_deep(const char *text, size_t size)
-{
-    size_t depth = 0;
-    bool quoted = false;
-
-    for (size_t i = 0; i < size && depth <= DEPTH_MAX; i++) {
-        if (text[i] == '\\') {
-            i++;
-        } else if (text[i] == '"') {
-            quoted = !quoted;
-        } else if (!quoted) {
-            depth += text[i] == '{' || text[i] == '[';
-            depth -= text[i] == '}' || text[i] == ']';
-        }
-    }
-    return depth > DEPTH_MAX;
-}
-
-static void json_parse(struct user_sql_json *json, const char *text, size_t size)
-{
-    bool fits = yyjson_read_max_memory_usage(size, 0) <= POOL_BYTES;
-    yyjson_alc pool;
-
-    if (size >= json->room) {
-        json->room = size + 1;
-        json->text = mem_grow(json->text, json->room, 1);
-    }
-    memcpy(json->text, text, size);
-    json->size = size;
-    yyjson_doc_free(json->doc);
-    fits = fits && yyjson_alc_pool_init(&pool, json->pool, POOL_BYTES);
-    json->doc =
-        yyjson_read_opts(json->text, size, YYJSON_READ_NUMBER_AS_RAW, fits ? &pool : NULL, NULL);
-    if (yyjson_doc_get_val_count(json->doc) > DEPTH_MAX && is_deep(text, size)) {
-        yyjson_doc_free(json->doc);
-        json->doc = NULL;
-    }
-}
 
 yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value)
 {
@@ -114,10 +68,7 @@ yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value)
     if (text == NULL) {
         return NULL; /* there was no memory for it */
     }
-    if (json->room == 0 || size != json->size || memcmp(text, json->text, size) != 0) {
-        json_parse(json, text, size);
-    }
-    return yyjson_doc_get_root(json->doc);
+    return json_reader_read(&json->reader, text, size);
 }
 
 /* An escape with a half of a UTF-16 pair begins here. `second`: what may stand behind its D. */
@@ -290,7 +241,6 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
     }
     end = at + sqlite3_value_bytes(path);
     *found_out = root;
-    function->json->found_by_escapes = false;
     if (at[0] != '$') { /* SQLite's versions differ about numbers, quotes and several names */
         return function->which >= ARROW && at < end && strchr("\"0123456789", at[0]) == NULL &&
                name_end(at, end, false) == end &&
@@ -301,6 +251,35 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
                         : step_to_item(&at, found_out);
     }
     return ok;
+}
+
+/* Where a path leads in the texts of a shape. SQLite keeps it while the path stays the same. */
+struct path_end {
+    uint64_t shape_number;
+    yyjson_val *value;
+};
+
+/* The same for a call's second argument, which is followed only once for each shape. */
+static bool json_find_again(sqlite3_context *context, const struct json_function *function,
+                            sqlite3_value *path, yyjson_val **found_out)
+{
+    const struct json_reader *reader = &function->json->reader;
+    struct path_end *end = reader->shape_number == 0 ? NULL : sqlite3_get_auxdata(context, 1);
+
+    function->json->found_by_escapes = false;
+    if (end != NULL && end->shape_number == reader->shape_number) {
+        *found_out = end->value;
+        return true;
+    }
+    if (!json_find(function, reader->root, path, found_out)) {
+        return false;
+    }
+    if (reader->shape_number != 0) {
+        end = mem_grow(NULL, 1, sizeof(*end));
+        *end = (struct path_end){.shape_number = reader->shape_number, .value = *found_out};
+        sqlite3_set_auxdata(context, 1, end, free);
+    }
+    return true;
 }
 
 /* ---- results ---- */
@@ -340,7 +319,7 @@ static bool give_json(sqlite3_context *context, yyjson_val *value)
     size_t size;
     char *text;
 
-    if (!json->found_by_escapes && memchr(json->text, '\\', json->size) != NULL) {
+    if (!json->found_by_escapes && memchr(json->reader.text, '\\', json->reader.size) != NULL) {
         return false; /* SQLite writes escapes as they were */
     }
     text = yyjson_val_write(value, 0, &size);
@@ -389,11 +368,15 @@ static bool give_real(sqlite3_context *context, const char *text)
  * its digits; in new JSON it is a number again. */
 static void give_integer(sqlite3_context *context, const char *text)
 {
-    long long number;
+    const int sign = *text == '-' ? -1 : 1;
+    int64_t number = 0;
+    bool fits = true;
 
-    errno = 0;
-    number = strtoll(text, NULL, 10);
-    if (errno == ERANGE) {
+    for (const char *at = text + (sign < 0 ? 1 : 0); fits && *at != '\0'; at++) {
+        fits = !__builtin_mul_overflow(number, 10, &number) &&
+               !__builtin_add_overflow(number, sign * (*at - '0'), &number);
+    }
+    if (!fits) {
         sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
         sqlite3_result_subtype(context, SUBTYPE_JSON);
     } else {
@@ -462,7 +445,7 @@ static bool json_answer(sqlite3_context *context, int argc, sqlite3_value **argv
     const struct json_function *function = sqlite3_user_data(context);
     yyjson_val *value = user_sql_json_root(function->json, argv[0]);
 
-    if (value == NULL || (argc == 2 && !json_find(function, value, argv[1], &value))) {
+    if (value == NULL || (argc == 2 && !json_find_again(context, function, argv[1], &value))) {
         return false;
     }
     if (value == NULL) {
@@ -514,7 +497,6 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
     bool ok;
 
     *json_out = json;
-    json->pool = mem_grow(NULL, POOL_BYTES, 1);
     ok = sqlite3_open_v2(":memory:", &json->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
                          NULL) == SQLITE_OK;
     for (size_t i = 0; ok && i < FUNCTION_COUNT; i++) {
@@ -534,11 +516,7 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
 
 void user_sql_json_forget(struct user_sql_json *json)
 {
-    yyjson_doc_free(json->doc);
-    free(json->text);
-    json->doc = NULL;
-    json->text = NULL;
-    json->room = 0;
+    json_reader_reset(&json->reader);
 }
 
 void user_sql_json_free(struct user_sql_json *json)
@@ -551,6 +529,5 @@ void user_sql_json_free(struct user_sql_json *json)
         sqlite3_finalize(json->functions[i].own);
     }
     sqlite3_close(json->db);
-    free(json->pool);
     free(json);
 }

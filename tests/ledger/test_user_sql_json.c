@@ -405,6 +405,45 @@ static void random_questions_have_the_answers_of_sqlite(void **state)
     user_sql_json_free(fast);
 }
 
+/* One statement over many rows, as a pipeline has it. Their shape changes now and then, with odd
+ * ones between. One path changes from row to row. */
+static void rows_of_one_shape_have_the_answers_of_sqlite(void **state)
+{
+    static const char ROWS[] =
+        "WITH RECURSIVE n(i) AS (VALUES (0) UNION ALL SELECT i + 1 FROM n WHERE i < 2999), "
+        "v(i, x) AS (SELECT i, CASE i % 7 WHEN 0 THEN 'text ' || i WHEN 1 THEN i / 8.0 "
+        " WHEN 2 THEN 9223372036854775807 WHEN 3 THEN -9223372036854775808 WHEN 4 THEN -i "
+        " WHEN 5 THEN char(i % 200 + 1) END FROM n), "
+        "t(i, j) AS (SELECT i, CASE (i / 50 + (i % 19 = 0)) % 3 "
+        " WHEN 0 THEN json_object('a', x, 'b', i) WHEN 1 THEN json_object('b', x, 'a', i) "
+        " ELSE json_object('b', json_array(i, x)) END FROM v) "
+        "SELECT j ->> 'a', j -> 'b', json_type(j, '$.a'), json_extract(j, '$.b[#-1]'), "
+        " j ->> iif(i % 2, 'a', 'b') FROM t";
+    struct user_sql_json *fast = NULL;
+    struct library sides[2] = {0};
+    sqlite3_stmt *rows[2];
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        side_open(&sides[i], i == 0 ? NULL : &fast);
+        assert_int_equal(sqlite3_prepare_v2(sides[i].db, ROWS, -1, &rows[i], NULL), SQLITE_OK);
+    }
+    for (int row = 0; row < 3000; row++) {
+        assert_int_equal(sqlite3_step(rows[0]), SQLITE_ROW);
+        assert_int_equal(sqlite3_step(rows[1]), SQLITE_ROW);
+        for (int column = 0; column < sqlite3_column_count(rows[0]); column++) {
+            if (!is_same(rows[0], rows[1], column)) {
+                fail_msg("row %d, column %d", row, column);
+            }
+        }
+    }
+    for (size_t i = 0; i < 2; i++) {
+        sqlite3_finalize(rows[i]);
+        side_close(&sides[i]);
+    }
+    user_sql_json_free(fast);
+}
+
 /* Quotes are apostrophes here. */
 static void a_name_is_found_however_it_is_written(void **state)
 {
@@ -456,6 +495,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_name_is_found_however_it_is_written),
+        cmocka_unit_test(rows_of_one_shape_have_the_answers_of_sqlite),
         cmocka_unit_test(random_questions_have_the_answers_of_sqlite),
     };
 

@@ -1,0 +1,105 @@
+/* A text is read by the shape of an earlier one if it can be; else yyjson parses it.
+ *
+ * An odd record now and then leaves the shape as it is. Records that all differ pay little for the
+ * attempt, as the reader mostly rests from it. By the misses in a row:
+ *
+ *     0 ─ the shape is tried ─► 4: a new shape ─ it is tried ─► 8 ─ none is tried ─► 128 = 0 */
+#include "formats/json_reader.h"
+
+#include "base/mem.h"
+#include "formats/json_shape.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <yyjson.h>
+
+enum {
+    DEPTH_MAX = 900, /* every SQLite since 3.40 reads so many levels; some read no 1001 */
+    POOL_BYTES = 32 * 1024,
+    LEARN_MISSES = 4,
+    REST_MISSES = 8,
+    AGAIN_MISSES = 128,
+};
+
+static_assert((int)JSON_SHAPE_VALUES_MAX <= (int)DEPTH_MAX, "no shape is too deep");
+
+/* `text` is valid JSON: a backslash is in a string, and the next character belongs to it. */
+static bool is_deep(const char *text, size_t size)
+{
+    size_t depth = 0;
+    bool quoted = false;
+
+    for (size_t i = 0; i < size && depth <= DEPTH_MAX; i++) {
+        if (text[i] == '\\') {
+            i++;
+        } else if (text[i] == '"') {
+            quoted = !quoted;
+        } else if (!quoted) {
+            depth += text[i] == '{' || text[i] == '[';
+            depth -= text[i] == '}' || text[i] == ']';
+        }
+    }
+    return depth > DEPTH_MAX;
+}
+
+static yyjson_val *text_parse(struct json_reader *reader)
+{
+    bool fits = yyjson_read_max_memory_usage(reader->size, 0) <= POOL_BYTES;
+    yyjson_alc pool;
+
+    if (reader->pool == NULL) {
+        reader->pool = mem_grow(NULL, POOL_BYTES, 1);
+    }
+    yyjson_doc_free(reader->doc);
+    fits = fits && yyjson_alc_pool_init(&pool, reader->pool, POOL_BYTES);
+    reader->doc = yyjson_read_opts(reader->text, reader->size, YYJSON_READ_NUMBER_AS_RAW,
+                                   fits ? &pool : NULL, NULL);
+    return yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX && is_deep(reader->text, reader->size)
+               ? NULL
+               : yyjson_doc_get_root(reader->doc);
+}
+
+static void shape_missed(struct json_reader *reader)
+{
+    reader->misses = (reader->misses + 1) % AGAIN_MISSES;
+    if (reader->misses == LEARN_MISSES) {
+        json_shape_free(reader->shape);
+        reader->shape = json_shape_new(reader->text, reader->size);
+        reader->shapes++;
+    }
+}
+
+yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_t size)
+{
+    if (reader->room > 0 && size == reader->size && memcmp(text, reader->text, size) == 0) {
+        return reader->root;
+    }
+    if (size >= reader->room) {
+        reader->room = size + 1;
+        reader->text = mem_grow(reader->text, reader->room, 1);
+    }
+    memcpy(reader->text, text, size);
+    reader->size = size;
+    reader->root = reader->shape != NULL && reader->misses < REST_MISSES
+                       ? json_shape_read(reader->shape, text, size)
+                       : NULL;
+    if (reader->root != NULL) {
+        reader->shape_number = reader->shapes;
+        reader->misses = 0;
+    } else {
+        reader->shape_number = 0;
+        reader->root = text_parse(reader);
+        shape_missed(reader);
+    }
+    return reader->root;
+}
+
+void json_reader_reset(struct json_reader *reader)
+{
+    yyjson_doc_free(reader->doc);
+    json_shape_free(reader->shape);
+    free(reader->pool);
+    free(reader->text);
+    *reader = (struct json_reader){.shapes = reader->shapes};
+}

@@ -1,0 +1,34 @@
+/* Reads one JSON text after the other, and keeps the tree of the last. One thread at a time. */
+#ifndef JSON_READER_H
+#define JSON_READER_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* Zero at first. */
+struct json_reader {
+    /* Of the text that was read last. */
+    char *text;
+    size_t size;
+    struct yyjson_val *root;
+    /* While this stays the same, a path leads to the same address (json_shape.h), and no text has a
+     * backslash. 0: the tree is this text's alone. */
+    uint64_t shape_number;
+
+    /* The reader's own. */
+    size_t room;            /* of `text` */
+    struct yyjson_doc *doc; /* of the last text that had to be parsed */
+    char *pool;             /* `doc` lies here if it surely fits, which saves allocations */
+    struct json_shape *shape;
+    uint64_t shapes; /* so many there were */
+    unsigned misses; /* texts in a row that had to be parsed */
+};
+
+/* The tree holds until the next call; its numbers are YYJSON_TYPE_RAW. The same text again costs
+ * only a comparison. NULL: it isn't JSON, or so deep that SQLite's versions differ about it. */
+struct yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_t size);
+
+/* Frees all that it holds. It can go on reading. */
+void json_reader_reset(struct json_reader *reader);
+
+#endif
