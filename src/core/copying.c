@@ -9,7 +9,7 @@
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "config/config_client.h"
-#include "core/sent_record.h"
+#include "kafka/sent_record.h"
 #include "parts/aside/aside.h"
 #include "parts/positions/positions.h"
 

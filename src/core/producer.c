@@ -6,10 +6,9 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "base/watchdog.h"
-#include "core/sent_record.h"
+#include "kafka/sent_record.h"
 #include "kafka/client.h"
 #include "kafka/client_conf.h"
-#include "parts/bundles/bundles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -89,16 +88,51 @@ void producer_learn_partitions(struct producer *producer)
     }
 }
 
+/* librdkafka refuses it if the producer has failed or the partition is gone. Then the producer is
+ * broken at once, so no later bundle is sent behind the hole. */
+static void send_bundle(struct producer *producer, struct bundle *bundle)
+{
+    rd_kafka_error_t *error;
+
+    if (producer->broken) {
+        producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
+        return;
+    }
+    error = bundle_give(bundle);
+    if (error != NULL) {
+        producer_look_for_fatal(producer); /* its error says more than this one */
+        producer_break(producer, rd_kafka_error_code(error), rd_kafka_topic_name(bundle->topic),
+                       bundle->partition, rd_kafka_error_string(error));
+        producer_note_unsent(producer, bundle, rd_kafka_error_code(error));
+        rd_kafka_error_destroy(error);
+    }
+}
+
+static void send_open_bundles(struct producer *producer)
+{
+    for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
+        send_bundle(producer, bundle);
+    }
+}
+
+/* Before librdkafka's queue is purged: they would arrive behind a hole. */
+static void give_up_open_bundles(struct producer *producer)
+{
+    for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
+        producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
+    }
+}
+
 void producer_purge_unsent(struct producer *producer)
 {
-    bundles_give_up(producer->bundles);
+    give_up_open_bundles(producer);
     rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE);
     producer_poll(producer, 0);
 }
 
 void producer_purge(struct producer *producer)
 {
-    bundles_give_up(producer->bundles);
+    give_up_open_bundles(producer);
     rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     for (unsigned round = 0; producer->in_flight > 0 && round < PURGE_ROUNDS_MAX; round++) {
         rd_kafka_poll(producer->handle, PURGE_POLL_MS);
@@ -152,9 +186,13 @@ void producer_begin_batch(struct producer *producer, struct delivered *delivered
     free(producer->topic_of);
     producer->topic_of = NULL;
     producer->topic_of_count = 0;
-    if (owner->make != NULL || producer->bundles != NULL) {
-        bundles_begin(producer);
-    }
+    bundles_free(producer->bundles);
+    producer->bundles = bundles_new(producer->handle, owner->make, owner->arg);
+}
+
+bool producer_makes_records(const struct producer *producer)
+{
+    return producer->bundles != NULL && producer->owner.make != NULL;
 }
 
 /* The handle asks for the topic's leaders at once. Records that name their topic instead would
@@ -284,7 +322,12 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
      * committed without the record. */
     record->is_odd_lap = producer->is_odd_lap;
     if (producer->bundles != NULL) {
-        bundles_add(producer->bundles, topic, record, cost);
+        struct bundle *full =
+            bundles_add(producer->bundles, topic->handle, to->partition, record, cost);
+
+        if (full != NULL) {
+            send_bundle(producer, full);
+        }
     } else {
         error = sent_record_give(producer->handle, topic->handle, to->partition, record);
     }
@@ -330,9 +373,7 @@ void producer_poll(struct producer *producer, int timeout_ms)
 {
     uint64_t ticks;
 
-    if (producer->bundles != NULL) {
-        bundles_hand_over(producer->bundles);
-    }
+    send_open_bundles(producer);
     /* Only a queue that was empty wakes the descriptor: clear that first, then empty the queue. */
     if (read(producer->fd, &ticks, sizeof(ticks)) < 0) {
         ticks = 0;
@@ -345,9 +386,7 @@ void producer_poll(struct producer *producer, int timeout_ms)
 void producer_flush(struct producer *producer, int timeout_ms)
 {
     assert(!producer->holding);
-    if (producer->bundles != NULL) {
-        bundles_hand_over(producer->bundles);
-    }
+    send_open_bundles(producer);
     rd_kafka_flush(producer->handle, timeout_ms);
     producer_poll(producer, 0);
 }

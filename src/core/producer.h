@@ -16,7 +16,7 @@
 #include "base/err.h"
 #include "base/wait.h"
 #include "config/config.h"
-#include "core/record.h"
+#include "kafka/record.h"
 #include "protocol/delivered.h"
 #include "protocol/outputs.h"
 
@@ -84,6 +84,9 @@ void producer_learn_partitions(struct producer *producer);
  * on its way. `delivered` is borrowed. */
 void producer_begin_batch(struct producer *producer, struct delivered *delivered,
                           const struct producer_owner *owner);
+
+/* In this batch it calls `owner.make`, and needs only `output`, `later_size` and `cookie`. */
+bool producer_makes_records(const struct producer *producer);
 
 /* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. */
 enum producer_answer producer_add(struct producer *producer, struct output_record *record,

@@ -4,6 +4,7 @@
 
 #include "core/producer.h"
 #include "core/send_window.h"
+#include "kafka/bundles.h"
 
 #include <stdatomic.h>
 
@@ -31,7 +32,7 @@ struct producer {
     size_t topic_count;
     struct producer_topic **topic_of; /* output → its topic; NULL = this batch had nothing for it */
     size_t topic_of_count;
-    struct bundles *bundles; /* NULL: in this batch librdkafka gets single records */
+    struct bundles *bundles; /* NULL: librdkafka gets single records */
     uint64_t in_flight;
     struct send_window window; /* of the records in flight, with what is kept beside them */
     uint64_t unknown;          /* records that are neither acknowledged nor refused */
@@ -48,22 +49,12 @@ struct producer {
     atomic_bool tainted; /* set by broker threads */
 };
 
-/* What has become of a record. */
-struct producer_report {
-    struct producer_topic *topic;
-    int32_t partition;
-    rd_kafka_resp_err_t code;
-    int64_t offset;       /* −1 = none */
-    bool has_not_arrived; /* it has failed, and no copy of it can be there */
-};
-
 /* librdkafka's delivery report of one message. `opaque`: the struct producer. */
 void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
 
-/* The two halves of that: records are no longer on their way, and one's cookie comes back. */
-void producer_count_back(struct producer *producer, uint64_t count, uint64_t cost, bool is_odd_lap);
-void producer_note_report(struct producer *producer, const struct producer_report *report,
-                          void *cookie);
+/* The same for a bundle that librdkafka never had. Frees it. */
+void producer_note_unsent(struct producer *producer, struct bundle *bundle,
+                          rd_kafka_resp_err_t code);
 
 /* Notes the first reason. `topic` is NULL when the trouble is the whole producer's. */
 void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const char *topic,

@@ -13,20 +13,28 @@
  *     any, after an unknown     unknown: there may be a hole before it
  *
  * What arrived of the unknown ones is found by reading the outputs back (R4). A broken producer
- * takes no further record. A bundle's report (parts/bundles) is that of each of its records. */
+ * takes no further record. A bundle's report (kafka/bundles.h) is that of each of its records. */
 #include "core/producer_internal.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "core/sent_record.h"
+#include "kafka/sent_record.h"
 #include "kafka/client.h"
-#include "parts/bundles/bundles.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 enum { FATAL_POLL_MS = 10, FATAL_ROUNDS_MAX = 20, SUSPECTS_MAX = 100000 };
+
+/* What has become of a record. */
+struct producer_report {
+    struct producer_topic *topic;
+    int32_t partition;
+    rd_kafka_resp_err_t code;
+    int64_t offset;       /* −1 = none */
+    bool has_not_arrived; /* it has failed, and no copy of it can be there */
+};
 
 /* A person has to change something: a new producer would be refused, too. */
 static bool is_forbidden(rd_kafka_resp_err_t code)
@@ -138,8 +146,8 @@ static void note_loss(struct producer *producer, const struct producer_report *r
 }
 
 /* The usual outcome is the fourth: delivered. All others leave the producer broken. */
-void producer_note_report(struct producer *producer, const struct producer_report *report,
-                          void *cookie)
+static void producer_note_report(struct producer *producer, const struct producer_report *report,
+                                 void *cookie)
 {
     struct producer_topic *topic = report->topic;
     size_t output = topic->outputs[report->partition];
@@ -164,12 +172,39 @@ void producer_note_report(struct producer *producer, const struct producer_repor
     producer->owner.release(producer->owner.arg, cookie);
 }
 
-void producer_count_back(struct producer *producer, uint64_t count, uint64_t cost, bool is_odd_lap)
+static void producer_count_back(struct producer *producer, uint64_t count, uint64_t cost,
+                                bool is_odd_lap)
 {
     assert(producer->in_flight >= count);
     producer->in_flight -= count;
     producer->in_lap_before -= is_odd_lap != producer->is_odd_lap ? count : 0;
     send_window_remove(&producer->window, cost);
+}
+
+/* `report` says what has become of the bundle's first record, and so of all. */
+static void note_bundle(struct producer *producer, struct producer_report *report,
+                        struct bundle *bundle)
+{
+    producer_count_back(producer, (uint64_t)bundle->count, bundle->cost, bundle->is_odd_lap);
+    for (int32_t i = 0; i < bundle->count; i++) {
+        producer_note_report(producer, report, bundle_cookie(bundle, i));
+        report->offset += report->offset >= 0 ? 1 : 0;
+    }
+    bundle_free(bundle);
+}
+
+void producer_note_unsent(struct producer *producer, struct bundle *bundle,
+                          rd_kafka_resp_err_t code)
+{
+    struct producer_report report = {
+        .topic = rd_kafka_topic_opaque(bundle->topic),
+        .partition = bundle->partition,
+        .code = code,
+        .offset = -1,
+        .has_not_arrived = true,
+    };
+
+    note_bundle(producer, &report, bundle);
 }
 
 void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
@@ -186,7 +221,7 @@ void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message
     (void)handle;
     assert(message->partition >= 0 && message->partition < report.topic->partitions);
     if (producer->bundles != NULL) {
-        bundles_report(message->_private, &report);
+        note_bundle(producer, &report, message->_private);
         return;
     }
     producer_count_back(producer, 1, sent_record_cost_back(message, producer->owner.keeps_input),

@@ -8,7 +8,7 @@
 #define RELAY_H
 
 #include "config/config.h"
-#include "core/record.h"
+#include "kafka/record.h"
 #include "protocol/batch.h"
 #include "protocol/outputs.h"
 #include "protocol/provenance.h"

@@ -1,4 +1,4 @@
-"""A SQL pipeline's records go to librdkafka in bundles, and Kafka's sequence numbers count the records.
+"""Records go to librdkafka in bundles, and Kafka's sequence numbers count the records.
 
 A wrong number would only have the producer replaced, and the recovery would hide it. So these tests look at each
 request, and allow no new producer.
@@ -9,7 +9,7 @@ import itertools
 
 import pytest
 
-from job import MODES
+from job import MODES, Job
 from orders import OrdersJob
 from proxy import Api, answer, cut_after, cut_before, let_pass
 from wire import Error, produced, refusal
@@ -19,14 +19,17 @@ WAYS = {"before": cut_before, "after": cut_after,
         "refused": lambda: answer(lambda request: refusal(request, Error.NOT_ENOUGH_REPLICAS))}
 
 
-@pytest.fixture
-def run_orders(proxied, peer, tmp_path, name):
+@pytest.fixture(params=["copy", "sql"])
+def run_job(request, proxied, peer, tmp_path, name):
     """Runs a job to its end, with `act` for three of its requests. Gives the (sequence, count) of each partition's."""
     kafka, proxy = proxied
+    is_copy = request.param == "copy"
 
     def run(mode, act, **settings):
-        job = OrdersJob(peer.at(kafka.bootstrap), tmp_path, name, mode=mode, **{
-            "bootstrap.servers": kafka.proxied_bootstrap, "batch.max.records": COUNT // 4, **settings})
+        topics = peer.at(kafka.bootstrap)
+        settings |= {"bootstrap.servers": kafka.proxied_bootstrap, "batch.max.records": COUNT // 4}
+        job = (Job(topics, tmp_path, name, settings=MODES[mode] | settings) if is_copy
+               else OrdersJob(topics, tmp_path, name, mode=mode, **settings))
         requests = collections.defaultdict(list)
         numbers = itertools.count()
 
@@ -37,9 +40,9 @@ def run_orders(proxied, peer, tmp_path, name):
 
         rule = proxy.add(act, api=Api.PRODUCE, client=job.service.settings["job.name"], when=is_hit, times=None)
         try:
-            job.feed(COUNT)
+            job.feed(COUNT, **{"style": "mixed"} if is_copy else {})
             assert job.service.run("--until-end") == 0, job.service.log_tail()
-            job.assert_complete(COUNT)
+            (job.assert_exactly_once if is_copy else job.assert_complete)(COUNT)
             assert job.service.one("SELECT count(*) FROM oncesink_event WHERE kind = 'producer'")[0] == 0
         finally:
             job.service.close()
@@ -59,14 +62,14 @@ def assert_gapless(partitions):
 
 # A transactional producer is replaced after a request without an answer (T2).
 @pytest.mark.parametrize(("mode", "way"), [*(("idempotent", way) for way in WAYS), ("transactional", "refused")])
-def test_a_request_that_is_sent_again_has_the_same_sequence_numbers(run_orders, mode, way):
-    partitions = run_orders(mode, WAYS[way](), **{"producer.batch.size": 100_000})
+def test_a_request_that_is_sent_again_has_the_same_sequence_numbers(run_job, mode, way):
+    partitions = run_job(mode, WAYS[way](), **{"producer.batch.size": 100_000})
     assert_gapless(partitions)
     assert sum(len(requests) - len(set(requests)) for requests in partitions) >= 3
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_no_request_has_more_records_than_the_settings_allow(run_orders, mode):
-    partitions = run_orders(mode, let_pass(), **{"producer.batch.num.messages": 70})
+def test_no_request_has_more_records_than_the_settings_allow(run_job, mode):
+    partitions = run_job(mode, let_pass(), **{"producer.batch.num.messages": 70})
     assert_gapless(partitions)
     assert max(count for requests in partitions for _, count in requests) == 70

@@ -1,9 +1,9 @@
-/* A producer that makes its records later sends them in bundles: they arrive as single ones would,
- * and each cookie comes back once. The mock cluster doesn't look at sequence numbers;
- * broker/test_bundles.py does. */
+/* Records go out in bundles, whether they come whole or are made later: they arrive as single
+ * ones would, and each cookie comes back once. The mock cluster doesn't look at sequence
+ * numbers; broker/test_bundles.py does. */
 #include "support_mock.h"
 
-#include "parts/bundles/bundles.h"
+#include "core/producer.h"
 #include "protocol/provenance.h"
 
 #include <stdio.h>
@@ -22,6 +22,8 @@ struct sending {
     struct producer *producer;
     int released[RECORDS]; /* their addresses are the cookies */
 };
+
+static bool is_made_later; /* all tests run with each value */
 
 static int number_of(const struct sending *sending, const void *cookie)
 {
@@ -64,7 +66,8 @@ static void make(const void *arg, void *const *cookies, size_t count,
     }
     if (n % 17 != 0) {
         record_out->provenance = text;
-        record_out->provenance_size = (size_t)snprintf(text, PROVENANCE_TEXT_SIZE, "%d", n);
+        record_out->provenance_size =
+            (size_t)snprintf(text, PROVENANCE_TEXT_SIZE, "%0*d", n % 19, n);
     }
 }
 
@@ -84,7 +87,7 @@ static void sending_open(struct sending *sending, struct mock *mock, size_t batc
 {
     static int topics;
     const struct producer_owner owner = {
-        .origin = origin, .release = release, .make = make, .arg = sending};
+        .origin = origin, .release = release, .make = is_made_later ? make : NULL, .arg = sending};
     const struct producer_options options = {
         .config = &mock->config, .outputs = &sending->outputs, .batch_bytes_max = batch_bytes_max};
     struct err err = {.kind = ERR_NONE};
@@ -101,7 +104,7 @@ static void sending_open(struct sending *sending, struct mock *mock, size_t batc
     }
     assert_true(producer_new(&options, &sending->producer, &err));
     producer_begin_batch(sending->producer, &sending->delivered, &owner);
-    assert_true(bundles_are_used(sending->producer));
+    assert_int_equal(producer_makes_records(sending->producer), is_made_later);
 }
 
 /* The first `count` records were added. */
@@ -117,14 +120,17 @@ static void sending_close(struct sending *sending, int count)
 
 static void add(struct sending *sending, int n, size_t output)
 {
-    struct output_record record = {
-        .output = output,
-        .later_size = (size_t)(key_size(n) + value_size(n) + 20),
-        .cookie = &sending->released[n],
-    };
+    struct output_record record = {.later_size = (size_t)(key_size(n) + value_size(n) + 20)};
+    void *cookie = &sending->released[n];
+    char text[PROVENANCE_TEXT_SIZE];
     struct err err = {.kind = ERR_NONE};
     enum producer_answer answer;
 
+    if (!is_made_later) {
+        make(sending, &cookie, 1, &record, text);
+    }
+    record.output = output;
+    record.cookie = cookie;
     while ((answer = producer_add(sending->producer, &record, &err)) == PRODUCER_FULL) {
         producer_await_room(sending->producer, 10);
     }
@@ -178,7 +184,7 @@ static void assert_record(const rd_kafka_message_t *message, int n)
     used = n % 11 == 0 ? snprintf(expected, sizeof(expected), "own=%.2s ", filler + n) : 0;
     used += n % 13 == 0 ? snprintf(expected + used, 32, "oncesink.error=why ") : 0;
     if (n % 17 != 0) {
-        snprintf(expected + used, 32, "oncesink=%d ", n);
+        snprintf(expected + used, 32, "oncesink=%0*d ", n % 19, n);
     }
     assert_string_equal(found, expected);
 }
@@ -287,6 +293,23 @@ static void nothing_is_sent_behind_a_bundle_that_was_not_taken(void **state)
     sending_close(&sending, 3);
 }
 
+/* librdkafka asserts that a bundle is no larger than it was told. */
+static void headers_count_with_all_their_bytes(void **state)
+{
+    static const char NAME[300] = "a"; /* zero bytes belong to it */
+    struct sending sending;
+    struct output_record record = {.headers = rd_kafka_headers_new(1), .cookie = sending.released};
+    struct err err = {.kind = ERR_NONE};
+
+    sending_open(&sending, *state, 0);
+    rd_kafka_header_add(record.headers, NAME, sizeof(NAME), NULL, 0);
+    rd_kafka_header_add(record.headers, PROVENANCE_HEADER, -1, filler, LARGE);
+    assert_int_equal(producer_add(sending.producer, &record, &err), PRODUCER_TAKEN);
+    assert_true(drain(&sending, &err));
+    assert_int_equal(end_of(&sending, 0), 1);
+    sending_close(&sending, 1);
+}
+
 static int set_up(void **state)
 {
     for (size_t i = 0; i < sizeof(filler); i++) {
@@ -310,6 +333,12 @@ int main(void)
         cmocka_unit_test(a_purge_takes_the_open_bundles_too),
         cmocka_unit_test(nothing_is_sent_behind_a_bundle_that_was_not_taken),
     };
+    const struct CMUnitTest of_whole_records[] = {
+        cmocka_unit_test(headers_count_with_all_their_bytes),
+    };
+    int failed = cmocka_run_group_tests(of_whole_records, set_up, tear_down);
 
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    failed += cmocka_run_group_tests_name("whole", tests, set_up, tear_down);
+    is_made_later = true;
+    return failed + cmocka_run_group_tests_name("made later", tests, set_up, tear_down);
 }

@@ -4,7 +4,7 @@
 #define REFUSAL_H
 
 #include "config/config.h"
-#include "core/record.h"
+#include "kafka/record.h"
 #include "kafka/topic_metadata.h"
 
 enum refusal_certainty {

@@ -3,7 +3,6 @@
 #include "parts/sql/sql.h"
 
 #include "kafka/record_headers.h"
-#include "parts/bundles/bundles.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -105,7 +104,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         delivery->outbox_at++;
         return SUPPLIED_AGAIN;
     }
-    if (bundles_are_used(delivery->producer)) {
+    if (producer_makes_records(delivery->producer)) {
         delivery->record.output = next->output;
         delivery->record.later_size =
             bytes_of(next) + (next->reason == NULL ? 0 : strlen(next->reason));

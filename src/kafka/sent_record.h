@@ -1,8 +1,9 @@
-/* What librdkafka gets of an output record, and what it gives back. Main thread. */
+/* What librdkafka gets of an output record, and what it gives back. A record is handed over alone
+ * only if librdkafka takes no bundles (bundles.h). Main thread. */
 #ifndef SENT_RECORD_H
 #define SENT_RECORD_H
 
-#include "core/record.h"
+#include "kafka/record.h"
 
 #include <librdkafka/rdkafka.h>
 

@@ -1,4 +1,4 @@
-#include "core/sent_record.h"
+#include "kafka/sent_record.h"
 
 #include "protocol/provenance.h"
 
@@ -79,21 +79,6 @@ uint64_t sent_record_cost(const struct output_record *record, bool keeps_input)
                    record->foreign_headers ? record->headers : NULL, keeps_input);
 }
 
-#ifdef ONCESINK_RDKAFKA_PRODUCE_RECORD
-
-rd_kafka_error_t *sent_record_give(rd_kafka_t *producer, rd_kafka_topic_t *topic, int32_t partition,
-                                   const struct output_record *record)
-{
-    (void)producer;
-    return rd_kafka_produce_record(topic, partition, (void *)(uintptr_t)record->value,
-                                   record->value_size, record->key, record->key_size,
-                                   record->timestamp_ms, record->headers,
-                                   record->provenance == NULL ? NULL : PROVENANCE_HEADER,
-                                   record->provenance, record->provenance_size, opaque_of(record));
-}
-
-#else
-
 /* The record's headers and ours: a new list; NULL = none. */
 static rd_kafka_headers_t *all_headers(const struct output_record *record)
 {
@@ -136,5 +121,3 @@ rd_kafka_error_t *sent_record_give(rd_kafka_t *producer, rd_kafka_topic_t *topic
     }
     return error;
 }
-
-#endif
