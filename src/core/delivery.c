@@ -180,7 +180,9 @@ static bool send_record(struct delivery *delivery, struct output_record *record,
     enum producer_answer answer;
     rd_kafka_headers_t *headers;
 
-    failpoint_delay_record();
+    if (failpoint_delay_record()) {
+        producer_poll(delivery->producer, 0); /* so a kill finds some records in the outputs */
+    }
     answer = alone ? send_alone(delivery, record, suspect, err)
                    : producer_add(delivery->producer, record, err);
     *no_room_out = answer == PRODUCER_FULL;

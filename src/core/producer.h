@@ -88,7 +88,8 @@ void producer_begin_batch(struct producer *producer, struct delivered *delivered
 /* In this batch it calls `owner.make`, and needs only `output`, `later_size` and `cookie`. */
 bool producer_makes_records(const struct producer *producer);
 
-/* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. */
+/* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. A taken record may wait in an open bundle
+ * until the next poll, flush or drain, and may still fail. So drain before a commit. */
 enum producer_answer producer_add(struct producer *producer, struct output_record *record,
                                   struct err *err);
 
@@ -98,7 +99,7 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
 void producer_hold(struct producer *producer);
 void producer_release(struct producer *producer); /* does nothing when nothing is held */
 
-/* Takes acknowledgements, and waits at most timeout_ms for the first. */
+/* Hands the open bundles over, takes acknowledgements, and waits at most timeout_ms for one. */
 void producer_poll(struct producer *producer, int timeout_ms);
 
 /* Sends what was added without waiting for more, and takes acknowledgements until none is missing,

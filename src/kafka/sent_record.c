@@ -7,7 +7,7 @@
 enum {
     OWN_HEADER_BYTES = 96, /* our header's usual size */
     INPUT_COST = 288,      /* librdkafka's own, for a message read, */
-    OUTPUT_COST = 176,     /* … and for one sent */
+    OUTPUT_COST = 176,     /* … and for one sent; or a slot in a bundle */
 };
 
 /* Its bytes count twice if the input message has them. The request has a copy of a small record,

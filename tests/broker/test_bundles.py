@@ -73,3 +73,15 @@ def test_no_request_has_more_records_than_the_settings_allow(run_job, mode):
     partitions = run_job(mode, let_pass(), **{"producer.batch.num.messages": 70})
     assert_gapless(partitions)
     assert max(count for requests in partitions for _, count in requests) == 70
+
+
+def test_delayed_records_are_out_when_a_failpoint_comes(new_job):
+    """Many tests kill a job so. With the records still in an open bundle, their recoveries would find nothing."""
+    job = new_job(inputs={"in": 1}, outputs={"out": 1})
+    job.feed(300)
+    job.service.start(failpoint="deliver-middle:hang", delay_us=2000)   # after some 50 records
+    job.await_relayed(1, timeout_s=30)
+    job.service.kill()
+    assert job.service.in_doubt()
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(300)
