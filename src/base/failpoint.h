@@ -38,8 +38,8 @@ MUST_CHECK bool failpoint(const char *name, struct err *err);
 /* The same at a place that can't fail. */
 void failpoint_pass(const char *name);
 
-/* One record is sent: sleeps as ONCESINK_RECORD_DELAY_US says. True: it has slept. */
-bool failpoint_delay_record(void);
+/* One record is sent: sleeps as ONCESINK_RECORD_DELAY_US says. */
+void failpoint_delay_record(void);
 
 /* How many records a loop may send before it does other work: `most`, or fewer if each record is
  * delayed. */
@@ -66,9 +66,8 @@ static inline bool failpoint_without(const char *rule)
     (void)rule;
     return false;
 }
-static inline bool failpoint_delay_record(void)
+static inline void failpoint_delay_record(void)
 {
-    return false;
 }
 static inline unsigned failpoint_turn(unsigned most)
 {

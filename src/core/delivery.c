@@ -180,9 +180,7 @@ static bool send_record(struct delivery *delivery, struct output_record *record,
     enum producer_answer answer;
     rd_kafka_headers_t *headers;
 
-    if (failpoint_delay_record()) {
-        producer_poll(delivery->producer, 0); /* so a kill finds some records in the outputs */
-    }
+    failpoint_delay_record();
     answer = alone ? send_alone(delivery, record, suspect, err)
                    : producer_add(delivery->producer, record, err);
     *no_room_out = answer == PRODUCER_FULL;
