@@ -132,6 +132,9 @@ __attribute__((format(printf, 2, 3))) static int forbid(struct user_sql *sql, co
 
 static int authorize_table(struct user_sql *sql, int action, const char *table)
 {
+    if (sql->passed != 0 && strcmp(table, USER_SQL_PASS) == 0) {
+        return SQLITE_OK; /* SQLite compiles a filter again */
+    }
     if (user_sql_is_ours(table)) {
         return forbid(sql, "%s is the ledger's own table", table);
     }
@@ -283,6 +286,7 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
     added = &sql->statements[sql->count++];
     *added = (struct user_statement){
         .prepared = prepared, .text = statement, .changes_tables = sql->changes_tables};
+    user_sql_filter_prepare(sql, added);
     return true;
 }
 
@@ -486,9 +490,11 @@ static bool run_statement(struct user_sql *sql, const struct user_statement *sta
     int code;
 
     sql->refusal[0] = '\0';
+    sql->passed = statement->passed;
     do {
         code = sqlite3_step(statement->prepared);
     } while (code == SQLITE_ROW); /* of RETURNING */
+    sql->passed = 0;
     if (code != SQLITE_DONE) {
         run_fail(sql, statement, code, err);
         sqlite3_reset(statement->prepared);

@@ -10,6 +10,7 @@ struct user_statement {
     sqlite3_stmt *prepared;
     struct sql_piece text; /* in the user's text */
     bool changes_tables;   /* of the user's: its changes are counted */
+    unsigned passed; /* a filter's columns, a bit for each batch_column; 0 = it is no filter */
 };
 
 enum user_sql_phase {
@@ -42,6 +43,7 @@ struct user_sql {
     struct config_list filled; /* the tables of the user's that some statement writes to */
     struct user_sql_run *run;  /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
+    unsigned passed;           /* that of the statement that runs; else 0 */
     bool was_default_topic;    /* the last row of this run for `output` named no topic */
     int64_t until_ms;          /* CLOCK_MONOTONIC: when the run has taken too long */
     bool is_stopped;           /* else a statement that was interrupted took too long */
@@ -77,6 +79,15 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
 
 /* Why the job can't write to that topic; NULL = it can. */
 const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic);
+
+/* ---- user_sql_filter.c ---- */
+
+/* The table that takes a filter's records for `output`, by their rowids in `batch`. */
+#define USER_SQL_PASS "oncesink_pass"
+
+/* The statement has compiled, and is allowed. If it is a filter, a faster statement with the same
+ * effect takes its place. */
+void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statement);
 
 /* ---- user_sql_changes.c ---- */
 

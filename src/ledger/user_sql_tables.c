@@ -2,7 +2,8 @@
  *
  * They are SQLite's virtual tables: a module's functions answer as if there were a table. `batch`
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
- * their address tells that the record has them unchanged. */
+ * their address tells that the record has them unchanged. A filter's rows come to `output`
+ * through a fourth table (user_sql_filter.c). */
 #include "ledger/user_sql_internal.h"
 
 #include "base/mem.h"
@@ -16,6 +17,8 @@ enum {
     NO_TIMESTAMP = -1, /* Kafka's: the record has none */
 };
 
+static const char BAD_TIMESTAMP[] = "is no timestamp (ms since 1970, or -1 for none)";
+
 struct user_table {
     sqlite3_vtab base;
     struct user_sql *sql;
@@ -25,6 +28,7 @@ struct batch_cursor {
     sqlite3_vtab_cursor base;
     struct user_sql *sql;
     size_t at;
+    bool reads_bytes; /* the statement names key or value */
 };
 
 struct user_sql *user_table_sql(sqlite3_vtab *table)
@@ -61,6 +65,7 @@ int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv
                           "offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, "
                           "kafka_key TEXT, kafka_value TEXT, is_last INTEGER)"},
         {"output", "CREATE TABLE output (topic, partition, key, value, headers, timestamp)"},
+        {USER_SQL_PASS, "CREATE TABLE " USER_SQL_PASS " (record)"},
         {"set_aside", "CREATE TABLE set_aside (topic, partition, offset, reason)"},
     };
     struct user_sql *sql = arg;
@@ -157,6 +162,12 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
 
 /* ---- batch ---- */
 
+static int batch_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
+{
+    info->idxNum = (info->colUsed & (1U << BATCH_KEY | 1U << BATCH_VALUE)) != 0;
+    return user_table_best_index(table, info);
+}
+
 static int batch_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
 {
     struct batch_cursor *cursor = mem_zero(sizeof(*cursor));
@@ -186,10 +197,10 @@ static int batch_filter(sqlite3_vtab_cursor *base, int index, const char *name, 
 {
     struct batch_cursor *cursor = (struct batch_cursor *)base;
 
-    (void)index;
     (void)name;
     (void)argc;
     (void)argv;
+    cursor->reads_bytes = index != 0;
     cursor->at = cursor->sql->run->first;
     skip_set_aside(cursor);
     return SQLITE_OK;
@@ -201,7 +212,9 @@ static int batch_next(sqlite3_vtab_cursor *base)
 
     cursor->at++;
     skip_set_aside(cursor);
-    records_prefetch(cursor->sql->run->records, cursor->at);
+    if (cursor->reads_bytes) {
+        records_prefetch(cursor->sql->run->records, cursor->at);
+    }
     return SQLITE_OK;
 }
 
@@ -291,12 +304,12 @@ static bool output_write_row(const struct user_sql *sql, const char *topic,
     return run->write_row(run->write_arg, topic, sql->last, &own, record, made, err);
 }
 
-/* The index of a row's topic in the outbox. False: the row is refused. */
+/* The index of a row's topic in the outbox; `given` may be NULL. False: the row is refused. */
 static bool output_find_topic(sqlite3_vtab *table, sqlite3_value *given, uint32_t *topic_out)
 {
     struct user_sql *sql = user_table_sql(table);
     struct outbox *outbox = sql->run->outbox;
-    bool is_default = sqlite3_value_type(given) == SQLITE_NULL;
+    bool is_default = given == NULL || sqlite3_value_type(given) == SQLITE_NULL;
     const char *topic = is_default ? sql->run->default_topic : value_text(given);
 
     if (topic == NULL) {
@@ -329,23 +342,47 @@ static bool output_read_number(sqlite3_vtab *table, sqlite3_value *value, int64_
            refuse_value(table, "output", value_text(value), why) == SQLITE_OK;
 }
 
+/* Puts a row into the outbox. Its topic and its numbers are checked. */
+static int output_put(sqlite3_vtab *table, struct outbox_record *record, sqlite3_int64 *row_out)
+{
+    struct user_sql *sql = user_table_sql(table);
+    struct user_sql_run *run = sql->run;
+    char *made = NULL;
+    struct err err;
+
+    find_same(sql, record);
+    if (record->headers.size > 0 && (record->same & OUTBOX_HEADERS) == 0 &&
+        !user_sql_headers_read(&record->headers, &made)) {
+        return refuse(table, "output: headers are those that batch has, or "
+                             "set_header(headers, 'name', 'value')");
+    }
+    if (run->write_row != NULL &&
+        !output_write_row(sql, run->outbox->topics[record->topic], record, &made, &err)) {
+        free(made);
+        return refuse(table, "output: %s", err.text);
+    }
+    outbox_add(run->outbox, record);
+    mem_free_rare(made);
+    if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
+        return SQLITE_NOMEM; /* as if SQLite had no room for the row */
+    }
+    *row_out = (sqlite3_int64)run->outbox->count;
+    return SQLITE_OK;
+}
+
 static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
 {
     enum { OUT_TOPIC = ROW, OUT_PARTITION, OUT_KEY, OUT_VALUE, OUT_HEADERS, OUT_TIMESTAMP };
-    struct user_sql *sql = user_table_sql(table);
-    struct user_sql_run *run = sql->run;
     int64_t partition = OUTBOX_BY_KEY;
-    int64_t timestamp_ms = run->time_ms;
+    int64_t timestamp_ms = user_table_sql(table)->run->time_ms;
     uint32_t topic = 0;
     struct outbox_record record;
-    char *made = NULL;
-    struct err err;
 
     (void)argc;
     if (!output_read_number(table, argv[OUT_PARTITION], 0, INT32_MAX, "is no partition",
                             &partition) ||
-        !output_read_number(table, argv[OUT_TIMESTAMP], NO_TIMESTAMP, INT64_MAX,
-                            "is no timestamp (ms since 1970, or -1 for none)", &timestamp_ms) ||
+        !output_read_number(table, argv[OUT_TIMESTAMP], NO_TIMESTAMP, INT64_MAX, BAD_TIMESTAMP,
+                            &timestamp_ms) ||
         !output_find_topic(table, argv[OUT_TOPIC], &topic)) {
         return SQLITE_ERROR;
     }
@@ -357,24 +394,46 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
         .topic = topic,
         .partition = (int32_t)partition,
     };
-    find_same(sql, &record);
-    if (record.headers.size > 0 && (record.same & OUTBOX_HEADERS) == 0 &&
-        !user_sql_headers_read(&record.headers, &made)) {
-        return refuse(table, "output: headers are those that batch has, or "
-                             "set_header(headers, 'name', 'value')");
+    return output_put(table, &record, row_out);
+}
+
+static bool is_passed(const struct user_sql *sql, enum batch_column column)
+{
+    return (sql->passed & 1U << column) != 0;
+}
+
+/* As output_add, for a row with the filter's columns of that record. */
+static int output_pass(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
+{
+    const struct bytes null = {.size = -1};
+    struct user_sql *sql = user_table_sql(table);
+    const struct user_sql_run *run = sql->run;
+    size_t index = (size_t)sqlite3_value_int64(argv[ROW]);
+    const struct input_record *input;
+    uint32_t topic = 0;
+    struct outbox_record record;
+
+    (void)argc;
+    if (index >= run->limit) {
+        return refuse(table, "a table in the ledger's file hides batch: rename that table");
     }
-    if (run->write_row != NULL &&
-        !output_write_row(sql, run->outbox->topics[topic], &record, &made, &err)) {
-        free(made);
-        return refuse(table, "output: %s", err.text);
+    input = sql->last = &run->records->items[index];
+    if (is_passed(sql, BATCH_TIMESTAMP) && input->timestamp_ms < NO_TIMESTAMP) {
+        return refuse(table, "output: '%lld' %s", (long long)input->timestamp_ms, BAD_TIMESTAMP);
     }
-    outbox_add(run->outbox, &record);
-    mem_free_rare(made);
-    if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
-        return SQLITE_NOMEM; /* as if SQLite had no room for the row */
+    if (!output_find_topic(table, NULL, &topic)) {
+        return SQLITE_ERROR;
     }
-    *row_out = (sqlite3_int64)run->outbox->count;
-    return SQLITE_OK;
+    record = (struct outbox_record){
+        .key = is_passed(sql, BATCH_KEY) ? input->key : null,
+        .value = is_passed(sql, BATCH_VALUE) ? input->value : null,
+        .headers = is_passed(sql, BATCH_HEADERS) ? input->headers : null,
+        .timestamp_ms = is_passed(sql, BATCH_TIMESTAMP) ? input->timestamp_ms : run->time_ms,
+        .topic = topic,
+        .partition = is_passed(sql, BATCH_PARTITION) ? run->batch->ranges[input->range].partition
+                                                     : OUTBOX_BY_KEY,
+    };
+    return output_put(table, &record, row_out);
 }
 
 static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
@@ -434,7 +493,7 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
 {
     static const sqlite3_module BATCH = {
         .xConnect = user_table_connect,
-        .xBestIndex = user_table_best_index,
+        .xBestIndex = batch_best_index,
         .xDisconnect = user_table_disconnect,
         .xOpen = batch_open,
         .xClose = batch_close,
@@ -450,6 +509,12 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
         .xDisconnect = user_table_disconnect,
         .xUpdate = output_add,
     };
+    static const sqlite3_module PASS = {
+        .xConnect = user_table_connect,
+        .xBestIndex = user_table_best_index,
+        .xDisconnect = user_table_disconnect,
+        .xUpdate = output_pass,
+    };
     static const sqlite3_module SET_ASIDE = {
         .xConnect = user_table_connect,
         .xBestIndex = user_table_best_index,
@@ -461,6 +526,7 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
 
     if (sqlite3_create_module(db, "batch", &BATCH, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "output", &OUTPUT, sql) == SQLITE_OK &&
+        sqlite3_create_module(db, USER_SQL_PASS, &PASS, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "set_aside", &SET_ASIDE, sql) == SQLITE_OK &&
         user_sql_headers_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==

@@ -1,0 +1,107 @@
+/* A *filter* is a statement that sends records on as they are:
+ *
+ *     INSERT INTO output (key, value) SELECT key, value FROM batch WHERE condition
+ *
+ * SQLite would carry each column from one table to the other, which costs more than most conditions
+ * do. So it runs this statement instead, and only tells which records pass:
+ *
+ *     INSERT INTO oncesink_pass SELECT rowid FROM batch WHERE(condition)
+ *
+ * The parentheses let SQLite find out whether more follows the condition, as ORDER BY or UNION: the
+ * text doesn't compile then. Whatever isn't recognised runs as it was written. */
+#include "ledger/user_sql_internal.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define PASS_ALL "INSERT INTO " USER_SQL_PASS " SELECT rowid FROM batch"
+
+/* Moves behind the next tokens. False: they aren't those of `words`. */
+static bool filter_skip(const char **at, const char *words)
+{
+    for (struct sql_piece word; word = sql_token(&words), word.at < word.end;) {
+        struct sql_piece token = sql_token(at);
+
+        if (token.end - token.at != word.end - word.at ||
+            sqlite3_strnicmp(token.at, word.at, (int)(word.end - word.at)) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A bit of user_statement.passed; 0 = the token is no column that a filter passes. */
+static unsigned filter_column(struct sql_piece token)
+{
+    return sql_is(token, "partition")   ? 1U << BATCH_PARTITION
+           : sql_is(token, "timestamp") ? 1U << BATCH_TIMESTAMP
+           : sql_is(token, "key")       ? 1U << BATCH_KEY
+           : sql_is(token, "value")     ? 1U << BATCH_VALUE
+           : sql_is(token, "headers")   ? 1U << BATCH_HEADERS
+                                        : 0;
+}
+
+/* Moves behind `FROM batch`, and returns the columns that both lists have; 0 = it is no filter. */
+static unsigned filter_read_columns(const char **at)
+{
+    const char *names;
+    struct sql_piece token;
+    unsigned passed = 0;
+
+    if (!filter_skip(at, "INSERT INTO output (")) {
+        return 0;
+    }
+    names = *at;
+    do {
+        token = sql_token(at);
+    } while (sql_is(token, ",") || filter_column(token) != 0);
+    if (!sql_is(token, ")") || !filter_skip(at, "SELECT")) {
+        return 0;
+    }
+    do {
+        unsigned column = filter_column(sql_token(&names));
+
+        token = sql_token(&names);
+        if (filter_column(sql_token(at)) != column ||
+            !filter_skip(at, sql_is(token, ",") ? "," : "FROM batch")) {
+            return 0;
+        }
+        passed |= column;
+    } while (sql_is(token, ","));
+    return passed;
+}
+
+/* `rest` is behind `FROM batch`. NULL: it is more than a condition. The condition keeps its place
+ * in the text, so that a message names the right line. */
+static char *filter_text(struct sql_piece statement, const char *rest)
+{
+    static const char HEAD[] = PASS_ALL " WHERE(";
+    struct sql_piece next = sql_token(&rest);
+
+    if (next.at >= statement.end) {
+        return mem_text(PASS_ALL);
+    }
+    if (!sql_is(next, "WHERE") || (size_t)(rest - statement.at) < strlen(HEAD)) {
+        return NULL;
+    }
+    return mem_print("%-*s%.*s\n)", (int)(rest - statement.at), HEAD, (int)(statement.end - rest),
+                     rest);
+}
+
+void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statement)
+{
+    const char *at = statement->text.at;
+    unsigned passed = filter_read_columns(&at);
+    char *text = passed == 0 ? NULL : filter_text(statement->text, at);
+    sqlite3_stmt *prepared = NULL;
+
+    if (text != NULL && sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT,
+                                           &prepared, NULL) == SQLITE_OK) {
+        sqlite3_finalize(statement->prepared);
+        statement->prepared = prepared;
+        statement->passed = passed;
+    }
+    free(text);
+}

@@ -1,0 +1,281 @@
+/* A filter runs as another statement (user_sql_filter.c), and nobody may notice. Each text runs
+ * twice: as it is, and with [output] for output, which SQLite reads alike and we don't recognise.
+ * Both must leave the same outbox, byte for byte, or the same complaint. */
+#include "ledger/user_sql_internal.h"
+#include "support_ledger.h"
+#include "support_user_sql.h"
+
+#include "base/mem.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define FILTER "INSERT INTO output (key, value) SELECT key, value FROM batch"
+
+static struct definition_input INPUT = {
+    .topic = (char *)"in", .output = DEFINITION_SQL, .error_topic = (char *)"in_error"};
+static struct range RANGES[] = {{.partition = 3, .until = 100}, {.partition = 5, .until = 100}};
+static const struct batch BATCH = {
+    .definition = {.inputs = &INPUT, .input_count = 1}, .ranges = RANGES, .range_count = 2};
+
+enum { KINDS = 4, RECORDS = KINDS * KINDS * 2 };
+
+static struct ledger *ledger;
+static struct records records;
+static struct user_sql_run usual; /* each run begins so */
+static const char *meanwhile;     /* SQL that runs between opening and running; may be NULL */
+static size_t passed_count;       /* of the last run: its output records, */
+static struct err complaint;      /* … or why it failed */
+
+/* Each kind of key with each kind of value, with and without headers. */
+static int setup(void **state)
+{
+    static const struct bytes BYTES[KINDS] = {
+        {"{\"a\":1}", 7}, {NULL, -1}, {"", 0}, {"a\0\xff", 3}};
+
+    place_setup(state);
+    ledger = must_open(&place);
+    must_start(ledger, "0000000a");
+    for (int i = 0; i < RECORDS; i++) {
+        records_add(&records, &(struct input_record){.key = BYTES[i % KINDS],
+                                                     .value = BYTES[i / KINDS % KINDS],
+                                                     .headers = BYTES[i / KINDS / KINDS],
+                                                     .offset = i,
+                                                     .timestamp_ms = i - 1,
+                                                     .range = i % 3 == 0});
+    }
+    records_sort(&records, BATCH.range_count);
+    usual = (struct user_sql_run){.batch = &BATCH,
+                                  .records = &records,
+                                  .limit = RECORDS,
+                                  .default_topic = "out",
+                                  .time_ms = SQL_TIME_MS};
+    meanwhile = NULL;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    records_deinit(&records);
+    ledger_close(ledger);
+    return place_teardown(state);
+}
+
+struct effect {
+    size_t filters;
+    void *blobs[2]; /* the outbox, without the inputs' bytes and with them */
+    size_t sizes[2];
+    size_t last;
+    struct err err; /* without the statement, which differs */
+};
+
+static struct effect effect_of(struct user_sql *sql)
+{
+    struct effect effect = {0};
+    struct outbox outbox = {0};
+    struct user_sql_run run = usual;
+    struct err err;
+
+    for (size_t i = 0; i < sql->count; i++) {
+        effect.filters += sql->statements[i].passed != 0;
+    }
+    run.outbox = &outbox;
+    must(ledger_begin(ledger, &err));
+    if (meanwhile != NULL) {
+        must(ledger_exec(ledger, meanwhile, &err));
+    }
+    if (!user_sql_run(sql, &run, &effect.err)) {
+        assert_says(effect.err.text, " (INSERT");
+        *strstr(effect.err.text, " (INSERT") = '\0';
+    }
+    ledger_rollback(ledger);
+    for (size_t i = 0; i < 2; i++) {
+        effect.blobs[i] = outbox_pack(&outbox, &BATCH, &(bool){i == 1}, &effect.sizes[i]);
+    }
+    effect.last = run.last;
+    passed_count = outbox.count;
+    complaint = effect.err;
+    user_sql_drop_asides(&run);
+    outbox_deinit(&outbox);
+    return effect;
+}
+
+static struct effect run_text(const char *text)
+{
+    struct user_sql *sql = NULL;
+    struct effect effect;
+    struct err err;
+
+    must(user_sql_open(ledger, &(struct user_sql_text){.file = "p.sql", .text = text}, SQL_TIME_MS,
+                       &sql, &err));
+    effect = effect_of(sql);
+    user_sql_close(sql);
+    return effect;
+}
+
+/* `is_filter`: the first statement for output is recognised as one. */
+static void assert_alike(const char *text, bool is_filter)
+{
+    const char *name = strcasestr(text, "output");
+    char *quoted = mem_print("%.*s[output]%s", (int)(name - text), text, name + strlen("output"));
+    struct effect plain = run_text(quoted);
+    struct effect fast = run_text(text);
+
+    if (fast.filters != plain.filters + is_filter) {
+        fail_msg("taken for %s filter: %s", is_filter ? "no" : "a", text);
+    }
+    assert_string_equal(fast.err.text, plain.err.text);
+    assert_int_equal(fast.err.kind, plain.err.kind);
+    assert_int_equal(fast.last, plain.last);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(fast.sizes[i], plain.sizes[i]);
+        assert_memory_equal(fast.blobs[i], plain.blobs[i], plain.sizes[i]);
+        free(fast.blobs[i]);
+        free(plain.blobs[i]);
+    }
+    free(quoted);
+}
+
+static void each_choice_of_columns_is_passed(void **state)
+{
+    static const char *const COLUMNS[] = {"value", "timestamp", "key", "headers", "partition"};
+
+    (void)state;
+    for (unsigned choice = 1; choice < 1U << 5; choice++) {
+        char list[64] = "";
+        char *text;
+
+        for (unsigned i = 0; i < 5; i++) {
+            if ((choice & 1U << i) != 0) {
+                snprintf(list + strlen(list), sizeof(list) - strlen(list), ",%s", COLUMNS[i]);
+            }
+        }
+        text = mem_print("INSERT INTO output (%s) SELECT %s FROM batch", list + 1, list + 1);
+        assert_alike(text, true);
+        assert_int_equal(passed_count, RECORDS);
+        free(text);
+    }
+}
+
+static void any_condition_chooses_the_same_records(void **state)
+{
+    static const char *const TEXTS[] = {
+        FILTER " WHERE offset % 2 = 0 OR key IS NULL;",
+        FILTER " WHERE json_valid(value) AND value ->> 'a' = 1 -- to the end",
+        FILTER " WHERE(key <> ')')AND batch.partition = 3",
+        FILTER " WHERE offset IN (SELECT max(offset) FROM batch GROUP BY key ORDER BY 1 LIMIT 3)",
+        FILTER " WHERE EXISTS (SELECT 1 FROM batch b WHERE b.offset > batch.offset + 9)",
+        "insert/**/into OUTPUT(Key,VALUE)\n-- a; b\nselect KEY , value from Batch where rowid > 4",
+        "INSERT INTO set_aside SELECT topic, partition, offset, 'odd' FROM batch WHERE offset % "
+        "2;" FILTER,
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
+        assert_alike(TEXTS[i], true);
+        assert_string_equal(complaint.text, "");
+        assert_in_range(passed_count, 1, RECORDS - 1);
+    }
+    usual.first = 5; /* as in the search for a bad record */
+    usual.limit = 9;
+    assert_alike(FILTER, true);
+    assert_int_equal(passed_count, 4);
+}
+
+static void what_only_begins_as_a_filter_runs_as_written(void **state)
+{
+    static const char *const TEXTS[] = {
+        FILTER " ORDER BY 2",
+        FILTER " WHERE true ORDER BY 1",
+        FILTER " WHERE (true) GROUP BY (1)",
+        FILTER " WHERE true LIMIT 1, 2",
+        FILTER " WHERE true UNION SELECT 1, 2",
+        FILTER " WHERE true /* without an end",
+        FILTER " b WHERE b.offset > 1",
+        FILTER ", (VALUES (1), (2))",
+        FILTER "_changes",
+        "WITH batch (key, value) AS (VALUES (1, 2)) " FILTER,
+        "INSERT INTO output (key, value) SELECT value, key FROM batch",
+        "INSERT INTO output (key, value) SELECT DISTINCT key, value FROM batch",
+        "INSERT INTO output (key, value) SELECT key value, value key FROM batch",
+        "INSERT INTO output (key, value) SELECT key, value || 1 FROM batch",
+        "INSERT INTO output (key, topic) SELECT key, 'other' FROM batch",
+        "INSERT INTO output (key) VALUES (1)",
+        "INSERT INTO output(key)SELECT key FROM batch WHERE 1", /* shorter than our text */
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
+        assert_alike(TEXTS[i], false);
+        assert_string_equal(complaint.text, "");
+    }
+}
+
+static void later_statements_see_what_a_filter_has_changed(void **state)
+{
+    (void)state;
+    assert_alike(FILTER " WHERE offset < 7; INSERT INTO output (topic, key, value) "
+                        "VALUES ('counts', changes(), last_insert_rowid());" FILTER,
+                 true);
+    assert_int_equal(passed_count, 7 + 1 + RECORDS);
+}
+
+static void a_filter_fails_with_the_same_words(void **state)
+{
+    (void)state;
+    assert_alike(FILTER " WHERE value ->> 'a' = 1", true);
+    assert_says(complaint.text, "malformed JSON");
+    records.items[2].timestamp_ms = -2;
+    assert_alike("INSERT INTO output (timestamp) SELECT timestamp FROM batch", true);
+    assert_says(complaint.text, "'-2' is no timestamp");
+    usual.default_topic = NULL;
+    assert_alike(FILTER, true);
+    assert_says(complaint.text, "each row must name its topic");
+}
+
+/* SQLite compiles the statement again then. */
+static void a_filter_outlives_a_change_of_the_schema(void **state)
+{
+    static const char TEXT[] =
+        "CREATE TABLE t (a, b);" FILTER " WHERE offset NOT IN (SELECT\nb\nFROM t)";
+
+    (void)state;
+    meanwhile = "ALTER TABLE t DROP COLUMN a";
+    assert_alike(TEXT, true);
+    assert_int_equal(passed_count, RECORDS);
+    meanwhile = "ALTER TABLE t DROP COLUMN b";
+    assert_alike(TEXT, true);
+    assert_says(complaint.text, "no such column: b");
+}
+
+static void the_user_cannot_name_the_table_of_filters(void **state)
+{
+    struct user_sql_text text = {.file = "p.sql",
+                                 .text = FILTER "; INSERT INTO " USER_SQL_PASS " VALUES (99)"};
+
+    (void)state;
+    assert_says(run_sql(ledger, &text, NULL, 0), "is the ledger's own table");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(each_choice_of_columns_is_passed),
+        TEST(any_condition_chooses_the_same_records),
+        TEST(what_only_begins_as_a_filter_runs_as_written),
+        TEST(later_statements_see_what_a_filter_has_changed),
+        TEST(a_filter_fails_with_the_same_words),
+        TEST(a_filter_outlives_a_change_of_the_schema),
+        TEST(the_user_cannot_name_the_table_of_filters),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
