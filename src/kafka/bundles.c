@@ -57,8 +57,8 @@ static void give_made(void *opaque, int32_t index, rd_kafka_bundled_t *bundled)
     struct output_record record;
 
     static_assert(sizeof(bundled->last_value) >= PROVENANCE_TEXT_SIZE, "our header fits");
-    bundle->bundles->make(bundle->bundles->make_arg, slot_of(bundle, index),
-                          (size_t)(bundle->count - index), &record, bundled->last_value);
+    bundle->bundles->make(bundle->bundles->make_arg, bundle->slots, (size_t)index,
+                          (size_t)bundle->count, &record, bundled->last_value);
     sent_record_complete(&record);
     bundled->key = record.key;
     bundled->key_size = record.key_size;

@@ -41,9 +41,9 @@ struct output_record {
     bool is_odd_lap;
 };
 
-/* Makes the record of the first of `count` cookies; the others are made next. Any thread, and the
+/* Makes the record of cookies[index]; all `count` are made in their order. Any thread, and the
  * same record each time. `text`: PROVENANCE_TEXT_SIZE bytes for its provenance. */
-typedef void record_maker(const void *arg, void *const *cookies, size_t count,
+typedef void record_maker(const void *arg, void *const *cookies, size_t index, size_t count,
                           struct output_record *record_out, char *text);
 
 #endif

@@ -127,7 +127,8 @@ void records_prefetch(const struct records *records, size_t index)
     bytes_prefetch(later->value);
 }
 
-int64_t records_find(const struct records *records, size_t range, int64_t offset)
+/* How many records stand before that place. */
+static size_t records_before(const struct records *records, size_t range, int64_t offset)
 {
     size_t low = 0;
     size_t high = records->count;
@@ -142,10 +143,23 @@ int64_t records_find(const struct records *records, size_t range, int64_t offset
             high = middle;
         }
     }
-    return low < records->count && records->items[low].range == range &&
-                   records->items[low].offset == offset
-               ? (int64_t)low
+    return low;
+}
+
+int64_t records_find(const struct records *records, size_t range, int64_t offset)
+{
+    size_t at = records_before(records, range, offset);
+
+    return at < records->count && records->items[at].range == range &&
+                   records->items[at].offset == offset
+               ? (int64_t)at
                : -1;
+}
+
+size_t records_count_range(const struct records *records, size_t range)
+{
+    return records_before(records, range + 1, INT64_MIN) -
+           records_before(records, range, INT64_MIN);
 }
 
 size_t records_size(const struct records *records)

@@ -22,6 +22,9 @@ static PREFETCHES void bytes_prefetch(struct bytes bytes)
     for (int64_t at = 0; at < bytes.size && at < BYTES_MAX; at += CACHE_LINE) {
         __builtin_prefetch(bytes.at + at);
     }
+    if (bytes.size > 0) { /* they needn't begin with a line, so they may reach into one more */
+        __builtin_prefetch(bytes.at + bytes.size - 1);
+    }
 }
 
 enum record_place {
@@ -89,6 +92,9 @@ void records_prefetch(const struct records *records, size_t index);
 
 /* Index of the record, or −1. They must be sorted. */
 int64_t records_find(const struct records *records, size_t range, int64_t offset);
+
+/* How many are of that range. They must be sorted. */
+size_t records_count_range(const struct records *records, size_t range);
 
 /* How much memory they take. */
 size_t records_size(const struct records *records);

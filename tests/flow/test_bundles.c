@@ -46,10 +46,10 @@ static int64_t timestamp_of(int n)
     return 1700000000000 + (n % 2 == 0 ? n : -1000 * n);
 }
 
-static void make(const void *arg, void *const *cookies, size_t count,
+static void make(const void *arg, void *const *cookies, size_t index, size_t count,
                  struct output_record *record_out, char *text)
 {
-    int n = number_of(arg, cookies[0]);
+    int n = number_of(arg, cookies[index]);
 
     (void)count;
     *record_out = (struct output_record){
@@ -127,7 +127,7 @@ static void add(struct sending *sending, int n, size_t output)
     enum producer_answer answer;
 
     if (!is_made_later) {
-        make(sending, &cookie, 1, &record, text);
+        make(sending, &cookie, 0, 1, &record, text);
     }
     record.output = output;
     record.cookie = cookie;

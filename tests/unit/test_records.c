@@ -57,6 +57,9 @@ static void a_translated_record_keeps_its_own_bytes(void **state)
     assert_text(own.key, "k1");
     assert_text(own.value, "v1");
     assert_int_equal(records.faults, 1);
+    assert_int_equal(records_count_range(&records, 0), 2);
+    assert_int_equal(records_count_range(&records, 1), 1);
+    assert_int_equal(records_count_range(&records, 2), 0);
     records_deinit(&records);
 }
 

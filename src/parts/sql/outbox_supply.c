@@ -33,35 +33,35 @@ static size_t bytes_of(const struct outbox_record *record)
 }
 
 /* An outbox is larger than the processor's cache. It loads a later record, and the bytes of one
- * that it has loaded by now. */
-static PREFETCHES void prefetch_later(void *const *cookies, size_t count)
+ * that it has loaded by now. At the first cookie it loads all before these, too. */
+static PREFETCHES void prefetch_later(void *const *cookies, size_t index, size_t count)
 {
-    if (count > 2 * RECORDS_AHEAD) {
-        const struct outbox_record *later = cookies[2 * RECORDS_AHEAD];
+    size_t soon = index + RECORDS_AHEAD;
+    size_t later = soon + RECORDS_AHEAD;
 
-        __builtin_prefetch(later);
-        __builtin_prefetch(&later->reason);
+    for (size_t i = index == 0 ? 0 : later; i <= later && i < count; i++) {
+        bytes_prefetch((struct bytes){.at = cookies[i], .size = sizeof(struct outbox_record)});
     }
-    if (count > RECORDS_AHEAD) {
-        const struct outbox_record *soon = cookies[RECORDS_AHEAD];
+    for (size_t i = index == 0 ? 0 : soon; i <= soon && i < count; i++) {
+        const struct outbox_record *record = cookies[i];
 
-        __builtin_prefetch(soon->key.at);
-        bytes_prefetch(soon->value);
+        __builtin_prefetch(record->key.at);
+        bytes_prefetch(record->value);
     }
 }
 
 /* Any thread: outbox, definition and prefix don't change while records are on their way. */
-static void make_from_outbox(const void *arg, void *const *cookies, size_t count,
+static void make_from_outbox(const void *arg, void *const *cookies, size_t index, size_t count,
                              struct output_record *record_out, char *text)
 {
     const struct delivery *delivery = arg;
     const struct active_batch *active = delivery->active;
-    const struct outbox_record *from = cookies[0];
+    const struct outbox_record *from = cookies[index];
     int64_t position = from - active->outbox.items;
     bool has_provenance =
         active->plan.definition.provenance == PROVENANCE_HEADERS || from->reason != NULL;
 
-    prefetch_later(cookies, count);
+    prefetch_later(cookies, index, count);
     /* With every field named, the compiler doesn't clear the record first. */
     *record_out = (struct output_record){
         .output = from->output,
@@ -79,7 +79,7 @@ static void make_from_outbox(const void *arg, void *const *cookies, size_t count
                                : 0,
         .reason = from->reason,
         .later_size = 0,
-        .cookie = cookies[0],
+        .cookie = cookies[index],
         .circle = "",
         .is_doubtful = false,
         .headers_complete = false,
@@ -110,7 +110,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
             bytes_of(next) + (next->reason == NULL ? 0 : strlen(next->reason));
         delivery->record.cookie = next;
     } else if (!delivery->is_made) {
-        make_from_outbox(delivery, (void *[]){next}, 1, &delivery->record, delivery->text);
+        make_from_outbox(delivery, (void *[]){next}, 0, 1, &delivery->record, delivery->text);
         delivery->is_made = true;
     }
     *record_out = &delivery->record;

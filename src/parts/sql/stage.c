@@ -100,8 +100,8 @@ static void count_records(struct staging *staging)
     struct active_batch *active = staging->active;
 
     staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
-    for (size_t i = 0; i < active->records.count; i++) {
-        staging->input_records[active->records.items[i].range]++;
+    for (size_t i = 0; i < active->plan.range_count; i++) {
+        staging->input_records[i] = (int64_t)records_count_range(&active->records, i);
     }
     active->plan.sql.records = (int64_t)active->records.count;
 }
@@ -199,7 +199,7 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
 
 /* Compacted topics may lose records, so what comes from them is stored with its bytes. So is what
  * was set aside earlier, and may be gone. */
-static bool *list_compacted(const struct staging *staging)
+static void pack_outbox(struct staging *staging)
 {
     const struct definition *definition = &staging->active->plan.definition;
     const struct topic_sides *metadata = &staging->job->topics.metadata;
@@ -212,7 +212,10 @@ static bool *list_compacted(const struct staging *staging)
         compacted[i] =
             staging->retry != NULL || info == NULL || !info->configured || info->compacted;
     }
-    return compacted;
+    free(staging->packed);
+    staging->packed =
+        outbox_pack(&staging->active->outbox, staging->run.batch, compacted, &staging->packed_size);
+    free(compacted);
 }
 
 bool staging_owes_rows(const struct staging *staging)
@@ -224,30 +227,26 @@ bool staging_store(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
     struct batch *batch = &staging->active->plan;
-    bool *compacted = list_compacted(staging);
     struct ledger_staging row = {
         .batch = batch->number,
         .sql_ms = batch->sql.run_ms,
         .rows_changed = batch->sql.rows_changed,
         .outputs = (int64_t)staging->active->outbox.count,
+        .outbox = staging->packed,
+        .outbox_size = staging->packed_size,
         .input_records = staging->input_records,
         .input_count = batch->range_count,
     };
-    void *outbox =
-        outbox_pack(&staging->active->outbox, staging->run.batch, compacted, &row.outbox_size);
     bool ok;
 
     list_inputs(staging);
     row.inputs = staging->inputs;
-    row.outbox = outbox;
     row.rows = job->database != NULL ? &staging->active->outbox.rows : NULL;
     ok = (!staging_owes_rows(staging) ||
           ledger_database_put_rows(job->runtime.ledger, &staging->active->outbox.rows, err)) &&
          plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
          ledger_stage(job->runtime.ledger, &row, err) &&
          (staging->retry == NULL || retry_store(staging, err));
-    free(outbox);
-    free(compacted);
     return ok && failpoint("stage-before-commit", err);
 }
 
@@ -275,7 +274,11 @@ bool staging_run(struct staging *staging, struct err *err)
     sql->set_aside = (int64_t)staging->run.aside_count;
     sql->rows_changed =
         staging->run.rows_changed + (int64_t)rows_count(&staging->active->outbox.rows);
-    return staging_find_outputs(staging, err);
+    if (!staging_find_outputs(staging, err)) {
+        return false;
+    }
+    pack_outbox(staging);
+    return true;
 }
 
 static bool steps(void *staging, struct err *err)
@@ -319,6 +322,7 @@ void staging_free(struct staging *staging)
     free(staging->input_records);
     free(staging->epochs);
     free(staging->reached);
+    free(staging->packed);
     free(staging);
 }
 

@@ -19,6 +19,8 @@ struct staging {
 
     bool *reached; /* beside the outputs that there were when the SQL ran: a row goes there */
     size_t reached_count;
+    void *packed; /* the outbox as the ledger keeps it */
+    size_t packed_size;
 
     /* Beside the batch's ranges. */
     struct ledger_input *inputs;
@@ -43,7 +45,7 @@ struct patience staging_patience(struct job *job);
 /* The records are sorted, and reach up to until[range]: the batch ends there. */
 void staging_loaded(struct staging *staging, const int64_t *until);
 
-/* [txn] Runs the SQL over the records, and finds the outputs. */
+/* [txn] Runs the SQL over the records, finds the outputs, and packs the outbox. */
 MUST_CHECK bool staging_run(struct staging *staging, struct err *err);
 
 /* [txn] What a batch leaves, beside the user's tables. Nothing else is under way. */
