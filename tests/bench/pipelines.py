@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """What SQL over each batch costs, from end to end on a real Kafka, beside a plain copy.
 
-    tests/bench/pipelines.py [copy|filter|orders|table|fine|bad|transactional|shared …] [--records N] [--rounds N]
+    tests/bench/pipelines.py [NAME …] [--records N] [--rounds N] [--sync-ms MS]
 
 copy     no pipeline
 filter   a filter that passes everything; the goal is 0.75 of the copy
+field    the same, by a field of the JSON
+rekey    every record gets another key, so SQLite carries each row
 orders   the example of oncesink-sql(7): checks, 1 % set aside, a table of revenue; 0.28 of the copy
 table    three JSON fields appended to a table, without outputs; 400,000 records/s
 fine     a filter that could fail, and doesn't
@@ -15,6 +17,7 @@ shared          the same with group.share = true, one process alone; 0.97 of it
 
 JSON orders of 190 bytes in 3 partitions, by turns. The time is that of the batches: from the first one's plan to the
 last one's end. Two rounds before the others aren't counted, as the broker compiles its code then.
+--sync-ms makes each sync of the ledger so much slower.
 """
 
 import argparse
@@ -30,13 +33,16 @@ os.environ.setdefault("ONCESINK_PRESET", "release")
 from kafka import Kafka                             # noqa: E402
 from orders import PARTITIONS, PIPELINE             # noqa: E402
 from peer import Peer                               # noqa: E402
-from service import Service                         # noqa: E402
+from service import Service, slow_syncs             # noqa: E402
 
 MAY_FAIL = ("INSERT INTO output (key, value) SELECT key, value FROM batch "
             "WHERE abs(iif(offset %% 100 = %d, -9223372036854775808, offset)) >= 0;")
 PIPELINES = {
     "copy": None,
     "filter": "INSERT INTO output (key, value) SELECT key, value FROM batch WHERE offset >= 0;",
+    "field": "INSERT INTO output (key, value) SELECT key, value FROM batch "
+             "WHERE NOT json_valid(value) OR value ->> 'shop' IS NOT 'closed';",
+    "rekey": "INSERT INTO output (key, value) SELECT 'o' || key, value FROM batch;",
     "orders": PIPELINE,
     "table": "CREATE TABLE seen (id TEXT, shop TEXT, cents INT);"
              "INSERT INTO seen SELECT value ->> 'id', value ->> 'shop', value ->> 'cents' FROM batch "
@@ -56,7 +62,7 @@ GOALS = {"filter": "0.75 of the copy", "orders": "0.28 of the copy", "table": "4
          "shared": "0.97 of transactional"}
 
 
-def run(topics, folder, name, pipeline, records):
+def run(topics, folder, name, pipeline, records, under):
     """Records a second."""
     topics("create_topics", topics={f"{name}-{kind}": {"partitions": PARTITIONS} for kind in ("out", "error")})
     place = pathlib.Path(folder) / name
@@ -68,7 +74,7 @@ def run(topics, folder, name, pipeline, records):
         (place / "pipeline.sql").write_text(pipeline)
         settings["pipeline.sql"] = "pipeline.sql"
     service = Service(place, settings)
-    assert service.run("--until-end", timeout_s=600) == 0, service.log_tail()
+    assert service.run("--until-end", timeout_s=600, under=under) == 0, service.log_tail()
     row = service.one("SELECT sum(records), max(ended_ms) - min(started_ms), count(*), sum(sql_ms) FROM oncesink_batch")
     assert row[0] == records, tuple(row)
     service.close()
@@ -81,7 +87,9 @@ def main():
     parser.add_argument("pipelines", nargs="*", choices=[*NAMES, []], default=[])
     parser.add_argument("--records", type=int, default=1_500_000)
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--sync-ms", type=int)
     asked = parser.parse_args()
+    under = slow_syncs(asked.sync_ms) if asked.sync_ms else ()
     names = asked.pipelines or NAMES
     found = {name: [] for name in names}
     peer = Peer().start()
@@ -91,7 +99,7 @@ def main():
         topics("feed_orders", topic="orders", partitions=PARTITIONS, count=asked.records)
         for number in range(WARM_UP + asked.rounds):
             for name in names:
-                rate, batches, sql = run(topics, folder, f"{name}-{number}", PIPELINES.get(name), asked.records)
+                rate, batches, sql = run(topics, folder, f"{name}-{number}", PIPELINES.get(name), asked.records, under)
                 if number < WARM_UP:
                     continue
                 found[name].append(rate)

@@ -24,13 +24,6 @@ from peer import Peer               # noqa: E402
 
 PARTITIONS, BATCH, BATCHES = 3, 48_000, 13
 DELAYS_MS = (0, 10, 40, 100)
-SYNCS = "fsync,fdatasync"
-
-
-def delayed(ms):
-    """What to run a program under, so that each of its syncs takes so much longer."""
-    return ["strace", "--follow-forks", "--seccomp-bpf", "--output=/dev/null", f"--trace={SYNCS}",
-            *([f"--inject={SYNCS}:delay_enter={ms}ms"] if ms else [])]
 
 
 def batch_times(topics, folder, name, delay_ms):
@@ -39,7 +32,7 @@ def batch_times(topics, folder, name, delay_ms):
         "job.name": name, "bootstrap.servers": topics.bootstrap, "input.topics": "in", "output.topic": name,
         "delivery.mode": "transactional", "producer.compression.type": "lz4",
         "batch.interval.ms": 0, "batch.max.records": BATCH})
-    assert job.run("--until-end", under=delayed(delay_ms)) == 0, job.log_tail()
+    assert job.run("--until-end", under=service.slow_syncs(delay_ms)) == 0, job.log_tail()
     ends = [row[0] for row in job.rows("SELECT settled_wall_ms FROM oncesink_batch ORDER BY batch")]
     assert len(ends) == BATCHES, ends
     job.close()

@@ -11,7 +11,7 @@ from orders import PIPELINE, OrdersJob, revenue
 from proxy import Api, answer, delay
 from recover import follow
 from wire import Error, refusal
-from service import PATCHED
+from service import PATCHED, slow_syncs
 
 COUNT = 20_000
 TIMES = "CREATE TABLE IF NOT EXISTS times (ms INTEGER) STRICT; INSERT INTO times SELECT batch_time();"
@@ -114,6 +114,22 @@ def test_a_persons_lock_does_not_hold_up_a_delivery(new_orders):
     await_settled(job, COUNT)
     job.service.stop()
     job.assert_complete(COUNT)
+
+
+def test_a_batch_is_sent_while_the_next_ones_sql_runs_though_the_disk_is_slow(new_orders):
+    """The second batch is read before the disk has the first one. Its SQL runs until the stop."""
+    endless = """CREATE TABLE IF NOT EXISTS runs (steps INTEGER) STRICT;
+        WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT 1 FROM n WHERE EXISTS (SELECT 1 FROM runs))
+        INSERT INTO runs SELECT count(*) FROM n;"""
+    job = new_orders(pipeline=PIPELINE + endless, **{"batch.max.records": 60})
+    job.feed(600)
+    job.service.start(under=slow_syncs(300))
+    deadline = time.monotonic() + 25    # SQL may run for 30 s
+    while job.check(600)["output"] == 0:
+        assert time.monotonic() < deadline, job.service.log_tail()
+        time.sleep(0.2)
+    job.service.stop()
+    assert job.settled() == 60
 
 
 def die(job, moment, nth=1):

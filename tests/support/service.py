@@ -44,6 +44,13 @@ def environment_now():
     return {name: value for name, value in copied.items() if value is not None}
 
 
+def slow_syncs(ms):
+    """What to run a program under, so that each of its syncs takes so much longer. It stays the caller's child."""
+    syncs = "fsync,fdatasync"
+    return ["strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--output=/dev/null", f"--trace={syncs}",
+            *([f"--inject={syncs}:delay_enter={ms}ms"] if ms else [])]
+
+
 class Service:
     def __init__(self, folder, settings):
         self.folder = pathlib.Path(folder)

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
+#include "core/delivery_producer.h"
 #include "kafka/client.h"
 #include "ledger/ledger_database.h"
 
@@ -96,7 +97,8 @@ static void forget_run(struct staging *staging)
     config_list_deinit(&staging->unknown);
 }
 
-/* A failure comes again when the batch has its turn. */
+/* A failure comes again when the batch has its turn. A transaction waits for the disk anyway. The
+ * delivery must see that end, or its records would be held all the while that the SQL runs. */
 static void run(struct staging *staging)
 {
     struct ledger *ledger = staging->job->runtime.ledger;
@@ -104,7 +106,8 @@ static void run(struct staging *staging)
 
     staging->is_tried = true;
     load(staging);
-    if (ledger_begin_if_free(ledger, &again) && staging_run(staging, &again)) {
+    if (delivery_await_disk(&staging->job->delivery, true, &again) &&
+        ledger_begin_if_free(ledger, &again) && staging_run(staging, &again)) {
         ledger_leave_open(ledger);
         log_debug("batch %" PRId64 ": its SQL has run ahead", staging->active->plan.number);
     } else {
