@@ -81,6 +81,11 @@ bool group_mark_wait(struct group_mark *mark, struct err *err)
     return true;
 }
 
+static bool group_mark_is_written(const struct group_mark *mark)
+{
+    return !mark->owed && group_offsets_idle(mark->writer) && !group_offsets_occupied(mark->writer);
+}
+
 bool group_mark_write_first(struct group_mark *mark, struct err *err)
 {
     const struct config *config = mark->runtime->config;
@@ -88,8 +93,7 @@ bool group_mark_write_first(struct group_mark *mark, struct err *err)
     int64_t end_ms = wait_now_ms() + FIRST_MS_MAX;
 
     mark->owed = true; /* it is written by the loop */
-    while (mark->owed || !group_offsets_idle(mark->writer) ||
-           group_offsets_occupied(mark->writer)) {
+    while (!group_mark_is_written(mark)) {
         if (!mark->must_be_first &&
             (group_offsets_occupied(mark->writer) || wait_now_ms() >= end_ms)) {
             break;
@@ -106,7 +110,9 @@ bool group_mark_write_first(struct group_mark *mark, struct err *err)
             return err_set(err, ERR_STOPPED, 0, "asked to stop while group '%s' had members",
                            config->group_id);
         }
-        loop_wait(loop, WAIT_STEP_MS);
+        if (!group_mark_is_written(mark)) {
+            loop_wait(loop, WAIT_STEP_MS);
+        }
     }
     mark->is_first = false;
     return true;

@@ -342,7 +342,9 @@ static bool change_keeper(struct job *job, struct err *err)
         if (!loop_turn(&runtime->loop, err)) {
             return false;
         }
-        loop_wait(&runtime->loop, JOB_STEP_MS);
+        if (!group_offsets_idle(job->mark.writer)) {
+            loop_wait(&runtime->loop, JOB_STEP_MS);
+        }
     }
     delivery_producer_end(&job->delivery, false);
     watch_end(&job->recovery); /* gaps between a transaction's records are aborted ones */
