@@ -90,6 +90,18 @@ static char *filter_text(struct sql_piece statement, const char *rest)
                      rest);
 }
 
+/* A person may have made a table in the ledger's file that hides ours. */
+static bool filter_sees_ours(struct ledger *ledger)
+{
+    bool is_hidden = true;
+    struct err ignored;
+
+    return ledger_ask_if(ledger, &is_hidden, &ignored,
+                         "SELECT count(*) > 0 FROM sqlite_schema "
+                         "WHERE lower(tbl_name) IN ('batch', 'output')") &&
+           !is_hidden;
+}
+
 void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statement)
 {
     const char *at = statement->text.at;
@@ -97,8 +109,9 @@ void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statem
     char *text = passed == 0 ? NULL : filter_text(statement->text, at);
     sqlite3_stmt *prepared = NULL;
 
-    if (text != NULL && sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT,
-                                           &prepared, NULL) == SQLITE_OK) {
+    if (text != NULL && filter_sees_ours(sql->ledger) &&
+        sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, &prepared, NULL) ==
+            SQLITE_OK) {
         sqlite3_finalize(statement->prepared);
         statement->prepared = prepared;
         statement->passed = passed;

@@ -342,7 +342,7 @@ static bool output_read_number(sqlite3_vtab *table, sqlite3_value *value, int64_
            refuse_value(table, "output", value_text(value), why) == SQLITE_OK;
 }
 
-/* Puts a row into the outbox. Its topic and its numbers are checked. */
+/* Puts a row into the outbox. The caller has checked its topic and its numbers. */
 static int output_put(sqlite3_vtab *table, struct outbox_record *record, sqlite3_int64 *row_out)
 {
     struct user_sql *sql = user_table_sql(table);
@@ -414,7 +414,7 @@ static int output_pass(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqli
     struct outbox_record record;
 
     (void)argc;
-    if (index >= run->limit) {
+    if (index >= run->limit) { /* that table was made while the job ran */
         return refuse(table, "a table in the ledger's file hides batch: rename that table");
     }
     input = sql->last = &run->records->items[index];

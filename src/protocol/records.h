@@ -14,7 +14,7 @@ struct bytes {
 /* gcc takes a function that only prefetches for one without effect, and drops its calls. */
 #define PREFETCHES __attribute__((always_inline)) inline
 
-/* The processor loads their beginning, for later. Behind that it goes on by itself. */
+/* The processor loads their beginning and end, for later. Between these it goes on by itself. */
 static PREFETCHES void bytes_prefetch(struct bytes bytes)
 {
     enum { CACHE_LINE = 64, BYTES_MAX = 512 };

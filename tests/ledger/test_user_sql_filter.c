@@ -226,6 +226,17 @@ static void later_statements_see_what_a_filter_has_changed(void **state)
     assert_int_equal(passed_count, 7 + 1 + RECORDS);
 }
 
+/* Tells what a writer of Avro or Protobuf would get. */
+static bool refuse_row(void *arg, const char *topic, const struct input_record *input,
+                       const struct own_bytes *own, struct outbox_record *record, char **made,
+                       struct err *err)
+{
+    (void)arg;
+    (void)made;
+    return err_set(err, ERR_CONTENT, 0, "%s: offset %d, key of %d bytes, parts %u", topic,
+                   (int)input->offset, (int)own->key.size, record->same);
+}
+
 static void a_filter_fails_with_the_same_words(void **state)
 {
     (void)state;
@@ -234,6 +245,9 @@ static void a_filter_fails_with_the_same_words(void **state)
     records.items[2].timestamp_ms = -2;
     assert_alike("INSERT INTO output (timestamp) SELECT timestamp FROM batch", true);
     assert_says(complaint.text, "'-2' is no timestamp");
+    usual.write_row = refuse_row;
+    assert_alike(FILTER " WHERE offset = 4", true);
+    assert_says(complaint.text, "out: offset 4, key of 7 bytes, parts 1");
     usual.default_topic = NULL;
     assert_alike(FILTER, true);
     assert_says(complaint.text, "each row must name its topic");
@@ -252,6 +266,14 @@ static void a_filter_outlives_a_change_of_the_schema(void **state)
     meanwhile = "ALTER TABLE t DROP COLUMN b";
     assert_alike(TEXT, true);
     assert_says(complaint.text, "no such column: b");
+}
+
+static void a_table_that_hides_batch_is_read_as_written(void **state)
+{
+    (void)state;
+    tell(&place, "CREATE TABLE Batch (key, value); INSERT INTO batch VALUES ('k', 'v')");
+    assert_alike(FILTER, false);
+    assert_int_equal(passed_count, 1);
 }
 
 static void the_user_cannot_name_the_table_of_filters(void **state)
@@ -274,6 +296,7 @@ int main(void)
         TEST(later_statements_see_what_a_filter_has_changed),
         TEST(a_filter_fails_with_the_same_words),
         TEST(a_filter_outlives_a_change_of_the_schema),
+        TEST(a_table_that_hides_batch_is_read_as_written),
         TEST(the_user_cannot_name_the_table_of_filters),
     };
 

@@ -48,6 +48,7 @@ def slow_syncs(ms):
     """What to run a program under, so that each of its syncs takes so much longer. It stays the caller's child."""
     syncs = "fsync,fdatasync"
     return ["strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--output=/dev/null", f"--trace={syncs}",
+            "--env=LSAN_OPTIONS=detect_leaks=0",    # LeakSanitizer can't look at a process that is traced
             *([f"--inject={syncs}:delay_enter={ms}ms"] if ms else [])]
 
 

@@ -95,10 +95,12 @@ static void forget_run(struct staging *staging)
     ledger_rollback(staging->job->runtime.ledger);
     outbox_clear(&staging->active->outbox);
     config_list_deinit(&staging->unknown);
+    free(staging->packed);
+    staging->packed = NULL;
 }
 
-/* A failure comes again when the batch has its turn. A transaction waits for the disk anyway. The
- * delivery must see that end, or its records would be held all the while that the SQL runs. */
+/* A failure comes again when the batch has its turn. The ledger would wait for its sync anyway.
+ * The delivery does it first, or the producer would hold its records while the SQL runs. */
 static void run(struct staging *staging)
 {
     struct ledger *ledger = staging->job->runtime.ledger;
