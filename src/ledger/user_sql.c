@@ -132,9 +132,6 @@ __attribute__((format(printf, 2, 3))) static int forbid(struct user_sql *sql, co
 
 static int authorize_table(struct user_sql *sql, int action, const char *table)
 {
-    if (sql->passed != 0 && strcmp(table, USER_SQL_PASS) == 0) {
-        return SQLITE_OK; /* SQLite compiles a filter again */
-    }
     if (user_sql_is_ours(table)) {
         return forbid(sql, "%s is the ledger's own table", table);
     }
@@ -171,6 +168,11 @@ static int authorize(void *arg, int action, const char *first, const char *secon
     }
     if (action == SQLITE_CREATE_TABLE && strcasecmp(schema, "temp") == 0) {
         return forbid(sql, "a temporary table is empty after each start: leave out temp");
+    }
+    /* SQLite may compile a filter again while it runs. */
+    if (action == SQLITE_READ && sql->passed == 0 && strcmp(first, "batch") == 0 &&
+        strcmp(second, USER_SQL_PASS) == 0) {
+        return forbid(sql, "no such column: %s", second);
     }
     switch (action) {
     case SQLITE_READ:
@@ -493,7 +495,7 @@ static bool run_statement(struct user_sql *sql, const struct user_statement *sta
     sql->passed = statement->passed;
     do {
         code = sqlite3_step(statement->prepared);
-    } while (code == SQLITE_ROW); /* of RETURNING */
+    } while (code == SQLITE_ROW); /* of RETURNING, or a filter's count */
     sql->passed = 0;
     if (code != SQLITE_DONE) {
         run_fail(sql, statement, code, err);

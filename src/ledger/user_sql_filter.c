@@ -3,9 +3,10 @@
  *     INSERT INTO output (key, value) SELECT key, value FROM batch WHERE condition
  *
  * SQLite would carry each column from one table to the other, which costs more than most conditions
- * do. So it runs this statement instead, and only tells which records pass:
+ * do. So it runs this statement instead. It reads a hidden column once for each record that meets
+ * the condition, and that reading sends the record (output_pass in user_sql_tables.c):
  *
- *     INSERT INTO oncesink_pass SELECT rowid FROM batch WHERE(condition)
+ *     SELECT count(oncesink_pass) FROM batch WHERE(condition)
  *
  * The parentheses let SQLite find out whether more follows the condition, as ORDER BY or UNION: the
  * text doesn't compile then. Whatever isn't recognised runs as it was written. */
@@ -13,10 +14,11 @@
 
 #include "base/mem.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PASS_ALL "INSERT INTO " USER_SQL_PASS " SELECT rowid FROM batch"
+#define PASS_ALL "SELECT count(" USER_SQL_PASS ") FROM batch"
 
 /* Moves behind the next tokens. False: they aren't those of `words`. */
 static bool filter_skip(const char **at, const char *words)
@@ -83,23 +85,46 @@ static char *filter_text(struct sql_piece statement, const char *rest)
     if (next.at >= statement.end) {
         return mem_text(PASS_ALL);
     }
-    if (!sql_is(next, "WHERE") || (size_t)(rest - statement.at) < strlen(HEAD)) {
+    if (!sql_is(next, "WHERE")) {
         return NULL;
     }
+    assert((size_t)(rest - statement.at) >= strlen(HEAD));
     return mem_print("%-*s%.*s\n)", (int)(rest - statement.at), HEAD, (int)(statement.end - rest),
                      rest);
 }
 
-/* A person may have made a table in the ledger's file that hides ours. */
-static bool filter_sees_ours(struct ledger *ledger)
+/* The text calls a function that tells what an INSERT has done. */
+static bool filter_is_counted(const char *text)
 {
-    bool is_hidden = true;
-    struct err ignored;
+    struct sql_piece name = {.at = text, .end = text};
 
-    return ledger_ask_if(ledger, &is_hidden, &ignored,
-                         "SELECT count(*) > 0 FROM sqlite_schema "
-                         "WHERE lower(tbl_name) IN ('batch', 'output')") &&
-           !is_hidden;
+    for (struct sql_piece token; token = sql_token(&text), token.at < token.end; name = token) {
+        if (name.end - name.at > 2 && strchr("\"`[", *name.at) != NULL) {
+            name = (struct sql_piece){.at = name.at + 1, .end = name.end - 1};
+        }
+        if (sql_is(token, "(") && (sql_is(name, "changes") || sql_is(name, "total_changes") ||
+                                   sql_is(name, "last_insert_rowid"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Could anybody miss the INSERT? A person may have put a trigger into the ledger's file, or a table
+ * that hides `output`. */
+static bool filter_needs_insert(const struct user_sql *sql)
+{
+    struct err ignored;
+    sqlite3_stmt *row = ledger_rows(
+        sql->ledger, &ignored, "SELECT tbl_name, sql FROM sqlite_schema WHERE sql IS NOT NULL");
+    bool needs = filter_is_counted(sql->text);
+    bool ok = true;
+
+    while (ledger_next(sql->ledger, row, &ok, &ignored)) {
+        needs = needs || sqlite3_stricmp(ledger_text(row, 0), "output") == 0 ||
+                filter_is_counted(ledger_text(row, 1));
+    }
+    return needs || !ok;
 }
 
 void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statement)
@@ -109,7 +134,7 @@ void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statem
     char *text = passed == 0 ? NULL : filter_text(statement->text, at);
     sqlite3_stmt *prepared = NULL;
 
-    if (text != NULL && filter_sees_ours(sql->ledger) &&
+    if (text != NULL && !filter_needs_insert(sql) &&
         sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, &prepared, NULL) ==
             SQLITE_OK) {
         sqlite3_finalize(statement->prepared);

@@ -82,7 +82,7 @@ const char *user_table_topic_fault(const struct user_sql_run *run, const char *t
 
 /* ---- user_sql_filter.c ---- */
 
-/* The table that takes a filter's records for `output`, by their rowids in `batch`. */
+/* A hidden column of `batch`, behind the others. Only filters may read it. */
 #define USER_SQL_PASS "oncesink_pass"
 
 /* The statement has compiled, and is allowed. If it is a filter, a faster statement with the same

@@ -3,7 +3,7 @@
  * They are SQLite's virtual tables: a module's functions answer as if there were a table. `batch`
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
  * their address tells that the record has them unchanged. A filter's rows come to `output`
- * through a fourth table (user_sql_filter.c). */
+ * on a shorter way (user_sql_filter.c). */
 #include "ledger/user_sql_internal.h"
 
 #include "base/mem.h"
@@ -59,13 +59,13 @@ int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv
                        sqlite3_vtab **table_out, char **error_out)
 {
     static const char *const TABLES[][2] = {
-        {"batch", "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
-                  "timestamp INTEGER, key TEXT, value TEXT, headers BLOB)"},
+        {"batch",
+         "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
+         "timestamp INTEGER, key TEXT, value TEXT, headers BLOB, " USER_SQL_PASS " HIDDEN)"},
         {"batch_changes", "CREATE TABLE batch_changes (topic TEXT, partition INTEGER, "
                           "offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, "
                           "kafka_key TEXT, kafka_value TEXT, is_last INTEGER)"},
         {"output", "CREATE TABLE output (topic, partition, key, value, headers, timestamp)"},
-        {USER_SQL_PASS, "CREATE TABLE " USER_SQL_PASS " (record)"},
         {"set_aside", "CREATE TABLE set_aside (topic, partition, offset, reason)"},
     };
     struct user_sql *sql = arg;
@@ -225,12 +225,17 @@ static int batch_eof(sqlite3_vtab_cursor *base)
     return cursor->at >= cursor->sql->run->limit;
 }
 
+static int output_pass(sqlite3_vtab *table, struct input_record *input);
+
 static int batch_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     const struct batch_cursor *cursor = (struct batch_cursor *)base;
+    struct input_record *record = &cursor->sql->run->records->items[cursor->at];
 
-    user_table_give(context, cursor->sql, &cursor->sql->run->records->items[cursor->at],
-                    (enum batch_column)column);
+    if (column > BATCH_HEADERS) { /* USER_SQL_PASS */
+        return output_pass(base->pVtab, record);
+    }
+    user_table_give(context, cursor->sql, record, (enum batch_column)column);
     return SQLITE_OK;
 }
 
@@ -343,7 +348,7 @@ static bool output_read_number(sqlite3_vtab *table, sqlite3_value *value, int64_
 }
 
 /* Puts a row into the outbox. The caller has checked its topic and its numbers. */
-static int output_put(sqlite3_vtab *table, struct outbox_record *record, sqlite3_int64 *row_out)
+static int output_put(sqlite3_vtab *table, struct outbox_record *record)
 {
     struct user_sql *sql = user_table_sql(table);
     struct user_sql_run *run = sql->run;
@@ -366,7 +371,6 @@ static int output_put(sqlite3_vtab *table, struct outbox_record *record, sqlite3
     if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
         return SQLITE_NOMEM; /* as if SQLite had no room for the row */
     }
-    *row_out = (sqlite3_int64)run->outbox->count;
     return SQLITE_OK;
 }
 
@@ -394,7 +398,8 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
         .topic = topic,
         .partition = (int32_t)partition,
     };
-    return output_put(table, &record, row_out);
+    *row_out = (sqlite3_int64)user_table_sql(table)->run->outbox->count + 1;
+    return output_put(table, &record);
 }
 
 static bool is_passed(const struct user_sql *sql, enum batch_column column)
@@ -403,21 +408,15 @@ static bool is_passed(const struct user_sql *sql, enum batch_column column)
 }
 
 /* As output_add, for a row with the filter's columns of that record. */
-static int output_pass(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
+static int output_pass(sqlite3_vtab *table, struct input_record *input)
 {
     const struct bytes null = {.size = -1};
     struct user_sql *sql = user_table_sql(table);
     const struct user_sql_run *run = sql->run;
-    size_t index = (size_t)sqlite3_value_int64(argv[ROW]);
-    const struct input_record *input;
     uint32_t topic = 0;
     struct outbox_record record;
 
-    (void)argc;
-    if (index >= run->limit) { /* that table was made while the job ran */
-        return refuse(table, "a table in the ledger's file hides batch: rename that table");
-    }
-    input = sql->last = &run->records->items[index];
+    sql->last = input;
     if (is_passed(sql, BATCH_TIMESTAMP) && input->timestamp_ms < NO_TIMESTAMP) {
         return refuse(table, "output: '%lld' %s", (long long)input->timestamp_ms, BAD_TIMESTAMP);
     }
@@ -433,7 +432,7 @@ static int output_pass(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqli
         .partition = is_passed(sql, BATCH_PARTITION) ? run->batch->ranges[input->range].partition
                                                      : OUTBOX_BY_KEY,
     };
-    return output_put(table, &record, row_out);
+    return output_put(table, &record);
 }
 
 static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
@@ -509,12 +508,6 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
         .xDisconnect = user_table_disconnect,
         .xUpdate = output_add,
     };
-    static const sqlite3_module PASS = {
-        .xConnect = user_table_connect,
-        .xBestIndex = user_table_best_index,
-        .xDisconnect = user_table_disconnect,
-        .xUpdate = output_pass,
-    };
     static const sqlite3_module SET_ASIDE = {
         .xConnect = user_table_connect,
         .xBestIndex = user_table_best_index,
@@ -526,7 +519,6 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
 
     if (sqlite3_create_module(db, "batch", &BATCH, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "output", &OUTPUT, sql) == SQLITE_OK &&
-        sqlite3_create_module(db, USER_SQL_PASS, &PASS, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "set_aside", &SET_ASIDE, sql) == SQLITE_OK &&
         user_sql_headers_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==

@@ -171,6 +171,7 @@ static void any_condition_chooses_the_same_records(void **state)
         FILTER " WHERE(key <> ')')AND batch.partition = 3",
         FILTER " WHERE offset IN (SELECT max(offset) FROM batch GROUP BY key ORDER BY 1 LIMIT 3)",
         FILTER " WHERE EXISTS (SELECT 1 FROM batch b WHERE b.offset > batch.offset + 9)",
+        "INSERT INTO output(key)SELECT key FROM batch WHERE offset", /* none is shorter */
         "insert/**/into OUTPUT(Key,VALUE)\n-- a; b\nselect KEY , value from Batch where rowid > 4",
         "INSERT INTO set_aside SELECT topic, partition, offset, 'odd' FROM batch WHERE offset % "
         "2;" FILTER,
@@ -207,7 +208,6 @@ static void what_only_begins_as_a_filter_runs_as_written(void **state)
         "INSERT INTO output (key, value) SELECT key, value || 1 FROM batch",
         "INSERT INTO output (key, topic) SELECT key, 'other' FROM batch",
         "INSERT INTO output (key) VALUES (1)",
-        "INSERT INTO output(key)SELECT key FROM batch WHERE 1", /* shorter than our text */
     };
 
     (void)state;
@@ -217,13 +217,21 @@ static void what_only_begins_as_a_filter_runs_as_written(void **state)
     }
 }
 
-static void later_statements_see_what_a_filter_has_changed(void **state)
+static void rows_of_filters_and_of_others_keep_their_order_and_topics(void **state)
 {
     (void)state;
-    assert_alike(FILTER " WHERE offset < 7; INSERT INTO output (topic, key, value) "
-                        "VALUES ('counts', changes(), last_insert_rowid());" FILTER,
+    assert_alike(FILTER " WHERE offset < 7; INSERT INTO output (topic) VALUES ('changes');" FILTER,
                  true);
     assert_int_equal(passed_count, 7 + 1 + RECORDS);
+}
+
+static void where_inserts_are_counted_a_filter_runs_as_written(void **state)
+{
+    (void)state;
+    assert_alike(FILTER "; INSERT INTO output (key) VALUES (changes())", false);
+    assert_alike(FILTER "; INSERT INTO output (key) VALUES ([Last_Insert_Rowid] ())", false);
+    tell(&place, "CREATE TABLE t (a DEFAULT (total_changes()))");
+    assert_alike(FILTER, false);
 }
 
 /* Tells what a writer of Avro or Protobuf would get. */
@@ -245,6 +253,10 @@ static void a_filter_fails_with_the_same_words(void **state)
     records.items[2].timestamp_ms = -2;
     assert_alike("INSERT INTO output (timestamp) SELECT timestamp FROM batch", true);
     assert_says(complaint.text, "'-2' is no timestamp");
+    usual.memory_max = 1;
+    assert_alike(FILTER, true);
+    assert_says(complaint.text, "needs more memory");
+    usual.memory_max = 0;
     usual.write_row = refuse_row;
     assert_alike(FILTER " WHERE offset = 4", true);
     assert_says(complaint.text, "out: offset 4, key of 7 bytes, parts 1");
@@ -268,21 +280,23 @@ static void a_filter_outlives_a_change_of_the_schema(void **state)
     assert_says(complaint.text, "no such column: b");
 }
 
-static void a_table_that_hides_batch_is_read_as_written(void **state)
+static void a_table_that_hides_ours_is_used_as_written(void **state)
 {
     (void)state;
     tell(&place, "CREATE TABLE Batch (key, value); INSERT INTO batch VALUES ('k', 'v')");
     assert_alike(FILTER, false);
     assert_int_equal(passed_count, 1);
+    tell(&place, "ALTER TABLE batch RENAME TO Output");
+    assert_alike(FILTER, false);
+    assert_int_equal(passed_count, 0);
 }
 
-static void the_user_cannot_name_the_table_of_filters(void **state)
+static void the_user_cannot_read_the_column_of_filters(void **state)
 {
-    struct user_sql_text text = {.file = "p.sql",
-                                 .text = FILTER "; INSERT INTO " USER_SQL_PASS " VALUES (99)"};
+    struct user_sql_text text = {.file = "p.sql", .text = FILTER " WHERE OnceSink_Pass"};
 
     (void)state;
-    assert_says(run_sql(ledger, &text, NULL, 0), "is the ledger's own table");
+    assert_says(run_sql(ledger, &text, NULL, 0), "no such column");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -293,11 +307,12 @@ int main(void)
         TEST(each_choice_of_columns_is_passed),
         TEST(any_condition_chooses_the_same_records),
         TEST(what_only_begins_as_a_filter_runs_as_written),
-        TEST(later_statements_see_what_a_filter_has_changed),
+        TEST(rows_of_filters_and_of_others_keep_their_order_and_topics),
+        TEST(where_inserts_are_counted_a_filter_runs_as_written),
         TEST(a_filter_fails_with_the_same_words),
         TEST(a_filter_outlives_a_change_of_the_schema),
-        TEST(a_table_that_hides_batch_is_read_as_written),
-        TEST(the_user_cannot_name_the_table_of_filters),
+        TEST(a_table_that_hides_ours_is_used_as_written),
+        TEST(the_user_cannot_read_the_column_of_filters),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
