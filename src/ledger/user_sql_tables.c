@@ -111,16 +111,16 @@ int user_table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 }
 
 /* With size −1 SQLite knows that a zero byte follows, and needs no copy to put one there. */
-static void give_bytes(sqlite3_context *context, const struct input_record *record,
-                       const struct bytes *bytes)
+static void give_bytes(sqlite3_context *context, const struct bytes *bytes, bool *is_text)
 {
     if (bytes->size < 0) {
         sqlite3_result_null(context);
-    } else if (record->has_zero_bytes) {
+    } else if (*is_text || memchr(bytes->at, '\0', (size_t)bytes->size) == NULL) {
+        *is_text = true;
+        sqlite3_result_text(context, bytes->at, -1, SQLITE_STATIC);
+    } else {
         sqlite3_result_text64(context, bytes->at, (sqlite3_uint64)bytes->size, SQLITE_STATIC,
                               SQLITE_UTF8);
-    } else {
-        sqlite3_result_text(context, bytes->at, -1, SQLITE_STATIC);
     }
 }
 
@@ -146,10 +146,10 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
         sqlite3_result_int64(context, record->timestamp_ms);
         break;
     case BATCH_KEY:
-        give_bytes(context, record, &record->key);
+        give_bytes(context, &record->key, &record->key_is_text);
         break;
     case BATCH_VALUE:
-        give_bytes(context, record, &record->value);
+        give_bytes(context, &record->value, &record->value_is_text);
         break;
     case BATCH_HEADERS:
         if (record->headers.size >= 0) {

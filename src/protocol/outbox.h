@@ -67,8 +67,8 @@ void outbox_add(struct outbox *outbox, const struct outbox_record *record);
  * batch is larger than its cache. */
 static PREFETCHES void outbox_prefetch(const struct outbox *outbox, size_t index)
 {
-    if (index + RECORDS_AHEAD < outbox->count) {
-        __builtin_prefetch(outbox->items[index + RECORDS_AHEAD].key.at);
+    if (index + 3 * RECORDS_AHEAD < outbox->count) { /* little is done with each */
+        bytes_prefetch(outbox->items[index + 3 * RECORDS_AHEAD].key);
     }
 }
 

@@ -27,11 +27,6 @@ static struct bytes copy(struct records *records, const struct bytes *bytes)
     };
 }
 
-static bool has_zero(const struct bytes *bytes)
-{
-    return bytes->size > 0 && memchr(bytes->at, '\0', (size_t)bytes->size) != NULL;
-}
-
 void records_reserve(struct records *records, size_t count)
 {
     if (count > records->room) {
@@ -54,7 +49,8 @@ void records_add(struct records *records, const struct input_record *record)
         .range = record->range,
         .leader_epoch = record->leader_epoch,
         .place = RECORD_IN_BATCH,
-        .has_zero_bytes = has_zero(&record->key) || has_zero(&record->value),
+        .key_is_text = false,
+        .value_is_text = false,
         .own = 0,
     };
 }
@@ -85,7 +81,6 @@ void records_translate(struct records *records, size_t index, struct bytes key, 
     }
     record->key = is_end(&key, &own->key) ? key : copy(records, &key);
     record->value = is_end(&value, &own->value) ? value : copy(records, &value);
-    record->has_zero_bytes = has_zero(&record->key) || has_zero(&record->value);
 }
 
 struct own_bytes records_own(const struct records *records, const struct input_record *record)

@@ -39,11 +39,11 @@ struct input_record {
     struct bytes headers; /* packed (schema/README.md has the layout); null = none */
     int64_t offset;
     int64_t timestamp_ms;
-    uint32_t range;              /* index into the batch's ranges */
-    int32_t leader_epoch;        /* −1 = unknown */
-    enum record_place place : 8; /* small, as there are many records */
-    bool has_zero_bytes;         /* in key or value: C functions would take them for the end */
-    uint32_t own;                /* 0 = key and value are the record's own bytes; else records_own
+    uint32_t range;                  /* index into the batch's ranges */
+    int32_t leader_epoch;            /* −1 = unknown */
+    enum record_place place : 8;     /* small, as there are many records */
+    bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
+    uint32_t own; /* 0 = key and value are the record's own bytes; else records_own
                                     has these, and SQL sees what was made of them */
 };
 

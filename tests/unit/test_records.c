@@ -75,14 +75,12 @@ static void the_end_of_the_own_bytes_needs_no_copy(void **state)
 
     (void)state;
     records_add(&records, &record);
-    assert_true(records.items[0].has_zero_bytes);
     json = (struct bytes){.at = records.items[0].value.at + 5,
                           .size = records.items[0].value.size - 5};
     taken = records.bytes.taken;
     records_translate(&records, 0, records.items[0].key, json, NULL);
     assert_int_equal(records.bytes.taken, taken);
     assert_text(records.items[0].value, "{\"a\":1}");
-    assert_false(records.items[0].has_zero_bytes);
     assert_int_equal(records_own(&records, &records.items[0]).value.size, sizeof(VALUE) - 1);
     records_deinit(&records);
 }
