@@ -153,9 +153,10 @@ struct json_shape *json_shape_new(const char *sample, size_t size)
         yyjson_doc_free(doc);
         return NULL;
     }
-    shape = mem_zero(sizeof(*shape));
+    shape = mem_grow(NULL, 1, sizeof(*shape)); /* to zero so much, jemalloc takes new pages */
     shape->doc = doc;
-    memcpy(shape->sample, sample, size);
+    shape->count = 0;
+    memset(mempcpy(shape->sample, sample, size), 0, CHUNK);
     shape_find_steps(shape);
     return shape;
 }
