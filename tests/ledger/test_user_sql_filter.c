@@ -201,7 +201,7 @@ static void what_only_begins_as_a_filter_runs_as_written(void **state)
         FILTER " b WHERE b.offset > 1",
         FILTER ", (VALUES (1), (2))",
         FILTER "_changes",
-        "WITH batch (key, value) AS (VALUES (1, 2)) " FILTER,
+        ("WITH batch (key, value) AS (VALUES (1, 2)) " FILTER),
         "INSERT INTO output (key, value) SELECT value, key FROM batch",
         "INSERT INTO output (key, value) SELECT DISTINCT key, value FROM batch",
         "INSERT INTO output (key, value) SELECT key value, value key FROM batch",
