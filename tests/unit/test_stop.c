@@ -97,7 +97,9 @@ static int after_two_signals(int pause_ms, int hang_s)
             _exit(FAILS);
         }
         raise(SIGTERM);
-        nanosleep(&pause, NULL);
+        if (pause_ms > 0) { /* even a sleep of 0 gives the processor away */
+            nanosleep(&pause, NULL);
+        }
         raise(SIGTERM);
         while (nanosleep(&hang, &hang) != 0) {
         }
