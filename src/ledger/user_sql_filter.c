@@ -2,9 +2,9 @@
  *
  *     INSERT INTO output (key, value) SELECT key, value FROM batch WHERE condition
  *
- * SQLite would carry each column from one table to the other, which costs more than most conditions
- * do. So it runs this statement instead. It reads a hidden column once for each record that meets
- * the condition, and that reading sends the record (output_pass in user_sql_tables.c):
+ * It takes time to carry each column through SQLite. So the statement below runs instead. It reads
+ * a hidden column once for each record that meets the condition. That reading sends the record
+ * (output_pass in user_sql_tables.c).
  *
  *     SELECT count(oncesink_pass) FROM batch WHERE(condition)
  *

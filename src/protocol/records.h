@@ -43,8 +43,9 @@ struct input_record {
     int32_t leader_epoch;            /* −1 = unknown */
     enum record_place place : 8;     /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
-    uint32_t own; /* 0 = key and value are the record's own bytes; else records_own
-                                    has these, and SQL sees what was made of them */
+    /* 0 = key and value are the record's own bytes; else records_own has these, and SQL sees what
+     * was made of them */
+    uint32_t own;
 };
 
 /* What a record has in Kafka, where SQL sees something else. */
