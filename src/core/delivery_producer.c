@@ -57,10 +57,12 @@ static size_t largest_request(const struct topics *topics)
 
 static bool make(struct delivery *delivery, bool transactional, struct err *err)
 {
+    struct topics *topics = delivery->topics;
     struct producer_options options = {
         .config = delivery->runtime->config,
-        .outputs = &delivery->topics->outputs,
-        .batch_bytes_max = largest_request(delivery->topics),
+        .outputs = &topics->outputs,
+        .brokers = topics->other_brokers != NULL ? topics->other_brokers : topics->brokers,
+        .batch_bytes_max = largest_request(topics),
         .codec = delivery->runtime->identity->codec,
         .transactional = transactional,
         .transactional_id = delivery->runtime->transactional_id,

@@ -169,6 +169,10 @@ static bool make_clients(struct job *job, struct err *err)
     admin = runtime->admin[SIDE_INPUTS]; /* the group is there */
     provenance_job(runtime->config->job_name, runtime->job_hash);
     job->topics.brokers = broker_settings_new(admin, runtime->config->delivery);
+    if (runtime->config->two_clusters) {
+        job->topics.other_brokers =
+            broker_settings_new(runtime->admin[SIDE_OUTPUTS], runtime->config->delivery);
+    }
     job->mark.writer = group_offsets_new(admin, runtime->config->group_id, runtime->identity->uuid,
                                          runtime->incarnation, runtime->identity->batch,
                                          config_path(runtime->config));

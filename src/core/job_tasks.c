@@ -87,6 +87,7 @@ static bool step_brokers(void *arg, struct err *err)
 {
     (void)err;
     broker_settings_step(((struct job *)arg)->topics.brokers);
+    broker_settings_step(((struct job *)arg)->topics.other_brokers);
     return true;
 }
 

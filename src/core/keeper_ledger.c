@@ -261,7 +261,6 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
-    int64_t began_ms;
     bool is_known;
     bool ok;
 
@@ -276,7 +275,6 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     is_known = producer_is_drained(recovery->delivery->producer);
     delivery_producer_end(recovery->delivery, false);
     active_batch_move(active, MOVE_DESTROY);
-    began_ms = wait_now_ms();
     if (!failpoint("replace-after-destroy", err) ||
         !loop_back_off(&recovery->runtime->loop, active->producers_replaced, err)) {
         return false;
@@ -290,7 +288,8 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
         return false;
     }
     output_scan_init(&scan, recovery, SCAN_BATCH);
-    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, began_ms, err);
+    /* The wait begins when the leaders have answered: one that stood still has requests left. */
+    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, wait_now_ms(), err);
     if (ok) {
         after_look(&scan, true);
         ok = note_found(recovery, &scan, err);

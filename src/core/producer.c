@@ -25,8 +25,10 @@ enum {
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
-    /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). */
+    /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). After old
+     * records any silence may do (R9). */
     FORGOTTEN_MS = 12 * 3600 * 1000,
+    FORGOTTEN_OLD_MS = 2000,
 };
 
 int64_t producer_turn_ms(const struct config *config)
@@ -39,6 +41,19 @@ int64_t producer_turn_ms(const struct config *config)
     return turn_ms < TURN_MS_MIN ? TURN_MS_MIN : turn_ms > TURN_MS_MAX ? TURN_MS_MAX : turn_ms;
 }
 
+/* On any thread of librdkafka. */
+static void producer_on_log(const rd_kafka_t *handle, int level, const char *facility,
+                            const char *line)
+{
+    struct producer *producer = handle != NULL ? rd_kafka_opaque(handle) : NULL;
+
+    if (producer != NULL) {
+        repeats_hear(&producer->repeats, handle, level, facility, line);
+    } else {
+        client_log(handle, level, facility, line);
+    }
+}
+
 bool producer_new(const struct producer_options *options, struct producer **producer_out,
                   struct err *err)
 {
@@ -48,6 +63,8 @@ bool producer_new(const struct producer_options *options, struct producer **prod
         .batch_bytes_max = options->batch_bytes_max,
         .codec = options->codec,
         .delivered = producer_on_delivered,
+        /* R9: brokers don't forget a producer whose transaction is open. */
+        .hear = options->transactional ? NULL : producer_on_log,
         .opaque = producer,
         .transactional_id = options->transactional_id,
         .tainted = options->transactional ? &producer->tainted : NULL,
@@ -56,6 +73,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     producer->fd = -1;
     producer->outputs = options->outputs;
     producer->first_alone = !options->transactional && !client_sends_in_order();
+    repeats_init(&producer->repeats, options->config, options->brokers);
     send_window_init(&producer->window,
                      &(struct send_window_options){
                          .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
@@ -260,12 +278,17 @@ static struct producer_topic *topic_of(struct producer *producer, size_t output)
 /* R1, with a librdkafka that keeps a partition's requests in order only while its leader stays. A
  * new leader could get the second request before the first, and would accept it from a producer
  * that it doesn't know. So the first record is acknowledged before the partition gets another. */
-static void note_first(const struct producer *producer, int64_t *heard_ms)
+static void note_first(struct producer *producer, int64_t *heard_ms)
 {
-    if (producer->first_alone &&
-        (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > FORGOTTEN_MS)) {
+    int64_t silence_ms_max = producer->has_sent_old ? FORGOTTEN_OLD_MS : FORGOTTEN_MS;
+
+    if (!producer->first_alone) {
+        return;
+    }
+    if (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > silence_ms_max) {
         *heard_ms = FIRST_UNDER_WAY;
     }
+    producer->has_sent_old = producer->has_sent_old || repeats_has_old(&producer->repeats);
 }
 
 /* A copied record that waits for its partition holds the memory of the answer that it came in. So
@@ -318,6 +341,10 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
                       "this build's librdkafka can't send a timestamp of 0", err);
     }
 #endif
+    if (producer->in_flight == 0) {
+        repeats_reset(&producer->repeats);
+    }
+    repeats_add(&producer->repeats, record->timestamp_ms);
     /* Look at each result: a refused record doesn't make its transaction fail. That would be
      * committed without the record. */
     record->is_odd_lap = producer->is_odd_lap;
@@ -380,6 +407,9 @@ void producer_poll(struct producer *producer, int timeout_ms)
     }
     rd_kafka_poll(producer->handle, timeout_ms);
     send_window_look(&producer->window);
+    if (producer->in_flight > 0) {
+        repeats_look(&producer->repeats, producer->handle);
+    }
     producer_look_for_fatal(producer);
 }
 

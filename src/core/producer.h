@@ -16,6 +16,7 @@
 #include "base/err.h"
 #include "base/wait.h"
 #include "config/config.h"
+#include "kafka/broker_settings.h"
 #include "kafka/record.h"
 #include "protocol/delivered.h"
 #include "protocol/outputs.h"
@@ -49,6 +50,8 @@ struct suspect {
 
 struct producer_options {
     const struct config *config;
+    /* of the outputs' cluster; borrowed; NULL = Kafka's defaults */
+    const struct broker_settings *brokers;
     struct outputs *outputs;      /* borrowed; may grow, but what it has keeps its index */
     size_t batch_bytes_max;       /* the largest request that every output accepts; 0 = unknown */
     const char *codec;            /* the ledger's (config_codec); NULL = none */
@@ -85,7 +88,8 @@ void producer_learn_partitions(struct producer *producer);
 void producer_begin_batch(struct producer *producer, struct delivered *delivered,
                           const struct producer_owner *owner);
 
-/* In this batch it calls `owner.make`, and needs only `output`, `later_size` and `cookie`. */
+/* In this batch it calls `owner.make`, and needs only `output`, `timestamp_ms`, `later_size` and
+ * `cookie`. */
 bool producer_makes_records(const struct producer *producer);
 
 /* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. A taken record may wait in an open bundle

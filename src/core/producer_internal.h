@@ -5,6 +5,7 @@
 #include "core/producer.h"
 #include "core/send_window.h"
 #include "kafka/bundles.h"
+#include "kafka/repeats.h"
 
 #include <stdatomic.h>
 
@@ -41,12 +42,14 @@ struct producer {
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
     bool first_alone;          /* R1: a partition's first record travels alone */
+    bool has_sent_old;         /* then: brokers may forget this producer at any time (R9) */
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */
     struct suspect *suspects;
     size_t suspect_count;
     atomic_bool tainted; /* set by broker threads */
+    struct repeats repeats;
 };
 
 /* librdkafka's delivery report of one message. `opaque`: the struct producer. */

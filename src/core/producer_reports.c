@@ -8,7 +8,7 @@
  *     success without offset    unknown: a duplicate for Kafka, or librdkafka took a later record's
  *                               success for this one's (R1)
  *     refused for content       the broker refuses the whole request: its records become suspects
- *     purged, never sent        known: it isn't there
+ *     purged, never sent        known: it isn't there, unless a request is in doubt (R9)
  *     anything else             unknown: fatal error, purged, …
  *     any, after an unknown     unknown: there may be a hole before it
  *
@@ -69,6 +69,12 @@ void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const c
     if (is_forbidden(fatal)) {
         code = fatal;
         why = fatal_text;
+    } else if (fatal == REPEATS_ENDED && code < 0) { /* no broker's refusal, which says more */
+        code = fatal;
+        topic = NULL;
+        why =
+            "a request has failed and may be written; its broker might write it twice, as brokers "
+            "forget producers of records with old timestamps (producer.id.expiration.ms)";
     }
     producer->broken = true;
     producer->by_content = client_errors_kind(code) == ERR_CONTENT;
@@ -112,10 +118,12 @@ static const char *words_of(rd_kafka_resp_err_t code)
                : rd_kafka_err2str(code);
 }
 
-/* Of a record that was sent twice, the first copy may be there though the second was refused. */
-static bool has_not_arrived(const rd_kafka_message_t *message)
+/* After a failed request, a record's first copy may be there though its second was refused or never
+ * sent. librdkafka's status doesn't always say so (kafka/repeats.c). */
+static bool has_not_arrived(const struct producer *producer, const rd_kafka_message_t *message)
 {
-    return rd_kafka_message_status(message) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED &&
+    return !producer->repeats.in_doubt &&
+           rd_kafka_message_status(message) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED &&
            (message->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
             client_errors_kind(message->err) == ERR_CONTENT);
 }
@@ -215,7 +223,8 @@ void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message
         .partition = message->partition,
         .code = message->err,
         .offset = message->offset,
-        .has_not_arrived = message->err != RD_KAFKA_RESP_ERR_NO_ERROR && has_not_arrived(message),
+        .has_not_arrived =
+            message->err != RD_KAFKA_RESP_ERR_NO_ERROR && has_not_arrived(producer, message),
     };
 
     (void)handle;

@@ -447,6 +447,7 @@ void topics_close(struct topics *topics)
 {
     topic_sides_close(&topics->metadata);
     broker_settings_free(topics->brokers);
+    broker_settings_free(topics->other_brokers);
     definition_deinit(&topics->definition);
     for (size_t i = 0; i < topics->named_count; i++) {
         free(topics->named[i]);

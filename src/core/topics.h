@@ -32,6 +32,7 @@ struct topics {
     struct topic_sides metadata;           /* partition counts, topic ids, settings, permissions */
     char clusters[SIDES][CLUSTER_ID_SIZE]; /* where they were last; "" = not known yet */
     struct broker_settings *brokers;       /* of the inputs' cluster, which has the group */
+    struct broker_settings *other_brokers; /* of the outputs' cluster; NULL = it is the same */
     int64_t counted_ms;  /* job clock: when partitions were last counted; 0 = do it now */
     int64_t asked_ms;    /* job clock: when topic ids were last asked for */
     int64_t searched_ms; /* job clock: when patterns last looked for topics; 0 = do it now */

@@ -1,13 +1,16 @@
-/* The producer: what it takes while a partition's first record is on its way (R1). */
+/* The producer: what it takes while a partition's first record is on its way (R1), and which
+ * requests it doesn't repeat (R9). */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "core/producer.h"
+#include "kafka/repeats.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { PARTITIONS = 2, DRAIN_MS = 120000, DAY_MS = 24 * 3600 * 1000 };
+enum { PARTITIONS = 2, DRAIN_MS = 120000, MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
 
 static char clock_jump[] = "/tmp/oncesink-producer-XXXXXX";
 static int cookies[2];
@@ -26,68 +29,140 @@ static void release(void *arg, void *cookie)
     (void)cookie;
 }
 
-static enum producer_answer add(struct producer *producer, size_t output)
+struct sending {
+    struct outputs outputs;
+    struct delivered delivered;
+    struct producer *producer;
+    int64_t next;
+    int64_t timestamp_ms; /* of the records that are added */
+};
+
+static void sending_init(struct sending *sending, struct mock *mock, int64_t timestamp_ms)
 {
-    struct output_record record = {
-        .output = output, .value = "x", .value_size = 1, .timestamp_ms = 1, .cookie = cookies};
+    const struct producer_owner owner = {
+        .origin = origin, .release = release, .arg = &sending->next};
+    const struct producer_options options = {.config = &mock->config, .outputs = &sending->outputs};
     struct err err = {.kind = ERR_NONE};
 
-    return producer_add(producer, &record, &err);
+    *sending = (struct sending){.timestamp_ms = timestamp_ms};
+    delivered_init(&sending->delivered, 1, PARTITIONS);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        size_t at = outputs_add(&sending->outputs, "out", i);
+
+        sending->outputs.items[at].reached = true;
+    }
+    assert_true(producer_new(&options, &sending->producer, &err));
+    producer_begin_batch(sending->producer, &sending->delivered, &owner);
 }
 
-static void drain(struct producer *producer)
+static void sending_deinit(struct sending *sending)
+{
+    producer_free(sending->producer);
+    delivered_deinit(&sending->delivered);
+    outputs_deinit(&sending->outputs);
+}
+
+static enum producer_answer add(struct sending *sending, size_t output)
+{
+    struct output_record record = {.output = output,
+                                   .value = "x",
+                                   .value_size = 1,
+                                   .timestamp_ms = sending->timestamp_ms,
+                                   .cookie = cookies};
+    struct err err = {.kind = ERR_NONE};
+
+    return producer_add(sending->producer, &record, &err);
+}
+
+static void drain(struct sending *sending)
 {
     struct patience patience = mock_patience(DRAIN_MS);
     struct err err = {.kind = ERR_NONE};
 
-    if (!producer_drain(producer, &patience, &err)) {
+    if (!producer_drain(sending->producer, &patience, &err)) {
         fail_msg("%s", err.text);
     }
 }
 
-/* With a librdkafka that doesn't keep a partition's requests in order by itself. The first record
- * is a new producer's, and one after a day, when brokers have forgotten the producer. */
-static void a_partition_takes_nothing_behind_its_first_record(void **state)
+/* What a partition answers to the second record after a silence. */
+static enum producer_answer second_after(struct sending *sending, int silence_ms)
 {
-    struct mock *mock = *state;
-    struct outputs outputs = {0};
-    struct delivered delivered;
-    struct producer *producer = NULL;
-    int64_t next = 0;
-    const struct producer_owner owner = {.origin = origin, .release = release, .arg = &next};
-    const struct producer_options options = {.config = &mock->config, .outputs = &outputs};
-    const enum producer_answer behind = client_sends_in_order() ? PRODUCER_TAKEN : PRODUCER_FULL;
-    struct err err = {.kind = ERR_NONE};
+    static int ahead_ms;
     FILE *jump = fopen(clock_jump, "we");
+    enum producer_answer answer;
 
     assert_non_null(jump);
-    delivered_init(&delivered, 1, PARTITIONS);
-    mock_topic(mock, "out", PARTITIONS);
-    for (int32_t i = 0; i < PARTITIONS; i++) {
-        size_t at = outputs_add(&outputs, "out", i);
-
-        outputs.items[at].reached = true;
-    }
-    assert_true(producer_new(&options, &producer, &err));
-    producer_begin_batch(producer, &delivered, &owner);
-
-    assert_int_equal(add(producer, 0), PRODUCER_TAKEN);
-    assert_int_equal(add(producer, 0), behind);
-    assert_int_equal(add(producer, 1), PRODUCER_TAKEN);
-    drain(producer);
-    assert_int_equal(add(producer, 0), PRODUCER_TAKEN);
-    assert_int_equal(add(producer, 0), PRODUCER_TAKEN);
-    drain(producer);
-
-    fprintf(jump, "%d\n", DAY_MS);
+    ahead_ms += silence_ms;
+    fprintf(jump, "%d\n", ahead_ms);
     assert_int_equal(fclose(jump), 0);
-    assert_int_equal(add(producer, 0), PRODUCER_TAKEN);
-    assert_int_equal(add(producer, 0), behind);
-    drain(producer);
+    assert_int_equal(add(sending, 0), PRODUCER_TAKEN);
+    answer = add(sending, 0);
+    drain(sending);
+    return answer;
+}
 
-    producer_free(producer);
-    delivered_deinit(&delivered);
-    outputs_deinit(&outputs);
+/* With a librdkafka that doesn't keep a partition's requests in order by itself. The first record
+ * is a new producer's, and one after a silence in which brokers may have forgotten the producer. */
+static void a_partition_takes_nothing_behind_its_first_record(void **state)
+{
+    const enum producer_answer behind = client_sends_in_order() ? PRODUCER_TAKEN : PRODUCER_FULL;
+    struct sending sending;
+
+    sending_init(&sending, *state, CLOCK_SYSTEM.wall_ms(NULL));
+    assert_int_equal(add(&sending, 0), PRODUCER_TAKEN);
+    assert_int_equal(add(&sending, 0), behind);
+    assert_int_equal(add(&sending, 1), PRODUCER_TAKEN);
+    drain(&sending);
+    assert_int_equal(second_after(&sending, MINUTE_MS), PRODUCER_TAKEN);
+    assert_int_equal(second_after(&sending, DAY_MS), behind);
+
+    sending.timestamp_ms -= DAY_MS;
+    assert_int_equal(add(&sending, 0), PRODUCER_TAKEN);
+    drain(&sending);
+    sending.timestamp_ms += DAY_MS;
+    assert_int_equal(second_after(&sending, MINUTE_MS), behind);
+    sending_deinit(&sending);
+}
+
+static void a_request_in_doubt_is_repeated_only_with_young_records(void **state)
+{
+    enum { PRODUCE = 0 };
+    const int64_t now_ms = CLOCK_SYSTEM.wall_ms(NULL);
+    const struct {
+        int64_t timestamp_ms;
+        rd_kafka_resp_err_t failure;
+        bool is_repeated;
+    } cases[] = {
+        {now_ms - DAY_MS / 3, RD_KAFKA_RESP_ERR__TRANSPORT, true},
+        {now_ms - DAY_MS * 2 / 3, RD_KAFKA_RESP_ERR__TRANSPORT, false},
+        {1, RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION, false},
+        {1, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, true},
+        {-1, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS_AFTER_APPEND, false},
+    };
+    struct mock *mock = *state;
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct sending sending;
+        struct err err = {.kind = ERR_NONE};
+
+        sending_init(&sending, mock, cases[i].timestamp_ms);
+        rd_kafka_mock_push_request_errors(mock->cluster, PRODUCE, 1, cases[i].failure);
+        assert_int_equal(add(&sending, 0), PRODUCER_TAKEN);
+        producer_poll(sending.producer, 0);
+        sleep(1); /* the main thread is busy for longer than librdkafka waits before it repeats */
+        if (cases[i].is_repeated) {
+            drain(&sending);
+        } else {
+            struct patience patience = mock_patience(DRAIN_MS);
+
+            assert_false(producer_drain(sending.producer, &patience, &err));
+            assert_int_equal(err.kind, ERR_PRODUCER);
+            assert_int_equal(err.cause, REPEATS_ENDED);
+            producer_purge(sending.producer);
+            assert_false(producer_is_drained(sending.producer));
+        }
+        sending_deinit(&sending);
+    }
 }
 
 static int set_up(void **state)
@@ -95,6 +170,7 @@ static int set_up(void **state)
     close(mkstemp(clock_jump));
     setenv("ONCESINK_CLOCK_JUMP", clock_jump, 1);
     *state = mock_new(1);
+    mock_topic(*state, "out", PARTITIONS);
     return 0;
 }
 
@@ -108,6 +184,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partition_takes_nothing_behind_its_first_record),
+        cmocka_unit_test(a_request_in_doubt_is_repeated_only_with_young_records),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);

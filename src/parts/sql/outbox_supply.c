@@ -106,6 +106,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
     }
     if (producer_makes_records(delivery->producer)) {
         delivery->record.output = next->output;
+        delivery->record.timestamp_ms = next->timestamp_ms;
         delivery->record.later_size =
             bytes_of(next) + (next->reason == NULL ? 0 : strlen(next->reason));
         delivery->record.cookie = next;
