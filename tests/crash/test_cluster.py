@@ -5,7 +5,8 @@ Nothing is lost, doubled or out of order. Only where the cluster itself lost rec
 exit 77 and the output's name; then a new job takes its place.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. Of each delivery mode two jobs run, a
-firm one and a frail one (life.py). CI: 8 kills in each mode. ONCESINK_FULL=1: 300.
+firm one and a frail one, each with old or young records (life.py). CI: 8 kills in each mode.
+ONCESINK_FULL=1: 300.
 """
 
 import collections
@@ -80,7 +81,7 @@ class Storm:
     # the jobs
 
     def begin(self, mode, frail):
-        self.lives.append(Life(self.topics, self.folder, mode, frail))
+        self.lives.append(Life(self.topics, self.folder, mode, frail, old=self.random.random() < 0.5))
 
     def end(self, life):
         complete = life.judge()

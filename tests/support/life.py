@@ -16,22 +16,24 @@ DELAY_US = 500          # a record, so that kills find batches under way
 SETTLE_MS = 500
 BATCH_S_MAX = 0.5
 SETTLED_S_MAX = 90
+OLD_S = 2 * 86400
 
 _numbers = itertools.count(1)
 
 
 class Life:
     """`frail`: the output has two replicas, and one is enough. So an unclean election can take
-    acknowledged records away; `lost` is what it took, by output partition."""
+    acknowledged records away; `lost` is what it took, by output partition.
+    `old`: its records are so old that brokers forget their producers (R9)."""
 
-    def __init__(self, topics, folder, mode, frail):
-        self.mode, self.frail = mode, frail
+    def __init__(self, topics, folder, mode, frail, old):
+        self.mode, self.frail, self.old = mode, frail, old
         self.topics = topics
         self.at_risk = False    # an unclean election has begun
         self.lost = {}
         self.rounds = 0
         self.job = Job(
-            topics, folder, f"{'frail' if frail else 'firm'}-{mode}-{next(_numbers)}",
+            topics, folder, f"{'frail' if frail else 'firm'}-{'old' if old else 'young'}-{mode}-{next(_numbers)}",
             inputs={"a": 2, "b": 1}, outputs={"out": 3}, partitioner="key",
             configs={"out": {"min.insync.replicas": 1}} if frail else None,
             replicas={"out": 2} if frail else None,
@@ -45,6 +47,8 @@ class Life:
         return self.job.name
 
     def _begin_feed(self, **how):
+        if self.old:
+            how["base_timestamp"] = int(1000 * (time.time() - OLD_S))
         return self.topics.begin("feed", topics=self.job.all_inputs(), **how)
 
     def feed_more(self):
@@ -86,6 +90,9 @@ class Life:
         """Works off the input first. Returns whether the outputs are complete."""
         self.feed.stop()
         sent = self.feed.result()["sent"] + self.more
+        if self.old:    # brokers forget the feeder too, and may have taken a request of it twice
+            ends = self.topics("ends", topics=list(self.job.inputs))
+            sent = max(sent, sum(each["high"] for topic in ends.values() for each in topic.values()))
         self.await_settled(sent)
         complete = self.goes_on()
         if complete:

@@ -22,6 +22,12 @@ import org.apache.kafka.common.TopicPartition;
  * the partition with the same number. Ends when all are acknowledged.
  */
 final class Feed {
+    /**
+     * Of the first record, without base_timestamp. Brokers forget a producer whose records are a
+     * day old, and may then write a repeated request of this one twice.
+     */
+    private static final long AGE_MS_MAX = 10 * 3_600_000;
+
     private final Peer.Call call;
     private final List<TopicPartition> targets = new ArrayList<>();
     private final Sample sample;
@@ -43,7 +49,8 @@ final class Feed {
         sample = new Sample(call.number("seed", 1), (int) call.number("size", 100),
             call.text("style", "mixed"),
             call.number("base_timestamp",
-                System.currentTimeMillis() - 60_000 - 2 * call.number("count", 0)));
+                System.currentTimeMillis() - 60_000
+                    - Math.min(2 * call.number("count", 0), AGE_MS_MAX)));
     }
 
     static ObjectNode run(Peer.Call call) throws Exception {
