@@ -242,7 +242,8 @@ bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
 /* ---- a producer replaced in the running process ---- */
 
 /* While its connections stand, each request under way has an answer that will come, however slow a
- * broker is. A request that the library gives up goes back to the queue, which is purged. */
+ * broker is. A request that the library gives up goes back to the queue, which is purged. The
+ * purge itself cuts a connection with a half-sent request: the settle wait covers that one. */
 static bool await_answers(struct recovery *recovery, struct err *err)
 {
     struct producer *producer = recovery->delivery->producer;

@@ -57,7 +57,7 @@ void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const c
                     int32_t partition, const char *why)
 {
     enum err_kind kind;
-    char fatal_text[256];
+    char fatal_text[512];
     rd_kafka_resp_err_t fatal;
 
     if (producer->broken && !is_only_purged(producer)) {
@@ -70,11 +70,9 @@ void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const c
         code = fatal;
         why = fatal_text;
     } else if (fatal == REPEATS_ENDED && code < 0) { /* no broker's refusal, which says more */
-        code = fatal;
+        code = producer->repeats.doubt;
         topic = NULL;
-        why =
-            "a request has failed and may be written; its broker might write it twice, as brokers "
-            "forget producers of records with old timestamps (producer.id.expiration.ms)";
+        why = repeats_reason(fatal_text);
     }
     producer->broken = true;
     producer->by_content = client_errors_kind(code) == ERR_CONTENT;
@@ -122,7 +120,7 @@ static const char *words_of(rd_kafka_resp_err_t code)
  * sent. librdkafka's status doesn't always say so (kafka/repeats.c). */
 static bool has_not_arrived(const struct producer *producer, const rd_kafka_message_t *message)
 {
-    return !producer->repeats.in_doubt &&
+    return producer->repeats.doubt == RD_KAFKA_RESP_ERR_NO_ERROR &&
            rd_kafka_message_status(message) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED &&
            (message->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
             client_errors_kind(message->err) == ERR_CONTENT);

@@ -1,7 +1,7 @@
 /* librdkafka tells in one place only that it will repeat a request: in a debug line, on the
  * broker's thread, before the records go back to their queue.
  *
- *     MSGSET: … TOPIC [0]: MessageSet with 30 message(s) (…) encountered error: WORDS (actions …)
+ *     BROKER: TOPIC [0]: MessageSet with 30 message(s) (…) encountered error: WORDS (actions …)
  *
  * An interceptor doesn't see a partition's error code. A delivery report comes too late, and calls
  * a record "not persisted" whose leader has written it and then stepped down. A patch wouldn't
@@ -13,11 +13,14 @@
 #include "base/log.h"
 #include "kafka/client.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Records are old after this part of the brokers' memory. The rest is for clocks that differ, and
  * for a repeated request's way. */
 enum { AGES_IN_MEMORY = 2 };
+
+enum { REASON_SIZE = 512 };
 
 static void repeats_learn_age(struct repeats *repeats)
 {
@@ -38,7 +41,7 @@ void repeats_init(struct repeats *repeats, const struct config *config,
 
 void repeats_reset(struct repeats *repeats)
 {
-    repeats->in_doubt = false;
+    repeats->doubt = RD_KAFKA_RESP_ERR_NO_ERROR;
     repeats->is_forgotten = false;
     repeats->oldest_ms = INT64_MAX;
     repeats_learn_age(repeats);
@@ -49,61 +52,106 @@ bool repeats_has_old(const struct repeats *repeats)
     return repeats->oldest_ms < CLOCK_SYSTEM.wall_ms(NULL) - repeats->age_ms_max;
 }
 
-/* Any thread. In spite of its name, this call is the way to stop a producer without waiting for its
- * threads. It needs the client's lock, which is free at that debug line: librdkafka raises its own
- * fatal errors right behind it. */
-static void repeats_judge(const struct repeats *repeats, rd_kafka_t *producer)
+/* Any thread. In spite of its name, rd_kafka_test_fatal_error is the way to stop a producer without
+ * waiting for its threads. It needs the client's lock, which is free at that debug line: librdkafka
+ * raises its own fatal errors right behind it. */
+static void repeats_judge(const struct repeats *repeats, rd_kafka_t *producer, const char *output)
 {
-    if (repeats->in_doubt && (repeats->is_forgotten || repeats_has_old(repeats))) {
-        rd_kafka_test_fatal_error(producer, REPEATS_ENDED, "a request may not be repeated");
+    rd_kafka_resp_err_t doubt = repeats->doubt;
+    char reason[REASON_SIZE];
+
+    if (doubt == RD_KAFKA_RESP_ERR_NO_ERROR ||
+        !(repeats->is_forgotten || repeats_has_old(repeats))) {
+        return;
     }
+    snprintf(reason, sizeof(reason), "a request for %.270s may be written (%s), and %s", output,
+             rd_kafka_err2str(doubt),
+             repeats->is_forgotten
+                 ? "a broker has lost track of the producer"
+                 : "brokers may not recognise such old records again (producer.id.expiration.ms)");
+    rd_kafka_test_fatal_error(producer, REPEATS_ENDED, reason);
 }
 
-static bool failure_is(const char *failure, rd_kafka_resp_err_t code)
+const char *repeats_reason(const char *fatal_text)
 {
-    return strstr(failure, rd_kafka_err2str(code)) != NULL;
+    const char *reason = strstr(fatal_text, "a request for ");
+
+    return reason != NULL ? reason : fatal_text;
 }
 
-/* The request isn't repeated; or it has never left; or the broker refuses before it writes. */
-static bool failure_is_harmless(const char *failure)
+/* ---- the debug line ---- */
+
+/* The error whose words these are. */
+static rd_kafka_resp_err_t failure_code(const char *words)
 {
-    return strstr(failure, "(actions Permanent") != NULL ||
-           failure_is(failure, RD_KAFKA_RESP_ERR__RETRY) ||
-           failure_is(failure, RD_KAFKA_RESP_ERR__TIMED_OUT_QUEUE) ||
-           failure_is(failure, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS);
+    const struct rd_kafka_err_desc *errors;
+    size_t count;
+
+    rd_kafka_get_err_descs(&errors, &count);
+    for (size_t i = 0; i < count; i++) {
+        size_t size = errors[i].desc == NULL ? 0 : strlen(errors[i].desc);
+
+        if (size > 0 && strncmp(words, errors[i].desc, size) == 0 &&
+            strncmp(words + size, " (", 2) == 0) {
+            return errors[i].code;
+        }
+    }
+    return RD_KAFKA_RESP_ERR_UNKNOWN;
 }
 
-/* librdkafka may take a new epoch then, and number the records of all partitions anew (its #4953).
- * No broker recognises a request after that. */
-static bool failure_renumbers(const char *failure)
+static void repeats_note_failure(struct repeats *repeats, rd_kafka_t *producer, const char *line,
+                                 const char *words)
 {
-    return failure_is(failure, RD_KAFKA_RESP_ERR_UNKNOWN_PRODUCER_ID) ||
-           failure_is(failure, RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    rd_kafka_resp_err_t code = failure_code(words);
+    const char *behind_broker = strstr(line, ": ");
+    char output[272] = "an output";
+
+    switch ((int)code) {
+    case RD_KAFKA_RESP_ERR__RETRY: /* it has never left */
+    case RD_KAFKA_RESP_ERR__TIMED_OUT_QUEUE:
+    case RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS: /* the broker refuses before it writes */
+    case RD_KAFKA_RESP_ERR_INVALID_MSG:
+        return;
+    case RD_KAFKA_RESP_ERR_UNKNOWN_PRODUCER_ID:
+    case RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER:
+        /* librdkafka may take a new epoch now, and number the records of all partitions anew (its
+         * #4953). No broker recognises a request after that. */
+        repeats->is_forgotten = true;
+        break;
+    default:
+        if (strstr(words, "(actions Permanent") != NULL) {
+            return; /* it isn't repeated: its records are reported */
+        }
+        repeats->doubt = code;
+        if (behind_broker != NULL) {
+            snprintf(output, sizeof(output), "%.*s", (int)strcspn(behind_broker + 2, ":"),
+                     behind_broker + 2);
+        }
+    }
+    repeats_judge(repeats, producer, output);
 }
 
 void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
                   const char *facility, const char *line)
 {
-    const char *failure = strcmp(facility, "MSGSET") == 0 ? strstr(line, " error: ") : NULL;
+    static const char ERROR[] = " error: ";
+    const char *error = strcmp(facility, "MSGSET") == 0 ? strstr(line, ERROR) : NULL;
 
     if (level < LOG_DEBUG || repeats->user_debugs) {
         client_log(producer, level, facility, line);
     }
-    if (failure == NULL) {
-        return;
+    if (error != NULL) {
+        repeats_note_failure(repeats, (rd_kafka_t *)(uintptr_t)producer, line,
+                             error + strlen(ERROR));
+    } else if (strcmp(facility, "FAIL") == 0 && strstr(line, "(_PURGE_QUEUE)") != NULL) {
+        /* A purge cuts a connection on which a request is half sent. librdkafka then reports those
+         * that wait for their answers as never sent. */
+        repeats->doubt = RD_KAFKA_RESP_ERR__TRANSPORT;
     }
-    if (failure_renumbers(failure)) {
-        repeats->is_forgotten = true;
-    } else if (failure_is_harmless(failure)) {
-        return;
-    } else {
-        repeats->in_doubt = true;
-    }
-    repeats_judge(repeats, (rd_kafka_t *)(uintptr_t)producer);
 }
 
 void repeats_look(struct repeats *repeats, rd_kafka_t *producer)
 {
     repeats_learn_age(repeats);
-    repeats_judge(repeats, producer);
+    repeats_judge(repeats, producer, "an output");
 }

@@ -26,10 +26,10 @@ struct repeats {
     bool user_debugs; /* the settings ask for librdkafka's debug lines */
 
     /* Brokers' threads use these, too. */
-    _Atomic int64_t age_ms_max; /* of a record that isn't old */
-    _Atomic int64_t oldest_ms;  /* the lowest timestamp since repeats_reset */
-    atomic_bool is_forgotten;   /* a broker has said so: all records count as old */
-    atomic_bool in_doubt;
+    _Atomic int64_t age_ms_max;        /* of a record that isn't old */
+    _Atomic int64_t oldest_ms;         /* the lowest timestamp since repeats_reset */
+    atomic_bool is_forgotten;          /* a broker has said so: all records count as old */
+    _Atomic rd_kafka_resp_err_t doubt; /* how the last request in doubt has failed; 0 = none has */
 };
 
 /* `brokers`: of the outputs' cluster, borrowed; NULL = Kafka's defaults. */
@@ -50,12 +50,15 @@ static inline void repeats_add(struct repeats *repeats, int64_t timestamp_ms)
 /* May a broker forget the producer over a record that was added? Any thread. */
 bool repeats_has_old(const struct repeats *repeats);
 
-/* Takes each log line of a producer with `debug = msg`, on the thread that writes it. May end the
- * producer. Passes on to client_log what the user would have got anyway. */
+/* Takes each log line of a producer (client_options.hear), on the thread that writes it. May end
+ * the producer. Passes on to client_log what the user would have got anyway. */
 void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
                   const char *facility, const char *line);
 
 /* To be called often while records are on their way, as they age. May end the producer. */
 void repeats_look(struct repeats *repeats, rd_kafka_t *producer);
+
+/* For people: the part of an ended producer's fatal error that says why. */
+const char *repeats_reason(const char *fatal_text);
 
 #endif

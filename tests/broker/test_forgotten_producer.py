@@ -2,13 +2,16 @@
 recognise the same request again."""
 
 import signal
+import threading
 import time
 
 import pytest
 
 from job import MODES
 from kafka import Kafka
-from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold
+from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold, let_pass
+from service import PATCHED
+from trouble import await_true
 from wire import Error, produced, refusal
 
 COUNT = 30
@@ -91,7 +94,7 @@ def test_old_records_are_read_back_and_not_sent_again(new_copy, proxied, failure
     job.service.start()
     assert_once(job)
     assert rule.hits
-    assert "producer.id.expiration.ms" in job.service.log()
+    job.service.await_log(rf"a request for {job.name}-out \[0\] may be written \((Local|Broker): .*producer.id.expiration")
     assert "test_fatal_error" not in job.service.log()
 
 
@@ -171,7 +174,7 @@ def test_records_become_old_while_their_broker_is_away(new_copy):
 def test_the_settle_wait_begins_when_a_broker_that_stood_still_answers(new_copy, proxied):
     """R3: it executes the old producer's request a moment later."""
     kafka, proxy = proxied
-    job = new_copy({"recovery.settle.ms": 3000})
+    job = new_copy({"recovery.settle.ms": 5000})
 
     def stand_still(_):
         kafka.process.send_signal(signal.SIGSTOP)
@@ -182,7 +185,7 @@ def test_the_settle_wait_begins_when_a_broker_that_stood_still_answers(new_copy,
     try:
         job.service.start()
         held = rule.await_held()
-        time.sleep(4)
+        time.sleep(6)
     finally:
         kafka.process.send_signal(signal.SIGCONT)
     time.sleep(1)
@@ -194,15 +197,47 @@ def test_the_settle_wait_begins_when_a_broker_that_stood_still_answers(new_copy,
 def test_young_records_in_doubt_dont_go_out_under_other_numbers(new_copy, proxied, error):
     """Another partition's refusal ends the producer, or gives it a new epoch, before they are sent again."""
     proxy = proxied[1]
-    job = new_copy({"producer.retry.backoff.ms": 1000}, partitions=2)
-    feed(job, 0)
-    job.service.start()
-    await_settled(job, COUNT)
+    job = new_copy({"producer.retry.backoff.ms": 3000, "producer.retry.backoff.max.ms": 3000}, partitions=2)
     written = proxy.add(FAILURES["NOT_LEADER_OR_FOLLOWER"], api=Api.PRODUCE)
-    refused = proxy.add(answer(lambda request: time.sleep(0.3) or refusal(request, error)), api=Api.PRODUCE,
-                        when=lambda request: produced(request)["partition"] != produced(written.hits[0])["partition"])
-    job.service.signal(signal.SIGSTOP)      # one batch takes all of it
-    feed(job, 0, first=COUNT)
-    job.service.signal(signal.SIGCONT)
-    assert_once(job, 2 * COUNT)
-    assert refused.hits
+    refused = proxy.add(refuse(error, execute=False), api=Api.PRODUCE)
+    job.feed(2)
+    job.service.start()
+    assert_once(job, 2)
+    assert produced(refused.hits[0])["partition"] != produced(written.hits[0])["partition"]
+
+
+@pytest.mark.skipif(not PATCHED, reason="a connection has one request at a time")
+def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, proxied):
+    """Of five requests the first is refused, when the third is written and the fifth is half sent."""
+    kafka, proxy = proxied
+    count, warm_up = 120, 70        # by then the producer has many records on their way
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 1}, outputs={"out": 20}, partitioner="key", settings={
+        "bootstrap.servers": kafka.proxied_bootstrap, "recovery.settle.ms": 300,
+        "producer.batch.num.messages": 1, "producer.socket.send.buffer.bytes": 65536})
+    proxy.bytes_per_s = 1 << 30     # so its own buffers are small
+    before = proxy.add(let_pass(), api=Api.PRODUCE, times=warm_up)
+
+    def refuse_behind_those(request):
+        await_true("the requests before it are answered", lambda: before.hits[-1].answered_s)
+        time.sleep(0.5)
+        return refusal(request, Error.INVALID_RECORD)
+
+    rules = [proxy.add(act, api=Api.PRODUCE) for act in (
+        answer(refuse_behind_those, in_turn=True), delay(answer_s=3), delay(answer_s=10), delay(gate=threading.Event()))]
+    job.feed(count, size=400_000, style="plain")
+    job.service.start()
+    assert_once(job, count)
+    assert len({rule.hits[0].connection for rule in rules}) == 1
+
+
+def test_an_output_that_is_deleted_under_old_records_is_named(new_copy, proxied):
+    job = new_copy()
+    deleted = threading.Event()
+    rule = proxied[1].add(delay(gate=deleted), api=Api.PRODUCE)
+    feed(job, 2 * DAY_S)
+    job.service.start()
+    rule.await_hits()
+    job.topics("delete_topics", topics=list(job.outputs))
+    time.sleep(2)       # until the broker knows it
+    deleted.set()
+    job.service.await_log("the output topic .* isn't there: create it", 25)

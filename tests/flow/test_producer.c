@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "core/producer.h"
-#include "kafka/repeats.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -157,7 +156,7 @@ static void a_request_in_doubt_is_repeated_only_with_young_records(void **state)
 
             assert_false(producer_drain(sending.producer, &patience, &err));
             assert_int_equal(err.kind, ERR_PRODUCER);
-            assert_int_equal(err.cause, REPEATS_ENDED);
+            assert_int_equal(err.cause, cases[i].failure);
             producer_purge(sending.producer);
             assert_false(producer_is_drained(sending.producer));
         }
