@@ -3,6 +3,7 @@
  * numbers; broker/test_bundles.py does. */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "core/producer.h"
 #include "protocol/provenance.h"
 
@@ -12,6 +13,7 @@
 enum { PARTITIONS = 3, RECORDS = 1500, LARGE = 10000, PRODUCE = 0, WAIT_MS = 120000 };
 
 static char filler[LARGE + RECORDS];
+static int64_t now_ms; /* old records wouldn't be sent again (R9) */
 
 /* A record is the number of its cookie. */
 struct sending {
@@ -43,7 +45,7 @@ static int value_size(int n)
 
 static int64_t timestamp_of(int n)
 {
-    return 1700000000000 + (n % 2 == 0 ? n : -1000 * n);
+    return now_ms + (n % 2 == 0 ? n : -1000 * n);
 }
 
 static void make(const void *arg, void *const *cookies, size_t index, size_t count,
@@ -130,6 +132,7 @@ static void add(struct sending *sending, int n, size_t output)
         make(sending, &cookie, 0, 1, &record, text);
     }
     record.output = output;
+    record.timestamp_ms = timestamp_of(n);
     record.cookie = cookie;
     while ((answer = producer_add(sending->producer, &record, &err)) == PRODUCER_FULL) {
         producer_await_room(sending->producer, 10);
@@ -315,6 +318,7 @@ static int set_up(void **state)
     for (size_t i = 0; i < sizeof(filler); i++) {
         filler[i] = (char)('a' + i * i % 23);
     }
+    now_ms = CLOCK_SYSTEM.wall_ms(NULL);
     *state = mock_new(1);
     return 0;
 }
