@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from full import in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold, let_pass
@@ -206,6 +207,7 @@ def test_young_records_in_doubt_dont_go_out_under_other_numbers(new_copy, proxie
     assert produced(refused.hits[0])["partition"] != produced(written.hits[0])["partition"]
 
 
+@in_full_size       # a busy machine may not get five requests on their way
 @pytest.mark.skipif(not PATCHED, reason="a connection has one request at a time")
 def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, proxied):
     """Of five requests the first is refused, when the third is written and the fifth is half sent."""
