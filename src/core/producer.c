@@ -26,7 +26,7 @@ enum {
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
     /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). After old
-     * records any silence may do (R9). */
+     * records they may forget it at any moment (R9, the forgotten producer). */
     FORGOTTEN_MS = 12 * 3600 * 1000,
     FORGOTTEN_OLD_MS = 2000,
 };

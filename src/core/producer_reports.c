@@ -69,7 +69,7 @@ void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const c
     if (is_forbidden(fatal)) {
         code = fatal;
         why = fatal_text;
-    } else if (fatal == REPEATS_ENDED && code < 0) { /* no broker's refusal, which says more */
+    } else if (fatal == REPEATS_ENDED && code < 0) { /* a broker's own code would say more */
         code = producer->repeats.doubt;
         topic = NULL;
         why = repeats_reason(fatal_text);

@@ -16,8 +16,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Records are old after this part of the brokers' memory. The rest is for clocks that differ, and
- * for a repeated request's way. */
+/* Records are old after half of producer.id.expiration.ms. The other half is a margin for clocks
+ * that differ, and for the time that a repeated request takes. */
 enum { AGES_IN_MEMORY = 2 };
 
 enum { REASON_SIZE = 512 };

@@ -51,7 +51,7 @@ static inline void repeats_add(struct repeats *repeats, int64_t timestamp_ms)
 bool repeats_has_old(const struct repeats *repeats);
 
 /* Takes each log line of a producer (client_options.hear), on the thread that writes it. May end
- * the producer. Passes on to client_log what the user would have got anyway. */
+ * the producer. Passes the line on to client_log; a debug line only if the user has set `debug`. */
 void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
                   const char *facility, const char *line);
 
