@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "kafka/route.h"
 #include "ledger/ledger_internal.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 #include <getopt.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef SUPPORT_USER_SQL_H
 #define SUPPORT_USER_SQL_H
 
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 #define SQL_TIME_MS INT64_C(1700000000000)
 

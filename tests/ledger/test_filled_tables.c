@@ -1,7 +1,7 @@
 /* Which tables the user's SQL fills, and what emptying them leaves. */
 #include "support_ledger.h"
 
-#include "ledger/filled_tables.h"
+#include "sql/filled_tables.h"
 #include "ledger/ledger_scratch.h"
 
 #include <setjmp.h>

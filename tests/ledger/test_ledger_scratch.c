@@ -2,7 +2,7 @@
 #include "support_ledger.h"
 
 #include "ledger/ledger_scratch.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "support_ledger.h"
 
 #include "ledger/ledger_scratch.h"
-#include "ledger/record_json.h"
+#include "sql/record_json.h"
 #include "protocol/packed_headers.h"
 
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* A filter runs as another statement (user_sql_filter.c), and nobody may notice. Each text runs
  * twice: as it is, and with [output] for output, which SQLite reads alike and we don't recognise.
  * Both must leave the same outbox, byte for byte, or the same complaint. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 #include "support_ledger.h"
 #include "support_user_sql.h"
 

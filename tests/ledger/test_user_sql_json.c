@@ -1,7 +1,7 @@
 /* The JSON functions that the user's SQL gets, beside SQLite's own: random texts and paths, sound
  * and broken ones. Results, types, errors and subtypes must be the same, except where SQLite's
  * would be wrong. The seed of a case that differs is printed. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include <inttypes.h>
 #include <setjmp.h>

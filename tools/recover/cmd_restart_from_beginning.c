@@ -13,7 +13,7 @@
 #include "recover/moved_inputs.h"
 
 #include "core/topics_inputs.h"
-#include "ledger/filled_tables.h"
+#include "sql/filled_tables.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_repair.h"
 #include "ledger/ledger_scratch.h"

@@ -5,7 +5,7 @@
 #ifndef DATABASE_COLUMNS_H
 #define DATABASE_COLUMNS_H
 
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 #include "postgres/postgres_table.h"
 
 /* What the ledger keeps of that table, for user_sql_target.columns; the caller frees it. NULL: the

@@ -3,7 +3,7 @@
 #define BAD_RECORDS_H
 
 #include "config/config.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 /* pipeline_run has failed with ERR_CONTENT (`err`), and the transaction was rolled back. Finds the
  * records that cause it. True: they are set aside (on.bad.record, or because a person has given

@@ -5,7 +5,7 @@
 #define OUTPUT_TABLE_H
 
 #include "config/config.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 /* `sql` is the text of pipeline.sql, or "", and *text owns it. Both become the whole text, with the
  * made SQL behind it. `ledger` knows the tables that are there; NULL = there is none yet.

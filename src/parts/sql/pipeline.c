@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "config/config_inputs.h"
 #include "formats/framing.h"
-#include "ledger/user_sql_text.h"
+#include "sql/user_sql_text.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/output_table.h"
 #include "protocol/packed_headers.h"

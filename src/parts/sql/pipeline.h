@@ -4,7 +4,7 @@
 #define PIPELINE_H
 
 #include "config/config.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 /* The text of pipeline.sql, and what output.table adds to it. `ledger` knows the tables that are
  * there. *source_out refers to the text, which the caller frees. NULL: ERR_SETTINGS. */

@@ -8,7 +8,7 @@
 #define SQL_H
 
 #include "core/delivery.h"
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 #include "parts/sql/read_ahead.h"
 
 struct job;

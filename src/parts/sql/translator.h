@@ -10,7 +10,7 @@
 #ifndef TRANSLATOR_H
 #define TRANSLATOR_H
 
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 #include "runtime/runtime.h"
 
 struct translator;

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "ledger/ledger_scratch.h"
-#include "ledger/record_json.h"
+#include "sql/record_json.h"
 #include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/output_table.h"

@@ -1,6 +1,6 @@
 /* Does a table that output.table fills find its columns in the records? A column whose name no
  * field has is NULL in each row, which nobody sees in time. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "config/config_list.h"

@@ -6,7 +6,7 @@
  * A table that lacks columns which the text has at its end gets them. It may also have more than
  * the text, if these may be empty: so an older text runs again. Any other difference is the user's
  * to decide. Definitions are compared without comments, blanks and case. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"

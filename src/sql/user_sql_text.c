@@ -1,4 +1,4 @@
-#include "ledger/user_sql_text.h"
+#include "sql/user_sql_text.h"
 
 #include "base/mem.h"
 #include "base/text.h"

@@ -1,6 +1,6 @@
 /* kcat writes a record's bytes into a text of JSON as they are, whether that is UTF-8 or not, and
  * only escapes what JSON demands. So do we. */
-#include "ledger/record_json.h"
+#include "sql/record_json.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_internal.h"

@@ -4,7 +4,7 @@
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
  * their address tells that the record has them unchanged. A filter's rows come to `output`
  * on a shorter way (user_sql_filter.c). */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "config/config_list.h"

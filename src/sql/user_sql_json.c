@@ -15,7 +15,7 @@
  * - A whole number of more than 64 bits keeps its digits (give_integer).
  *
  * tests/ledger/test_user_sql_json.c compares them. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "formats/json_reader.h"

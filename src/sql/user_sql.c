@@ -2,7 +2,7 @@
  *
  * It shares the ledger's connection, so that its tables and the offsets are committed together.
  * What it may do is judged when SQLite compiles it: nothing of the ledger's own (`authorize`). */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "base/wait.h"

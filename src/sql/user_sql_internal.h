@@ -3,8 +3,8 @@
 #define USER_SQL_INTERNAL_H
 
 #include "ledger/ledger_internal.h"
-#include "ledger/user_sql.h"
-#include "ledger/user_sql_text.h"
+#include "sql/user_sql.h"
+#include "sql/user_sql_text.h"
 
 struct user_statement {
     sqlite3_stmt *prepared;

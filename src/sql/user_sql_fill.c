@@ -8,7 +8,7 @@
  *
  * Types and NOT NULL are checked beforehand. A record that breaks a CHECK or another UNIQUE makes
  * the INSERT fail, and the record is looked for then (parts/sql/bad_records.c). */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"

@@ -3,7 +3,7 @@
  * SQLite knows nothing of them. Each such INSERT gets a virtual table of its own, with the columns
  * that it names. SQLite compiles a copy of the text in which that table's name stands in place of
  * db.orders, filled up with blanks. So each place in the copy is the same place in the text. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 

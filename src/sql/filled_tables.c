@@ -1,10 +1,10 @@
 /* SQLite tells which tables the SQL writes to, also by triggers, when it compiles the statements.
  * That takes a ledger in which every table is as the text says. So the scratch ledger's tables that
  * the text creates are dropped before, and made anew by it. */
-#include "ledger/filled_tables.h"
+#include "sql/filled_tables.h"
 
 #include "base/mem.h"
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -8,7 +8,7 @@
 #ifndef FILLED_TABLES_H
 #define FILLED_TABLES_H
 
-#include "ledger/user_sql.h"
+#include "sql/user_sql.h"
 
 struct filled_table {
     char *name; /* owned */

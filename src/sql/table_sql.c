@@ -1,6 +1,6 @@
 /* What the SQL of output.table says about a table's rows: where a column's value comes from, and
  * how the rows are written (user_sql_fill.c puts it together). It reads `batch_changes`. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include <string.h>
 #include <strings.h>

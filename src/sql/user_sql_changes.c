@@ -8,7 +8,7 @@
  *   and of a change record (Debezium) the row after the change. NULL: the row was deleted.
  *
  * The functions field() and key_field() give a JSON field as text, with all its digits. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 

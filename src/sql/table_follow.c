@@ -3,7 +3,7 @@
  *
  * The rules are those of the SQL that fills a table of the ledger (user_sql_fill.c), and
  * tests/ledger/test_table_follow.c compares the two. As SQL it took most of a job's time. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 

@@ -4,7 +4,7 @@
  *     header(headers, name)                  the value of the last header with that name, or NULL
  *     set_header(headers, name, value, …)    the same headers, but these; NULL takes one out
  *     an object of JSON in place of such a block, as people write it first */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "protocol/packed_headers.h"
 

@@ -10,7 +10,7 @@
  *
  * The parentheses let SQLite find out whether more follows the condition, as ORDER BY or UNION: the
  * text doesn't compile then. Whatever isn't recognised runs as it was written. */
-#include "ledger/user_sql_internal.h"
+#include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 
