@@ -3,6 +3,7 @@
 #define RECORDS_H
 
 #include "base/mem.h"
+#include "formats/field_type.h"
 #include "protocol/batch.h"
 
 /* A zero byte stands behind the bytes, and isn't counted. */
@@ -52,6 +53,8 @@ struct input_record {
 struct own_bytes {
     struct bytes key, value;
     const char *fault; /* why nothing could be made of them; NULL = it could */
+    /* What their schemas say about the JSON; NULL = they have none. Borrowed from the schemas. */
+    const struct field_type *key_type, *value_type;
 };
 
 /* Zero at first. */

@@ -1,0 +1,165 @@
+#include "formats/field_type.h"
+
+#include "base/mem.h"
+
+#include <limits.h>
+#include <string.h>
+#include <yyjson.h>
+
+#define CONNECT  "org.apache.kafka.connect.data."
+#define DEBEZIUM "io.debezium."
+
+/* Names that aren't here, such as Debezium's Year, Enum and EnumSet, mean what their base type
+ * says. */
+static const struct {
+    const char *name;
+    enum field_kind kind;
+    int digits;
+} MEANINGS[] = {
+    {CONNECT "Decimal", FIELD_DECIMAL, 0},
+    {CONNECT "Date", FIELD_DATE, 0},
+    {CONNECT "Time", FIELD_TIME, 3},
+    {CONNECT "Timestamp", FIELD_TIMESTAMP, 3},
+    {DEBEZIUM "time.Date", FIELD_DATE, 0},
+    {DEBEZIUM "time.IsoDate", FIELD_DATE, 0},
+    {DEBEZIUM "time.Time", FIELD_TIME, 3},
+    {DEBEZIUM "time.MicroTime", FIELD_TIME, 6},
+    {DEBEZIUM "time.NanoTime", FIELD_TIME, 9},
+    {DEBEZIUM "time.IsoTime", FIELD_TIME, 6},
+    {DEBEZIUM "time.ZonedTime", FIELD_ZONED_TIME, 6},
+    {DEBEZIUM "time.Timestamp", FIELD_TIMESTAMP, 3},
+    {DEBEZIUM "time.MicroTimestamp", FIELD_TIMESTAMP, 6},
+    {DEBEZIUM "time.NanoTimestamp", FIELD_TIMESTAMP, 9},
+    {DEBEZIUM "time.IsoTimestamp", FIELD_TIMESTAMP, 6},
+    {DEBEZIUM "time.ZonedTimestamp", FIELD_INSTANT, 6},
+    {DEBEZIUM "time.MicroDuration", FIELD_DURATION, 6},
+    {DEBEZIUM "time.NanoDuration", FIELD_DURATION, 9},
+    {DEBEZIUM "time.Interval", FIELD_DURATION, 6},
+    {DEBEZIUM "data.VariableScaleDecimal", FIELD_VARIABLE_DECIMAL, 0},
+    {DEBEZIUM "data.Json", FIELD_JSON, 0},
+    {DEBEZIUM "data.Bits", FIELD_BITS, 0},
+    {DEBEZIUM "data.Uuid", FIELD_UUID, 0},
+    {DEBEZIUM "data.Xml", FIELD_XML, 0},
+    {DEBEZIUM "data.geometry.Point", FIELD_POINT, 0},
+    {DEBEZIUM "data.geometry.Geometry", FIELD_GEOMETRY, 0},
+    {DEBEZIUM "data.geometry.Geography", FIELD_GEOMETRY, 0},
+};
+
+static const struct {
+    const char *name;
+    enum field_kind kind;
+} BASES[] = {
+    {"boolean", FIELD_BOOLEAN}, {"int8", FIELD_INT16},  {"int16", FIELD_INT16},
+    {"int32", FIELD_INT32},     {"int64", FIELD_INT64}, {"float", FIELD_FLOAT32},
+    {"double", FIELD_FLOAT64},  {"string", FIELD_TEXT}, {"bytes", FIELD_BYTES},
+    {"array", FIELD_LIST},      {"map", FIELD_MAP},     {"struct", FIELD_STRUCT},
+};
+
+void field_type_deinit(struct field_type *type)
+{
+    for (size_t i = 0; i < type->count; i++) {
+        field_type_deinit(&type->members[i]);
+    }
+    free(type->members);
+    free(type->name);
+    *type = (struct field_type){0};
+}
+
+struct field_type *field_type_add(struct field_type *type, const char *name)
+{
+    type->members = mem_grow(type->members, type->count + 1, sizeof(*type->members));
+    type->members[type->count] = (struct field_type){.name = mem_text(name)};
+    return &type->members[type->count++];
+}
+
+const struct field_type *field_type_member(const struct field_type *type, const char *name)
+{
+    for (size_t i = 0; type != NULL && i < type->count; i++) {
+        if (type->members[i].name != NULL && strcmp(type->members[i].name, name) == 0) {
+            return &type->members[i];
+        }
+    }
+    return NULL;
+}
+
+const struct field_type *field_type_item(const struct field_type *type)
+{
+    bool has_items = type != NULL && (type->kind == FIELD_LIST || type->kind == FIELD_MAP);
+
+    return has_items && type->count > 0 ? &type->members[0] : NULL;
+}
+
+/* A parameter is a text with a number in it. False: it is missing, or beyond `max` either way. */
+static bool field_parameter(yyjson_val *parameters, const char *name, int max, int *number_out)
+{
+    const char *text = yyjson_get_str(yyjson_obj_get(parameters, name));
+    char *end = NULL;
+    long number = text == NULL ? 0 : strtol(text, &end, 10);
+
+    if (end == text || *end != '\0' || number < -max || number > max) {
+        return false;
+    }
+    *number_out = (int)number;
+    return true;
+}
+
+void field_type_mean(struct field_type *type, const char *name, yyjson_val *parameters)
+{
+    size_t at = 0;
+
+    while (at < sizeof(MEANINGS) / sizeof(MEANINGS[0]) &&
+           (name == NULL || strcmp(MEANINGS[at].name, name) != 0)) {
+        at++;
+    }
+    if (at == sizeof(MEANINGS) / sizeof(MEANINGS[0])) {
+        return;
+    }
+    if (MEANINGS[at].kind == FIELD_DECIMAL) {
+        /* Without its scale nobody can read it. */
+        if (field_parameter(parameters, "scale", FIELD_SIZE_MAX, &type->digits)) {
+            type->kind = FIELD_DECIMAL;
+            (void)field_parameter(parameters, "connect.decimal.precision", FIELD_SIZE_MAX,
+                                  &type->precision);
+        }
+        return;
+    }
+    type->kind = MEANINGS[at].kind;
+    type->digits = MEANINGS[at].digits;
+    if (type->kind == FIELD_BITS) {
+        /* A `bit varying` without a limit has the length INT_MAX. */
+        (void)field_parameter(parameters, "length", INT_MAX - 1, &type->digits);
+    }
+}
+
+static void field_read_connect(struct field_type *type, yyjson_val *schema, int depth)
+{
+    yyjson_val *base = yyjson_obj_get(schema, "type");
+    yyjson_arr_iter fields = yyjson_arr_iter_with(yyjson_obj_get(schema, "fields"));
+
+    for (size_t i = 0; depth < FIELD_DEPTH_MAX && i < sizeof(BASES) / sizeof(BASES[0]); i++) {
+        if (yyjson_equals_str(base, BASES[i].name)) {
+            type->kind = BASES[i].kind;
+        }
+    }
+    type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
+    if (type->kind == FIELD_LIST || type->kind == FIELD_MAP) {
+        field_read_connect(field_type_add(type, NULL),
+                           yyjson_obj_get(schema, type->kind == FIELD_LIST ? "items" : "values"),
+                           depth + 1);
+    }
+    for (yyjson_val *field;
+         type->kind == FIELD_STRUCT && (field = yyjson_arr_iter_next(&fields));) {
+        const char *name = yyjson_get_str(yyjson_obj_get(field, "field"));
+
+        if (name != NULL) {
+            field_read_connect(field_type_add(type, name), field, depth + 1);
+        }
+    }
+    field_type_mean(type, yyjson_get_str(yyjson_obj_get(schema, "name")),
+                    yyjson_obj_get(schema, "parameters"));
+}
+
+void field_type_read_connect(struct field_type *type, yyjson_val *schema)
+{
+    field_read_connect(type, schema, 0);
+}

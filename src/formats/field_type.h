@@ -1,0 +1,84 @@
+/* What a record's schema says about its values, in the terms of Kafka Connect and Debezium. JSON
+ * doesn't tell that 20811 is a day, or that "1234" is the decimal -26588.24.
+ *
+ * A type describes the JSON that the job sees. Where a decoder has made a text of a time already
+ * (avro.h), or a number of a decimal, the kind is the same: the JSON's own type tells the two forms
+ * apart. Types are trees, and don't change once they are made. Any thread. */
+#ifndef FIELD_TYPE_H
+#define FIELD_TYPE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct yyjson_val;
+
+enum field_kind {
+    FIELD_ANY, /* the schema doesn't tell: a union, or a type that has itself inside */
+    FIELD_BOOLEAN,
+    FIELD_INT16,
+    FIELD_INT32,
+    FIELD_INT64,
+    FIELD_FLOAT32,
+    FIELD_FLOAT64,
+    FIELD_TEXT,
+    FIELD_BYTES, /* base64 */
+    FIELD_LIST,
+    FIELD_MAP,
+    FIELD_STRUCT,
+
+    FIELD_DECIMAL,          /* a number, or base64 of its digits as a whole number */
+    FIELD_VARIABLE_DECIMAL, /* {"scale":5,"value":"BMsv"} */
+    FIELD_DATE,             /* days since 1970, or a text; so for the next four */
+    FIELD_TIME,             /* since midnight */
+    FIELD_TIMESTAMP,        /* since 1970, on a clock without a zone */
+    FIELD_INSTANT,          /* since 1970 in UTC */
+    FIELD_DURATION,
+    FIELD_ZONED_TIME, /* a text */
+    FIELD_JSON,       /* a text with a document in it */
+    FIELD_BITS,       /* base64, the lowest byte first */
+    FIELD_POINT,      /* {"x":1.5,"y":-2.0,"wkb":"…","srid":null} */
+    FIELD_GEOMETRY,   /* {"wkb":"…","srid":4326} */
+    FIELD_UUID,
+    FIELD_XML,
+};
+
+enum {
+    FIELD_DEPTH_MAX = 16,  /* what lies deeper is FIELD_ANY */
+    FIELD_SIZE_MAX = 1000, /* of `digits` and `precision`; for FIELD_BITS there is no limit */
+};
+
+/* Zero is FIELD_ANY. */
+struct field_type {
+    enum field_kind kind;
+    /* Of a decimal, its scale. Of a time, its unit: 3 for ms, 6 for µs, 9 for ns. Of bits, how
+     * many there are; 0 = that varies. */
+    int digits;
+    int precision;    /* of a decimal; 0 = unknown */
+    bool is_required; /* never null */
+    char *name;       /* of a struct's member; else NULL */
+    /* A struct's members. A list has one, its items; a map one, its values. */
+    struct field_type *members;
+    size_t count;
+};
+
+/* Frees what the type owns, and leaves it zero. */
+void field_type_deinit(struct field_type *type);
+
+/* Adds a member of FIELD_ANY, which is valid until the next one is added. `name` is copied; NULL
+ * for a list or a map. */
+struct field_type *field_type_add(struct field_type *type, const char *name);
+
+/* The struct's member of that name; NULL = it has none, or `type` is NULL. */
+const struct field_type *field_type_member(const struct field_type *type, const char *name);
+
+/* What a list or a map has inside; NULL = `type` is neither, or NULL. */
+const struct field_type *field_type_item(const struct field_type *type);
+
+/* The type has its base kind, and Kafka Connect calls it `name`: gives it that meaning. An unknown
+ * name or NULL changes nothing. `parameters`: Connect's, an object of texts; may be NULL. */
+void field_type_mean(struct field_type *type, const char *name, struct yyjson_val *parameters);
+
+/* Fills a zero type from the `schema` that Connect's JsonConverter writes. */
+void field_type_read_connect(struct field_type *type, struct yyjson_val *schema);
+
+#endif
