@@ -54,9 +54,9 @@ static void plan_ahead(void *arg)
     }
 }
 
-static int work_ahead(void *arg)
+static int read_next(void *arg)
 {
-    return sql_work_ahead(arg);
+    return sql_read_next(arg);
 }
 
 static bool read_gaps(void *arg, struct err *err)
@@ -81,7 +81,7 @@ static void link_steps(struct job *job)
         .reader = &job->reader,
         .mark = &job->mark,
         .events = {.all_sent = plan_ahead,
-                   .meanwhile = work_ahead,
+                   .meanwhile = read_next,
                    .gap_seen = read_gaps,
                    .arg = job},
     };
@@ -398,7 +398,7 @@ static bool prepare_batch(struct job *job, struct err *err)
     if (job->sql == NULL) {
         return true;
     }
-    if (job->active.phase == PHASE_PLANNED && !sql_stage(job, err)) {
+    if (!sql_stage(job, err)) {
         return false;
     }
     sql_plan_next(job);

@@ -26,7 +26,7 @@ struct job {
     struct translator *translator; /* of keys and values; NULL = SQL sees them as they are */
     struct database *database;     /* NULL = output.database isn't set */
     struct staging *staging;       /* its batch that isn't staged yet; NULL = none */
-    struct active_batch next;      /* that one, while the batch before is delivered; always IDLE */
+    struct next_batch next;        /* planned while the batch before is delivered */
     struct read_ahead ahead;       /* reads its input */
     bool retries;                  /* stage_retry.c: records wait to go through the SQL again */
 

@@ -139,20 +139,6 @@ static int fd_mark(void *arg)
     return group_offsets_fd(((struct job *)arg)->mark.writer);
 }
 
-/* ---- a SQL pipeline's next batch ---- */
-
-static bool step_next_batch(void *arg, struct err *err)
-{
-    (void)err;
-    sql_make_room(arg);
-    return true;
-}
-
-static void alive_next_batch(void *arg)
-{
-    sql_make_room(arg);
-}
-
 /* ---- all of them ---- */
 
 static void add(struct job *job, const struct loop_task *tasks, size_t count)
@@ -184,11 +170,6 @@ void job_tasks_add(struct job *job)
         {.name = "reader", .fd = fd_reader},
         {.name = "mark", .step = step_mark, .fd = fd_mark},
     };
-    static const struct loop_task NEXT_BATCH = {
-        .name = "next batch", .step = step_next_batch, .alive = alive_next_batch};
 
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
-    if (job->sql != NULL) {
-        add(job, &NEXT_BATCH, 1);
-    }
 }

@@ -3,8 +3,6 @@
  *
  *     mark under way awaited → next plan prepared → commit → applied in memory → mark owed
  *
- * A SQL pipeline's next batch joins when its SQL has run meanwhile (stage_next.c).
- *
  * A transaction that failed leaves everything in memory as it was. What is committed can't be taken
  * back, so nothing behind the commit fails. */
 #include "core/job_internal.h"
@@ -106,8 +104,7 @@ static void settlement_deinit(struct settlement *settlement)
 struct settling {
     struct job *job;
     struct settlement settlement;
-    struct batch next;   /* planned in the same transaction when it has ranges */
-    bool is_next_staged; /* a SQL pipeline's next batch is staged in the same transaction */
+    struct batch next; /* planned in the same transaction when it has ranges */
 };
 
 /* ---- what can fail ---- */
@@ -133,9 +130,8 @@ static bool store_next(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
 
-    return settling->is_next_staged         ? sql_store_next(job, err)
-           : settling->next.range_count > 0 ? plan_store(&job->planner, &settling->next, err)
-                                            : topics_outputs_store(&job->topics, err);
+    return settling->next.range_count > 0 ? plan_store(&job->planner, &settling->next, err)
+                                          : topics_outputs_store(&job->topics, err);
 }
 
 /* Within one transaction of the ledger. A shared job's plan comes there only now. */
@@ -155,22 +151,6 @@ static bool settle_steps(void *arg, struct err *err)
         return false;
     }
     return failpoint("settle-before-commit", err);
-}
-
-/* The next batch's SQL has run in a transaction that is still open. When the disk is full that is
- * given up, and the caller settles this batch alone. */
-static bool commit_with_next(struct settling *settling, struct err *err)
-{
-    struct job *job = settling->job;
-
-    settling->is_next_staged = true;
-    if (settle_steps(settling, err) && ledger_commit(job->runtime.ledger, err)) {
-        job->delivery.unsynced = true;
-        return failpoint("stage-after-commit", err) && failpoint("settle-after-commit", err);
-    }
-    ledger_rollback(job->runtime.ledger);
-    settling->is_next_staged = false;
-    return err_action(err->kind) == ERR_PAUSE;
 }
 
 /* If another batch follows at once, the disk may still be writing its plan when this returns: the
@@ -250,15 +230,8 @@ static bool commit_all(struct settling *settling, bool join, struct err *err)
     if (!group_mark_wait(&job->mark, err)) {
         return false;
     }
-    if (join && job->sql != NULL && sql_joins(job)) {
-        if (!commit_with_next(settling, err)) {
-            return false;
-        }
-        if (settling->is_next_staged) {
-            return true;
-        }
-    } else if (join && plan_is_stored_first(&job->planner) && plan_is_due(&job->planner) &&
-               !prepare_next(settling, err)) {
+    if (join && plan_is_stored_first(&job->planner) && plan_is_due(&job->planner) &&
+        !prepare_next(settling, err)) {
         return false;
     }
     return commit(settling, err);
@@ -281,7 +254,7 @@ bool settle_batch(struct job *job, bool join, struct err *err)
         settle_write_mark(job, false);
         status_settled(job, &settling.settlement.row);
         if (job->sql != NULL) {
-            sql_begin_next(job, settling.is_next_staged);
+            sql_begin_next(job);
         }
     }
     if (ok && settling.next.range_count > 0) {

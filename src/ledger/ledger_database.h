@@ -29,7 +29,7 @@ MUST_CHECK bool ledger_database_retried(struct ledger *ledger, int64_t after_bat
 MUST_CHECK bool ledger_database_name(struct ledger *ledger, const char *name, struct err *err);
 
 /* [txn] Gives the rows a stamp, and stores them in place of the last ones. The transaction must
- * stage their batch (ledger_stage), and settle the batch before if that isn't settled. */
+ * stage their batch (ledger_stage). */
 MUST_CHECK bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err);
 
 /* Adds the staged batch's stamp and rows to zero `rows`. */

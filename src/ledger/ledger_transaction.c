@@ -1,9 +1,7 @@
 /* Transactions.
  *
  *     outside ─begin─► inside ─commit─► outside     a commit that fails is rolled back
- *                       │ ▲ └─rollback─► outside    `identity` too is as it was before
- *             leave open▼ │ take
- *                      left open ─another begins─► rolled back
+ *                         └─rollback─► outside    `identity` too is as it was before
  *
  * Most commits return when the disk has them (PRAGMA synchronous = FULL). The commit of
  * ledger_begin_unsynced returns earlier (synchronous = NORMAL), and a thread syncs the WAL
@@ -30,33 +28,9 @@ static bool set_synchronous(struct ledger *ledger, struct err *err)
     return true;
 }
 
-void ledger_leave_open(struct ledger *ledger)
-{
-    assert(ledger->in_transaction);
-    ledger->is_left_open = true;
-}
-
-bool ledger_take_open(struct ledger *ledger)
-{
-    bool was_there = ledger->is_left_open;
-
-    ledger->is_left_open = false;
-    return was_there;
-}
-
-bool ledger_joins(struct ledger *ledger)
-{
-    if (ledger->is_left_open) {
-        ledger_rollback(ledger);
-    }
-    return ledger->in_transaction;
-}
-
 bool ledger_begin(struct ledger *ledger, struct err *err)
 {
-    bool joins = ledger_joins(ledger);
-
-    assert(!joins);
+    assert(!ledger->in_transaction);
     ledger->wait_stopped = false;
     ledger->in_transaction = set_synchronous(ledger, err);
     if (!ledger->in_transaction ||
@@ -75,9 +49,7 @@ bool ledger_begin(struct ledger *ledger, struct err *err)
 
 bool ledger_begin_unsynced(struct ledger *ledger, struct err *err)
 {
-    bool joins = ledger_joins(ledger);
-
-    assert(!ledger->unsynced && !joins);
+    assert(!ledger->unsynced && !ledger->in_transaction);
     if (!ledger_sync_open(ledger)) {
         return ledger_begin(ledger, err); /* without a thread the commit itself syncs */
     }
@@ -101,7 +73,7 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
 
 bool ledger_commit(struct ledger *ledger, struct err *err)
 {
-    assert(ledger->in_transaction && !ledger->is_left_open);
+    assert(ledger->in_transaction);
     if (!ledger_reserve_room(ledger, err) || !ledger_run(ledger, err, "COMMIT")) {
         ledger_rollback(ledger);
         return err_wrap(err, "cannot commit");
@@ -133,7 +105,6 @@ void ledger_rollback(struct ledger *ledger)
         }
     }
     ledger->in_transaction = false;
-    ledger->is_left_open = false;
     ledger->unsynced = false;
     ledger->identity = ledger->identity_before;
     ledger->asked_incarnation[0] = '\0';

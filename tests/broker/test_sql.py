@@ -1,20 +1,17 @@
 """SQL over each batch: topics, tables, rejects and offsets agree (oncesink-sql(7))."""
 
 import sqlite3
-import threading
 import time
 
 import pytest
 
 from job import MODES
 from orders import PIPELINE, OrdersJob, revenue
-from proxy import Api, answer, delay
+from proxy import Api, answer
 from recover import follow
 from wire import Error, refusal
-from service import PATCHED, slow_syncs
 
 COUNT = 20_000
-TIMES = "CREATE TABLE IF NOT EXISTS times (ms INTEGER) STRICT; INSERT INTO times SELECT batch_time();"
 
 
 def await_settled(job, count, timeout_s=120):
@@ -59,44 +56,7 @@ def test_a_batch_that_is_too_large_for_memory_is_cut(new_orders):
     assert job.service.one("SELECT count(*) FROM batches WHERE limited_by = 'memory'")[0] > 3
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_a_slow_broker_does_not_lock_others_out_of_the_ledger(proxied, peer, tmp_path, name, mode):
-    """The next batch's SQL has run, and its transaction waits for the batch before: for the acknowledgements, or for
-    the end of Kafka's transaction. So the SQL runs once more, and later."""
-    kafka, proxy = proxied
-    job = OrdersJob(peer.at(kafka.bootstrap), tmp_path, name, mode=mode, pipeline=PIPELINE + TIMES, **{
-        "bootstrap.servers": kafka.proxied_bootstrap, "batch.max.bytes": "1MiB", "log.level": "debug"})
-    sent, gate = threading.Event(), threading.Event()
-    slow = proxy.add(delay(gate=sent), api=Api.PRODUCE, client=name, nth=2)
-    try:
-        job.feed(COUNT)
-        job.service.start()
-        slow.await_hits()
-        if PATCHED:     # else no SQL runs ahead, as the producer can't hold its records
-            job.service.await_log("batch 2: its SQL has run ahead")
-        if mode == "transactional":
-            proxy.add(delay(gate=gate), api=Api.END_TXN, client=name)
-            sent.set()
-        ledger = sqlite3.connect(job.service.ledger, timeout=10, isolation_level=None)
-        ledger.execute("BEGIN IMMEDIATE")
-        assert ledger.execute("SELECT count(*), max(state) FROM oncesink_batch").fetchone() == (1, "staged")
-        ledger.execute("ROLLBACK")
-        ledger.close()
-        sent.set()
-        gate.set()
-        await_settled(job, COUNT)
-        job.service.stop()
-        job.assert_complete(COUNT)
-        first, second = job.service.rows("SELECT ms FROM times LIMIT 2")
-        assert second["ms"] - first["ms"] >= 1000 or not PATCHED
-    finally:
-        sent.set()
-        gate.set()
-        job.service.close()
-
-
 def test_a_persons_lock_does_not_hold_up_a_delivery(new_orders):
-    """The next batch's SQL would need it meanwhile."""
     job = new_orders(**{"batch.max.bytes": "1MiB"})
     job.feed(COUNT)
     job.service.start(delay_us=300)
@@ -114,22 +74,6 @@ def test_a_persons_lock_does_not_hold_up_a_delivery(new_orders):
     await_settled(job, COUNT)
     job.service.stop()
     job.assert_complete(COUNT)
-
-
-def test_a_batch_is_sent_while_the_next_ones_sql_runs_though_the_disk_is_slow(new_orders):
-    """The second batch is read before the disk has the first one. Its SQL runs until the stop."""
-    endless = """CREATE TABLE IF NOT EXISTS runs (steps INTEGER) STRICT;
-        WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT 1 FROM n WHERE EXISTS (SELECT 1 FROM runs))
-        INSERT INTO runs SELECT count(*) FROM n;"""
-    job = new_orders(pipeline=PIPELINE + endless, **{"batch.max.records": 60})
-    job.feed(600)
-    job.service.start(under=slow_syncs(300))
-    deadline = time.monotonic() + 25    # SQL may run for 30 s
-    while job.check(600)["output"] == 0:
-        assert time.monotonic() < deadline, job.service.log_tail()
-        time.sleep(0.2)
-    job.service.stop()
-    assert job.settled() == 60
 
 
 def die(job, moment, nth=1):

@@ -185,14 +185,13 @@ static bool database_commit(struct database *database, struct err *err)
            failpoint("database-after-commit", err);
 }
 
-static int database_work_ahead(void *job)
+static int database_read_next(void *job)
 {
-    return sql_work_ahead(job);
+    return sql_read_next(job);
 }
 
 /* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
- * has them (delivery_await_disk). The next batch's rows are made while PostgreSQL is at work,
- * but not before the columns are looked at: these may have changed. */
+ * has them (delivery_await_disk). The next batch is read while PostgreSQL is at work. */
 static bool database_write(struct database *database, struct err *err)
 {
     struct job *job = database->job;
@@ -203,8 +202,7 @@ static bool database_write(struct database *database, struct err *err)
     bool is_there = false;
     bool ok;
 
-    sql_undo_next(job);
-    postgres_wait_with(postgres, patience, NULL, NULL);
+    postgres_wait_with(postgres, patience, database_read_next, job);
     if (!database_meet(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, &found, err) ||
         !database_compare(database, &found, &is_there, err)) {
@@ -213,7 +211,6 @@ static bool database_write(struct database *database, struct err *err)
     if (is_there) {
         return postgres_run(postgres, mem_text("ROLLBACK"), err);
     }
-    postgres_wait_with(postgres, patience, database_work_ahead, job);
     ok = database_write_tables(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
          database_commit(database, err);

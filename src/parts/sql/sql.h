@@ -2,12 +2,12 @@
  *
  *     sql_open → (plan → sql_stage ─► staged → delivered: OUTBOX_SUPPLY → settled)… → sql_close
  *
- * With a backlog the next batch is read and its SQL run while one is delivered: sql_plan_next …
- * sql_begin_next. */
+ * With a backlog the next batch is read while one is delivered: sql_plan_next … sql_begin_next. */
 #ifndef SQL_H
 #define SQL_H
 
 #include "core/delivery.h"
+#include "core/tick.h"
 #include "sql/user_sql.h"
 #include "parts/sql/read_ahead.h"
 
@@ -35,30 +35,22 @@ MUST_CHECK bool sql_plan_retry(struct job *job, struct err *err);
 
 /* ── stage_next.c: the next batch, while one is delivered ────────────────────────────────────── */
 
+struct next_batch {
+    struct batch plan;       /* without ranges = there is none */
+    struct tick tick_before; /* the plan took the tick */
+    int read_ms;             /* so long after a reading that found nothing comes the next one */
+};
+
 /* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. What
  * goes wrong comes again once the batch under way is settled: a start after that could miss the
  * input that its outbox needs (S3). */
 void sql_plan_next(struct job *job);
 
-/* Does some work for it: reads some records, or runs its SQL. Returns how many ms later there may
- * be more; 0 = there is. */
-int sql_work_ahead(struct job *job);
+/* Reads some of its records. Returns how many ms later there may be more; 0 = there are. */
+int sql_read_next(struct job *job);
 
-/* If its SQL has run, that is undone: it runs again when the batch has its turn. */
-void sql_undo_next(struct job *job);
-
-/* Whatever is waited for, others get the ledger's lock after a second. */
-void sql_make_room(struct job *job);
-
-/* The batch before is delivered. True: the next one's SQL has run, and the ledger has its
- * transaction open. Settle the batch before in it, and call sql_store_next [txn]; then commit it
- * or roll it back. */
-bool sql_joins(struct job *job);
-MUST_CHECK bool sql_store_next(struct job *job, struct err *err);
-
-/* The batch before is settled: the next one is the batch under way, if there is one. Phase STAGED
- * if it `joined`, else PLANNED. */
-void sql_begin_next(struct job *job, bool joined);
+/* The batch before is settled: the next one, if there is one, is under way. Phase PLANNED. */
+void sql_begin_next(struct job *job);
 
 /* As if it had never been planned. */
 void sql_drop_next(struct job *job);

@@ -11,7 +11,7 @@
  * So SQL has run exactly once when the transaction is committed, and never runs again for that
  * batch. What can go wrong besides: the input is lost, the ledger can't be written.
  *
- * With a backlog the next batch goes this way while one is delivered (stage_next.c). */
+ * With a backlog the next batch's input is read while one is delivered (stage_next.c). */
 #include "parts/sql/staging.h"
 
 #include "base/failpoint.h"
@@ -71,8 +71,8 @@ bool sql_open(struct job *job, struct err *err)
  * was read wait for the next one. */
 static void cut(struct staging *staging, const int64_t *until)
 {
-    struct batch *batch = &staging->active->plan;
-    struct records *records = &staging->active->records;
+    struct batch *batch = &staging->job->active.plan;
+    struct records *records = &staging->job->active.records;
     int32_t *epochs = staging->epochs;
     uint32_t *moved = mem_array(batch->range_count, sizeof(*moved));
     size_t kept = 0;
@@ -97,7 +97,7 @@ static void cut(struct staging *staging, const int64_t *until)
 
 static void count_records(struct staging *staging)
 {
-    struct active_batch *active = staging->active;
+    struct active_batch *active = &staging->job->active;
 
     staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
     for (size_t i = 0; i < active->plan.range_count; i++) {
@@ -109,7 +109,7 @@ static void count_records(struct staging *staging)
 /* Where the inputs go on. */
 static void list_inputs(struct staging *staging)
 {
-    const struct batch *batch = &staging->active->plan;
+    const struct batch *batch = &staging->job->active.plan;
 
     free(staging->inputs);
     staging->inputs = mem_array(batch->range_count, sizeof(*staging->inputs));
@@ -124,13 +124,6 @@ static void list_inputs(struct staging *staging)
         };
         memcpy(staging->inputs[i].topic_id, input->topic_id, TOPIC_ID_SIZE);
     }
-}
-
-void staging_loaded(struct staging *staging, const int64_t *until)
-{
-    cut(staging, until);
-    count_records(staging);
-    staging->is_loaded = true;
 }
 
 static bool load(struct staging *staging, struct err *err)
@@ -154,7 +147,9 @@ static bool load(struct staging *staging, struct err *err)
     ok = batch_load(&job->reader, from, (size_t)job->runtime.config->batch_max_bytes,
                     job->translator, &patience, &job->active.records, until, staging->epochs, err);
     if (ok) {
-        staging_loaded(staging, until);
+        cut(staging, until);
+        count_records(staging);
+        staging->is_loaded = true;
     }
     free(from);
     free(until);
@@ -190,7 +185,7 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
             .headers_size = input->headers.size,
         };
 
-        ok = ledger_set_aside(job->runtime.ledger, staging->active->plan.number, &record,
+        ok = ledger_set_aside(job->runtime.ledger, job->active.plan.number, &record,
                               run->asides[i].reason, run->outbox->topics[error->topic],
                               error->partition, wall_ms, err);
     }
@@ -201,7 +196,7 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
  * was set aside earlier, and may be gone. */
 static void pack_outbox(struct staging *staging)
 {
-    const struct definition *definition = &staging->active->plan.definition;
+    const struct definition *definition = &staging->job->active.plan.definition;
     const struct topic_sides *metadata = &staging->job->topics.metadata;
     bool *compacted = mem_array(definition->input_count, sizeof(*compacted));
 
@@ -213,25 +208,21 @@ static void pack_outbox(struct staging *staging)
             staging->retry != NULL || info == NULL || !info->configured || info->compacted;
     }
     free(staging->packed);
-    staging->packed =
-        outbox_pack(&staging->active->outbox, staging->run.batch, compacted, &staging->packed_size);
+    staging->packed = outbox_pack(&staging->job->active.outbox, staging->run.batch, compacted,
+                                  &staging->packed_size);
     free(compacted);
 }
 
-bool staging_owes_rows(const struct staging *staging)
-{
-    return staging->job->database != NULL && staging->active->outbox.rows.stamp[0] == '\0';
-}
-
-bool staging_store(struct staging *staging, struct err *err)
+/* What a batch leaves, beside the user's tables. */
+static bool staging_store(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
-    struct batch *batch = &staging->active->plan;
+    struct batch *batch = &job->active.plan;
     struct ledger_staging row = {
         .batch = batch->number,
         .sql_ms = batch->sql.run_ms,
         .rows_changed = batch->sql.rows_changed,
-        .outputs = (int64_t)staging->active->outbox.count,
+        .outputs = (int64_t)job->active.outbox.count,
         .outbox = staging->packed,
         .outbox_size = staging->packed_size,
         .input_records = staging->input_records,
@@ -241,19 +232,20 @@ bool staging_store(struct staging *staging, struct err *err)
 
     list_inputs(staging);
     row.inputs = staging->inputs;
-    row.rows = job->database != NULL ? &staging->active->outbox.rows : NULL;
-    ok = (!staging_owes_rows(staging) ||
-          ledger_database_put_rows(job->runtime.ledger, &staging->active->outbox.rows, err)) &&
+    row.rows = job->database != NULL ? &job->active.outbox.rows : NULL;
+    ok = (job->database == NULL ||
+          ledger_database_put_rows(job->runtime.ledger, &job->active.outbox.rows, err)) &&
          plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
          ledger_stage(job->runtime.ledger, &row, err) &&
          (staging->retry == NULL || retry_store(staging, err));
     return ok && failpoint("stage-before-commit", err);
 }
 
-bool staging_run(struct staging *staging, struct err *err)
+/* Runs the SQL over the records, finds the outputs, and packs the outbox. */
+static bool staging_run(struct staging *staging, struct err *err)
 {
-    const struct job *job = staging->job;
-    struct active_batch *active = staging->active;
+    struct job *job = staging->job;
+    struct active_batch *active = &job->active;
     struct batch_sql *sql = &active->plan.sql;
     int64_t began_ms = wait_now_ms();
 
@@ -261,7 +253,6 @@ bool staging_run(struct staging *staging, struct err *err)
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
-    active->outbox.rows.stamp[0] = '\0'; /* of a transaction that was rolled back */
     staging->has_sql = staging->is_idle || staging->run.limit > 0;
     if (staging->has_sql &&
         !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {
@@ -272,8 +263,7 @@ bool staging_run(struct staging *staging, struct err *err)
     }
     sql->run_ms = wait_now_ms() - began_ms;
     sql->set_aside = (int64_t)staging->run.aside_count;
-    sql->rows_changed =
-        staging->run.rows_changed + (int64_t)rows_count(&staging->active->outbox.rows);
+    sql->rows_changed = staging->run.rows_changed + (int64_t)rows_count(&job->active.outbox.rows);
     if (!staging_find_outputs(staging, err)) {
         return false;
     }
@@ -288,12 +278,12 @@ static bool steps(void *staging, struct err *err)
 
 /* ---- all of it ---- */
 
-struct staging *staging_new(struct job *job, struct active_batch *active)
+struct staging *staging_new(struct job *job)
 {
+    const struct active_batch *active = &job->active;
     struct staging *staging = mem_zero(sizeof(*staging));
 
     staging->job = job;
-    staging->active = active;
     staging->is_idle = active->plan.range_count == 0;
     staging->turn = (uint32_t)active->plan.number;
     staging->default_topic = pipeline_default_topic(job->runtime.config);
@@ -309,7 +299,7 @@ struct staging *staging_new(struct job *job, struct active_batch *active)
     return staging;
 }
 
-void staging_free(struct staging *staging)
+static void staging_free(struct staging *staging)
 {
     if (staging == NULL) {
         return;
@@ -326,22 +316,33 @@ void staging_free(struct staging *staging)
     free(staging);
 }
 
+/* The transaction was rolled back. True: its cause is gone, so run it again. */
+static bool staging_mend(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct patience patience = staging_patience(job);
+
+    if (staging->unknown.count > 0) {
+        return staging_learn_topics(staging, err);
+    }
+    if (translator_lacks(job->translator)) {
+        return translator_learn(job->translator, &patience, err);
+    }
+    return err->kind == ERR_CONTENT &&
+           bad_records_set_aside(job->runtime.config, job->runtime.ledger, job->sql, &staging->run,
+                                 err);
+}
+
 /* Until the transaction is committed. */
 static bool run_until_committed(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
     struct runtime *runtime = &job->runtime;
-    struct patience patience = staging_patience(job);
     bool ahead = client_can_hold_sending();
 
     while (!(ahead ? runtime_transaction_unsynced(runtime, steps, staging, err)
                    : runtime_transaction(runtime, steps, staging, err))) {
-        if (!(staging->unknown.count > 0 ? staging_learn_topics(staging, err)
-              : translator_lacks(job->translator)
-                  ? translator_learn(job->translator, &patience, err)
-              : err->kind == ERR_CONTENT ? bad_records_set_aside(runtime->config, runtime->ledger,
-                                                                 job->sql, &staging->run, err)
-                                         : false)) {
+        if (!staging_mend(staging, err)) {
             return false;
         }
     }
@@ -349,7 +350,7 @@ static bool run_until_committed(struct staging *staging, struct err *err)
     return failpoint("stage-after-commit", err);
 }
 
-void staging_finish(struct staging *staging)
+static void staging_finish(struct staging *staging)
 {
     struct job *job = staging->job;
 
@@ -367,7 +368,7 @@ void staging_finish(struct staging *staging)
 bool sql_stage(struct job *job, struct err *err)
 {
     if (job->staging == NULL) {
-        job->staging = staging_new(job, &job->active);
+        job->staging = staging_new(job);
     }
     if ((job->database != NULL && !database_prepare(job->database, err)) ||
         (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) ||
@@ -380,14 +381,11 @@ bool sql_stage(struct job *job, struct err *err)
 
 void sql_close(struct job *job)
 {
-    if (job->runtime.ledger != NULL) {
-        ledger_rollback(job->runtime.ledger);
-    }
     staging_free(job->staging);
     job->staging = NULL;
     database_free(job->database);
     job->database = NULL;
     translator_close(job->translator);
     job->translator = NULL;
-    active_batch_deinit(&job->next);
+    batch_deinit(&job->next.plan);
 }

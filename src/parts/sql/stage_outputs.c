@@ -31,7 +31,7 @@ static int32_t partition_of(struct staging *staging, const struct outbox_record 
 static bool refuse_partition(const struct staging *staging, const struct outbox_record *record,
                              int32_t count, struct err *err)
 {
-    const char *topic = staging->active->outbox.topics[record->topic];
+    const char *topic = staging->job->active.outbox.topics[record->topic];
     char *command = config_tools_partitions(staging->job->runtime.config, SIDE_OUTPUTS, topic,
                                             count, record->partition + 1);
 
@@ -45,9 +45,9 @@ static bool refuse_partition(const struct staging *staging, const struct outbox_
 
 bool staging_find_outputs(struct staging *staging, struct err *err)
 {
-    struct outbox *outbox = &staging->active->outbox;
+    struct outbox *outbox = &staging->job->active.outbox;
     const struct outputs *outputs = &staging->job->topics.outputs;
-    const struct definition *definition = &staging->active->plan.definition;
+    const struct definition *definition = &staging->job->active.plan.definition;
     int32_t *counts = mem_array(outbox->topic_count, sizeof(*counts));
     size_t *firsts = mem_array(outbox->topic_count, sizeof(*firsts));
     bool ok = true;

@@ -162,7 +162,7 @@ bool sql_plan_retry(struct job *job, struct err *err)
     plan(job, retry, records_size(&records) >= loading.bytes_max);
     records_sort(&records, retry->from.range_count);
     job->active.records = records;
-    job->staging = staging_new(job, &job->active);
+    job->staging = staging_new(job);
     job->staging->is_idle = false;
     job->staging->is_loaded = true;
     job->staging->retry = retry;
@@ -173,7 +173,7 @@ bool retry_store(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
     const struct retry *retry = staging->retry;
-    int64_t batch = staging->active->plan.number;
+    int64_t batch = job->active.plan.number;
 
     return ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err) &&
            runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,

@@ -7,10 +7,10 @@
 
 struct staging {
     struct job *job;
-    struct active_batch *active; /* job->active; job->next while the one before is delivered */
-    bool is_idle;   /* pipeline.idle.ms: the SQL runs though there is nothing to read */
-    bool is_loaded; /* the input is in memory, and the plan ends where it does */
-    bool has_sql;   /* ranges may have no records, but a transaction's end: then no SQL runs */
+    bool is_idle;       /* pipeline.idle.ms: the SQL runs though there is nothing to read */
+    bool is_read_ahead; /* job->ahead has the batch's first records */
+    bool is_loaded;     /* the input is in memory, and the plan ends where it does */
+    bool has_sql;       /* ranges may have no records, but a transaction's end: then no SQL runs */
     struct user_sql_run run;
     struct config_list unknown; /* output topics that rows name and the job doesn't know */
     char *default_topic;
@@ -26,36 +26,13 @@ struct staging {
     struct ledger_input *inputs;
     int64_t *input_records;
     int32_t *epochs; /* leader epoch of the last record */
-
-    /* stage_next.c */
-    bool is_read_ahead;      /* job->ahead has the batch's first records */
-    struct tick tick_before; /* the plan took the tick */
-    int read_ms;             /* so long after a reading that found nothing comes the next one */
-    bool is_tried;           /* the SQL has run, */
-    int64_t ran_ms;          /* … and did so then (CLOCK_MONOTONIC) */
 };
 
-/* The batch has its plan. */
-struct staging *staging_new(struct job *job, struct active_batch *active);
-void staging_free(struct staging *staging); /* accepts NULL */
+/* job->active has its plan. sql_stage frees the result. */
+struct staging *staging_new(struct job *job);
 
 /* For what a batch waits for before it is staged: any stop ends that. */
 struct patience staging_patience(struct job *job);
-
-/* The records are sorted, and reach up to until[range]: the batch ends there. */
-void staging_loaded(struct staging *staging, const int64_t *until);
-
-/* [txn] Runs the SQL over the records, finds the outputs, and packs the outbox. */
-MUST_CHECK bool staging_run(struct staging *staging, struct err *err);
-
-/* [txn] What a batch leaves, beside the user's tables. Nothing else is under way. */
-MUST_CHECK bool staging_store(struct staging *staging, struct err *err);
-
-/* The rows for the database are made, and the transaction lacks them. staging_store adds them. */
-bool staging_owes_rows(const struct staging *staging);
-
-/* That is committed, and the batch is job->active: phase STAGED. Frees `staging`. */
-void staging_finish(struct staging *staging);
 
 /* ---- stage_retry.c ---- */
 
