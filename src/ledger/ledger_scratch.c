@@ -59,13 +59,8 @@ static const char EVENTS_SQL[] = "SELECT '# ' || text FROM oncesink_event ORDER 
 /* Runs the statements that the query gives as a text. `parameter`: the query's. */
 static bool run_made(struct ledger *ledger, const char *sql, int64_t parameter, struct err *err)
 {
-    char *made;
-    bool ok = ledger_take_text(ledger, ledger_rows(ledger, err, sql, parameter), &made, err) &&
-              (sqlite3_exec(ledger->db, made, NULL, NULL, NULL) == SQLITE_OK ||
-               ledger_error(ledger, err, "cannot copy its tables"));
-
-    free(made);
-    return ok;
+    return ledger_exec_made(ledger, ledger_rows(ledger, err, sql, parameter), "copy its tables",
+                            err);
 }
 
 /* As a URI, since only that can say that the file may only be read. */
@@ -115,11 +110,43 @@ static bool copy_answers(struct ledger *ledger, struct err *err)
                        "INSERT INTO main.oncesink_schema SELECT * FROM file.oncesink_schema", err);
 }
 
+/* The tables and the answers are copied. An older file gets here what its upgrade would note. */
+static bool copy_origin(struct ledger *ledger, struct err *err)
+{
+    int64_t schema;
+    bool ok;
+
+    if (!ledger_ask(ledger, &schema, err, "PRAGMA file.user_version")) {
+        return false;
+    }
+    if (schema <= 0) {
+        return ledger_damaged(ledger, err, "user_version");
+    }
+    if (schema <= LEDGER_SCHEMA_66D87B3) {
+        ok = ledger_run(ledger, err, "UPDATE main.oncesink_ledger SET upgraded_from = ?", schema);
+    } else {
+        ok = ledger_exec(ledger,
+                         "UPDATE main.oncesink_ledger "
+                         "SET upgraded_from = (SELECT f.upgraded_from FROM file.oncesink_ledger f)",
+                         err);
+    }
+    if (schema < LEDGER_ORIGIN_SCHEMA) {
+        return ok && ledger_origin_note(ledger, schema, err);
+    }
+    return ok &&
+           ledger_exec(ledger,
+                       "UPDATE main.oncesink_ledger "
+                       "SET origin = (SELECT f.origin FROM file.oncesink_ledger f);"
+                       "INSERT INTO main.oncesink_old_table SELECT * FROM file.oncesink_old_table",
+                       err);
+}
+
 static bool copy_tables(struct ledger *ledger, const char *job, bool whole, struct err *err)
 {
     return attach(ledger, err) && check_job(ledger, job, err) && ledger_begin(ledger, err) &&
            run_made(ledger, COPY_SQL, whole ? -1 : 1, err) && copy_answers(ledger, err) &&
-           ledger_commit(ledger, err) && ledger_exec(ledger, "DETACH file", err);
+           copy_origin(ledger, err) && ledger_commit(ledger, err) &&
+           ledger_exec(ledger, "DETACH file", err) && ledger_check_job(ledger, NULL, err);
 }
 
 /* A start that died early leaves an empty file. */

@@ -4,6 +4,7 @@
 #include "sql/filled_tables.h"
 
 #include "base/mem.h"
+#include "ledger/ledger_origin.h"
 #include "sql/user_sql_internal.h"
 
 #include <stdlib.h>
@@ -129,12 +130,15 @@ bool filled_tables_empty(struct ledger *ledger, const struct filled_tables *tabl
     for (size_t i = 0; ok && i < tables->count; i++) {
         const struct filled_table *table = &tables->items[i];
 
-        ok = table->has_changed
-                 ? table_execute(ledger, "DROP TABLE \"%w\"", table->name, err)
-                 : table_execute(ledger, "DELETE FROM \"%w\"", table->name, err) &&
-                       (counters == NULL ||
-                        table_execute(ledger, "DELETE FROM sqlite_sequence WHERE name = %Q",
-                                      table->name, err));
+        ok = ledger_origin_forget(ledger, table->name, false, err);
+        if (table->has_changed) {
+            ok = ok && table_execute(ledger, "DROP TABLE \"%w\"", table->name, err);
+            continue;
+        }
+        ok = ok && table_execute(ledger, "DELETE FROM \"%w\"", table->name, err) &&
+             (counters == NULL ||
+              table_execute(ledger, "DELETE FROM sqlite_sequence WHERE name = %Q", table->name,
+                            err));
     }
     free(counters);
     return ok;

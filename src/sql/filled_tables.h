@@ -29,7 +29,7 @@ MUST_CHECK bool filled_tables_find(struct ledger *ledger, struct ledger *scratch
 void filled_tables_deinit(struct filled_tables *tables);
 
 /* [txn] Deletes their rows. A table whose definition has changed is dropped: the next start makes
- * it as the text says. */
+ * it as the text says. Either way a table gets today's rules (ledger_origin.h). */
 MUST_CHECK bool filled_tables_empty(struct ledger *ledger, const struct filled_tables *tables,
                                     struct err *err);
 

@@ -1,0 +1,91 @@
+/* The origin is noted once, by the upgrade that passes schema/0020_origin.sql.
+ *
+ * A person may drop a table and make it again with sqlite3, and no row of ours would know. So each
+ * table that is there gets a trigger which never fires: SQLite drops it with the table, and keeps
+ * it when the table is renamed or gets columns. Virtual tables and those of the database can't have
+ * that trigger. They are listed in oncesink_old_table. */
+#include "ledger/ledger_origin.h"
+
+#include "ledger/ledger_internal.h"
+
+#include <assert.h>
+
+/* ---- noting it ---- */
+
+/* e346a17 kept the columns of each table that output.table fills among the registries' answers. */
+static const char LIST_SQL[] =
+    "INSERT INTO main.oncesink_old_table (in_database, name) "
+    "SELECT 1, path FROM main.oncesink_schema WHERE registry = 'postgresql' UNION ALL "
+    "SELECT 0, name FROM pragma_table_list WHERE schema = 'main' AND type = 'virtual'";
+
+/* No table has the column oncesink_origin, so no statement is slower for the trigger. */
+static const char MARK_SQL[] =
+    "SELECT group_concat(printf('CREATE TRIGGER main.\"oncesink_origin_%w\" "
+    "AFTER UPDATE OF oncesink_origin ON \"%w\" "
+    "BEGIN SELECT ''This table is from an earlier release: see oncesinkd(8), Upgrade''; END', "
+    "name, name), ';') FROM pragma_table_list WHERE schema = 'main' AND type = 'table' "
+    "AND name NOT GLOB 'oncesink_*' AND name NOT GLOB 'sqlite_*'";
+
+bool ledger_origin_note(struct ledger *ledger, int64_t schema, struct err *err)
+{
+    assert(schema > 0 && schema < LEDGER_ORIGIN_SCHEMA);
+    return ledger_run(ledger, err, "UPDATE main.oncesink_ledger SET origin = ?", schema) &&
+           ledger_run(ledger, err, LIST_SQL) &&
+           ledger_exec_made(ledger, ledger_rows(ledger, err, MARK_SQL), "note its tables", err);
+}
+
+/* ---- asking for it ---- */
+
+/* The parameters of both: ?1 is the table, ?2 is in_database. Only SQLite's names ignore case. */
+#define ITS_TRIGGER                                                                                \
+    "main.sqlite_schema WHERE type = 'trigger' AND name GLOB 'oncesink_origin_*' "                 \
+    "AND tbl_name = ?1 COLLATE NOCASE AND NOT ?2"
+#define ITS_ROW                                                                                    \
+    "main.oncesink_old_table WHERE in_database = ?2 "                                              \
+    "AND (name = ?1 OR (name = ?1 COLLATE NOCASE AND NOT ?2))"
+
+bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_out, struct err *err)
+{
+    int64_t schema;
+
+    if (!ledger_ask(ledger, &schema, err, "SELECT origin FROM main.oncesink_ledger")) {
+        return false;
+    }
+    if (schema == 0) {
+        *origin_out = ORIGIN_TODAY;
+    } else if (schema <= LEDGER_SCHEMA_66D87B3) {
+        *origin_out = ORIGIN_66D87B3;
+    } else {
+        *origin_out = ORIGIN_E346A17;
+    }
+    return true;
+}
+
+bool ledger_origin_of_table(struct ledger *ledger, const char *table, bool in_database,
+                            enum ledger_origin *origin_out, struct err *err)
+{
+    bool is_old;
+
+    if (!ledger_ask_if(ledger, &is_old, err,
+                       "SELECT 1 FROM " ITS_TRIGGER " UNION SELECT 1 FROM " ITS_ROW, table,
+                       in_database)) {
+        return false;
+    }
+    if (is_old) {
+        return ledger_origin(ledger, origin_out, err);
+    }
+    *origin_out = ORIGIN_TODAY;
+    return true;
+}
+
+bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
+                          struct err *err)
+{
+    static const char DROP_SQL[] =
+        "SELECT printf('DROP TRIGGER main.\"%w\"', name) FROM " ITS_TRIGGER;
+
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err, "DELETE FROM " ITS_ROW, table, in_database) &&
+           ledger_exec_made(ledger, ledger_rows(ledger, err, DROP_SQL, table, in_database),
+                            "forget a table's origin", err);
+}

@@ -1,0 +1,32 @@
+/* Which release's results a ledger and its tables get. Releases have made different rows of the
+ * same record. A table that one of them has filled goes on by that one's rules, so that its rows
+ * are still found by their keys: oncesinkd(8), "Upgrade".
+ *
+ * A scratch ledger answers as its file would. Main thread. */
+#ifndef LEDGER_ORIGIN_H
+#define LEDGER_ORIGIN_H
+
+#include "ledger/ledger.h"
+
+/* The release that worked with the ledger last before its origin was noted. The release that it
+ * came from before that is ledger_identity()->upgraded_from. */
+enum ledger_origin {
+    ORIGIN_TODAY,
+    ORIGIN_E346A17,
+    ORIGIN_66D87B3, /* or older */
+};
+
+MUST_CHECK bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_out,
+                              struct err *err);
+
+/* The ledger's origin, if the table was there then. ORIGIN_TODAY for one that was made later, or
+ * was dropped and made again, or isn't there. `in_database`: it is a table of PostgreSQL, with its
+ * name as in struct rows. The ledger doesn't see such a table go: ledger_origin_forget tells it. */
+MUST_CHECK bool ledger_origin_of_table(struct ledger *ledger, const char *table, bool in_database,
+                                       enum ledger_origin *origin_out, struct err *err);
+
+/* [txn] The table is filled anew: from now on it has ORIGIN_TODAY. */
+MUST_CHECK bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
+                                     struct err *err);
+
+#endif
