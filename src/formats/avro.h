@@ -38,6 +38,7 @@
 #define AVRO_H
 
 #include "base/err.h"
+#include "formats/field_type.h"
 #include "formats/json_writer.h"
 #include "formats/schema_file.h"
 
@@ -47,6 +48,9 @@ struct avro;
  * define. The texts aren't needed later. */
 struct avro *avro_new(const struct schema_file *files, size_t count, struct err *err);
 void avro_free(struct avro *avro);
+
+/* Fills a zero type with what the schema says about the JSON. It borrows nothing. */
+void avro_fields(const struct avro *avro, struct field_type *type);
 
 /* Appends the JSON of one datum, which takes all `size` bytes. On failure (ERR_CONTENT) the text is
  * as before. */

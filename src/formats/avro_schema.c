@@ -253,6 +253,7 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
         return NULL;
     }
     type->name = full_name(name, own != NULL ? own : space);
+    avro_note_meaning(type, value);
     if (kind == AVRO_FIXED) {
         type->is_fixed = true;
         type->size = number_of(value, "size", none);
@@ -309,10 +310,11 @@ static const struct avro_type *build_object(struct build *build, yyjson_val *val
         }
     }
     plain = find_type(build, name, space);
-    if (plain == NULL || plain->name != NULL || yyjson_obj_get(value, "logicalType") == NULL) {
+    if (plain == NULL || plain->name != NULL || yyjson_obj_size(value) == 1) {
         return plain;
     }
     type = new_type(build, plain->kind, 0);
+    avro_note_meaning(type, value);
     set_logical(type, value);
     return type;
 }

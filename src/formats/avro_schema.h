@@ -60,7 +60,8 @@ struct avro_type {
     bool is_fixed; /* has `size` bytes, not a number of them before it */
     size_t size;
     struct avro_part *parts;
-    char *name; /* with its namespace; NULL = none */
+    char *name;                /* with its namespace; NULL = none */
+    struct field_type meaning; /* beyond what `kind` says; FIELD_ANY = none. It owns nothing */
     struct avro_type *next;
 };
 
@@ -89,6 +90,9 @@ void avro_trail_index(struct avro_trail *trail, uint64_t index);
 
 /* Puts the path before the error's text. Returns false. */
 bool avro_trail_tell(const struct avro_trail *trail, struct err *err);
+
+/* Sets the `meaning` of a type that has its kind and name, from its object in the schema. */
+void avro_note_meaning(struct avro_type *type, yyjson_val *object);
 
 /* Brings all defaults into binary form, while their JSON is there. */
 void avro_encode_defaults(struct avro *avro);

@@ -49,10 +49,11 @@ static const struct {
     const char *name;
     enum field_kind kind;
 } BASES[] = {
-    {"boolean", FIELD_BOOLEAN}, {"int8", FIELD_INT16},  {"int16", FIELD_INT16},
-    {"int32", FIELD_INT32},     {"int64", FIELD_INT64}, {"float", FIELD_FLOAT32},
-    {"double", FIELD_FLOAT64},  {"string", FIELD_TEXT}, {"bytes", FIELD_BYTES},
-    {"array", FIELD_LIST},      {"map", FIELD_MAP},     {"struct", FIELD_STRUCT},
+    {"boolean", FIELD_BOOLEAN}, {"int8", FIELD_INT16},      {"int16", FIELD_INT16},
+    {"int32", FIELD_INT32},     {"int64", FIELD_INT64},     {"float", FIELD_FLOAT32},
+    {"double", FIELD_FLOAT64},  {"string", FIELD_TEXT},     {"bytes", FIELD_BYTES},
+    {"array", FIELD_LIST},      {"map", FIELD_MAP},         {"struct", FIELD_STRUCT},
+    {"float32", FIELD_FLOAT32}, {"float64", FIELD_FLOAT64},
 };
 
 void field_type_deinit(struct field_type *type)
@@ -89,18 +90,40 @@ const struct field_type *field_type_item(const struct field_type *type)
     return has_items && type->count > 0 ? &type->members[0] : NULL;
 }
 
-/* A parameter is a text with a number in it. False: it is missing, or beyond `max` either way. */
-static bool field_parameter(yyjson_val *parameters, const char *name, int max, int *number_out)
+enum field_kind field_kind_named(const char *name)
 {
-    const char *text = yyjson_get_str(yyjson_obj_get(parameters, name));
+    for (size_t i = 0; name != NULL && i < sizeof(BASES) / sizeof(BASES[0]); i++) {
+        if (strcmp(name, BASES[i].name) == 0) {
+            return BASES[i].kind;
+        }
+    }
+    return FIELD_ANY;
+}
+
+static const char *field_text(yyjson_val *object, const char *name)
+{
+    return yyjson_get_str(yyjson_obj_get(object, name));
+}
+
+/* A parameter is a text with a number in it. False: it is missing, or out of range. */
+static bool field_parameter(const char *text, int min, int max, int *number_out)
+{
     char *end = NULL;
     long number = text == NULL ? 0 : strtol(text, &end, 10);
 
-    if (end == text || *end != '\0' || number < -max || number > max) {
+    if (end == text || *end != '\0' || number < min || number > max) {
         return false;
     }
     *number_out = (int)number;
     return true;
+}
+
+void field_type_make_decimal(struct field_type *type, const char *scale, const char *precision)
+{
+    if (field_parameter(scale, -FIELD_SIZE_MAX, FIELD_SIZE_MAX, &type->digits)) {
+        type->kind = FIELD_DECIMAL;
+        (void)field_parameter(precision, 1, FIELD_SIZE_MAX, &type->precision);
+    }
 }
 
 void field_type_mean(struct field_type *type, const char *name, yyjson_val *parameters)
@@ -115,48 +138,45 @@ void field_type_mean(struct field_type *type, const char *name, yyjson_val *para
         return;
     }
     if (MEANINGS[at].kind == FIELD_DECIMAL) {
-        /* Without its scale nobody can read it. */
-        if (field_parameter(parameters, "scale", FIELD_SIZE_MAX, &type->digits)) {
-            type->kind = FIELD_DECIMAL;
-            (void)field_parameter(parameters, "connect.decimal.precision", FIELD_SIZE_MAX,
-                                  &type->precision);
-        }
+        field_type_make_decimal(type, field_text(parameters, "scale"),
+                                field_text(parameters, "connect.decimal.precision"));
         return;
     }
     type->kind = MEANINGS[at].kind;
     type->digits = MEANINGS[at].digits;
     if (type->kind == FIELD_BITS) {
         /* A `bit varying` without a limit has the length INT_MAX. */
-        (void)field_parameter(parameters, "length", INT_MAX - 1, &type->digits);
+        (void)field_parameter(field_text(parameters, "length"), 1, INT_MAX - 1, &type->digits);
     }
 }
 
 static void field_read_connect(struct field_type *type, yyjson_val *schema, int depth)
 {
-    yyjson_val *base = yyjson_obj_get(schema, "type");
+    const char *keys = field_text(yyjson_obj_get(schema, "keys"), "type");
     yyjson_arr_iter fields = yyjson_arr_iter_with(yyjson_obj_get(schema, "fields"));
 
-    for (size_t i = 0; depth < FIELD_DEPTH_MAX && i < sizeof(BASES) / sizeof(BASES[0]); i++) {
-        if (yyjson_equals_str(base, BASES[i].name)) {
-            type->kind = BASES[i].kind;
-        }
+    if (depth == FIELD_DEPTH_MAX) {
+        return;
     }
+    type->kind = field_kind_named(field_text(schema, "type"));
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
-    if (type->kind == FIELD_LIST || type->kind == FIELD_MAP) {
+    if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
+        type->kind = FIELD_LIST; /* of pairs: [[1,"a"],[2,"b"]] */
+        field_type_add(type, NULL);
+    } else if (type->kind == FIELD_LIST || type->kind == FIELD_MAP) {
         field_read_connect(field_type_add(type, NULL),
                            yyjson_obj_get(schema, type->kind == FIELD_LIST ? "items" : "values"),
                            depth + 1);
     }
     for (yyjson_val *field;
          type->kind == FIELD_STRUCT && (field = yyjson_arr_iter_next(&fields));) {
-        const char *name = yyjson_get_str(yyjson_obj_get(field, "field"));
+        const char *name = field_text(field, "field");
 
         if (name != NULL) {
             field_read_connect(field_type_add(type, name), field, depth + 1);
         }
     }
-    field_type_mean(type, yyjson_get_str(yyjson_obj_get(schema, "name")),
-                    yyjson_obj_get(schema, "parameters"));
+    field_type_mean(type, field_text(schema, "name"), yyjson_obj_get(schema, "parameters"));
 }
 
 void field_type_read_connect(struct field_type *type, yyjson_val *schema)

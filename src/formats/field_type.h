@@ -3,7 +3,15 @@
  *
  * A type describes the JSON that the job sees. Where a decoder has made a text of a time already
  * (avro.h), or a number of a decimal, the kind is the same: the JSON's own type tells the two forms
- * apart. Types are trees, and don't change once they are made. Any thread. */
+ * apart. Protobuf has more forms:
+ *
+ * | FIELD_DATE | {"year":2026,"month":12,"day":24} |
+ * | FIELD_TIME | {"hours":13,"minutes":45,"seconds":0,"nanos":123000000} |
+ * | FIELD_DURATION | seconds with a fraction, 1.5; `digits` is 0 |
+ * | FIELD_VARIABLE_DECIMAL | a number |
+ * | FIELD_TEXT | a number, for a value that its enum has no name for |
+ *
+ * Types are trees, and don't change once they are made. Any thread. */
 #ifndef FIELD_TYPE_H
 #define FIELD_TYPE_H
 
@@ -43,8 +51,9 @@ enum field_kind {
 };
 
 enum {
-    FIELD_DEPTH_MAX = 16,  /* what lies deeper is FIELD_ANY */
-    FIELD_SIZE_MAX = 1000, /* of `digits` and `precision`; for FIELD_BITS there is no limit */
+    FIELD_DEPTH_MAX = 16,    /* what lies deeper is FIELD_ANY */
+    FIELD_COUNT_MAX = 20000, /* types in a tree of field_build.h; the deepest are cut first */
+    FIELD_SIZE_MAX = 1000,   /* of `digits` and `precision`; for FIELD_BITS there is no limit */
 };
 
 /* Zero is FIELD_ANY. */
@@ -55,7 +64,10 @@ struct field_type {
     int digits;
     int precision;    /* of a decimal; 0 = unknown */
     bool is_required; /* never null */
-    char *name;       /* of a struct's member; else NULL */
+    /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
+     * integer, and null can be 0 or "". */
+    bool has_lost_meanings;
+    char *name; /* of a struct's member; else NULL */
     /* A struct's members. A list has one, its items; a map one, its values. */
     struct field_type *members;
     size_t count;
@@ -77,6 +89,13 @@ const struct field_type *field_type_item(const struct field_type *type);
 /* The type has its base kind, and Kafka Connect calls it `name`: gives it that meaning. An unknown
  * name or NULL changes nothing. `parameters`: Connect's, an object of texts; may be NULL. */
 void field_type_mean(struct field_type *type, const char *name, struct yyjson_val *parameters);
+
+/* Makes it a decimal, of two parameters as Connect writes them. Without a scale that can be used it
+ * stays as it is. Both may be NULL. */
+void field_type_make_decimal(struct field_type *type, const char *scale, const char *precision);
+
+/* The kind of one of Connect's base types, such as "int16". FIELD_ANY: it is none, or NULL. */
+enum field_kind field_kind_named(const char *name);
 
 /* Fills a zero type from the `schema` that Connect's JsonConverter writes. */
 void field_type_read_connect(struct field_type *type, struct yyjson_val *schema);

@@ -23,6 +23,7 @@
 #define PROTO_H
 
 #include "base/err.h"
+#include "formats/field_type.h"
 #include "formats/json_writer.h"
 #include "formats/schema_file.h"
 
@@ -49,6 +50,9 @@ const struct proto_message *proto_indexed(const struct proto *proto, const uint8
 
 /* Writes the same. The message is one of the last file. */
 void proto_put_index(const struct proto_message *message, struct json_writer *datum);
+
+/* Fills a zero type with what the schema says about the message's JSON. It borrows nothing. */
+void proto_fields(const struct proto_message *message, struct field_type *type);
 
 /* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message; nothing is
  * appended then. */

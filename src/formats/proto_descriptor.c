@@ -146,6 +146,21 @@ static struct proto_text default_of(const struct descriptor *in, struct proto_by
     return text;
 }
 
+/* The numbers are those of confluent/meta.proto. */
+static void add_params(const struct descriptor *in, struct proto_field *field,
+                       struct proto_bytes options)
+{
+    enum { FIELD_META = 1088, PARAMS = 2, KEY = 1, VALUE = 2 };
+    struct proto_bytes meta;
+    struct proto_bytes param;
+
+    while (next_message(&options, FIELD_META, &meta)) {
+        while (next_message(&meta, PARAMS, &param)) {
+            proto_add_param(field, text_of(in, param, KEY).at, text_of(in, param, VALUE).at);
+        }
+    }
+}
+
 static bool add_field(const struct descriptor *in, struct proto_message *message,
                       struct proto_bytes bytes, struct proto_features features)
 {
@@ -180,6 +195,7 @@ static bool add_field(const struct descriptor *in, struct proto_message *message
         return damaged(in, "a field without a name, a number or a type");
     }
     apply_features(options, OPTION_FEATURES, &features);
+    add_params(in, field, options);
     field->number = (uint32_t)number;
     field->type = (enum proto_type)type;
     field->repeated = number_of(bytes, LABEL) == REPEATED;

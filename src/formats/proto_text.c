@@ -11,8 +11,9 @@
 
 /* An option's name without blanks, and its value. */
 struct option {
-    char name[64];           /* longer ones lose their end: those that we need are short */
-    struct proto_text value; /* at = NULL: more than a word */
+    char name[64];             /* longer ones lose their end: those that we need are short */
+    struct proto_text value;   /* at = NULL: more than a word */
+    struct proto_tokens block; /* stands at the value's `{`; at = NULL: it has none */
 };
 
 static bool option_is(const struct option *option, const char *name)
@@ -31,6 +32,7 @@ static bool take_value(struct proto_tokens *tokens, struct option *option)
     char *kept;
 
     if (proto_is(tokens, "{")) {
+        option->block = *tokens;
         return proto_skip_block(tokens);
     }
     if (tokens->kind == PROTO_TOKEN_STRING) {
@@ -177,6 +179,35 @@ static bool take_type(struct proto_tokens *tokens, struct proto_field *field)
     return proto_take_name(tokens, "a field's type", &field->type_name);
 }
 
+/* Takes each `{ key: "scale", value: "2" }` in a block of confluent.field_meta, up to `end`. */
+static bool read_params(struct proto_tokens block, const char *end, struct proto_field *field)
+{
+    struct proto_text key = {0};
+    struct proto_text value = {0};
+    struct proto_text *named = NULL; /* whose string comes next */
+    bool ok = true;
+
+    while (ok && block.text < end) {
+        if (block.kind == PROTO_TOKEN_STRING && named != NULL) {
+            ok = proto_take_string(&block, named);
+            continue;
+        }
+        if (proto_is(&block, "key")) {
+            named = &key;
+        } else if (proto_is(&block, "value")) {
+            named = &value;
+        } else if (!proto_is(&block, ":")) {
+            named = NULL;
+        }
+        if (proto_is(&block, "}")) {
+            proto_add_param(field, key.at, value.at);
+            key = value = (struct proto_text){0};
+        }
+        ok = proto_next(&block);
+    }
+    return ok;
+}
+
 /* `[NAME = VALUE, …]` behind a field. */
 static bool read_field_options(struct proto_tokens *tokens, struct proto_field *field,
                                struct proto_features *features)
@@ -197,6 +228,9 @@ static bool read_field_options(struct proto_tokens *tokens, struct proto_field *
             field->json_name = option.value.at;
         } else if (option_is(&option, "packed")) {
             features->packed = value_is(&option, "true");
+        } else if (strstr(option.name, "confluent.field_meta)") != NULL &&
+                   option.block.at != NULL && !read_params(option.block, tokens->text, field)) {
+            return false;
         }
     } while (proto_is(tokens, ","));
     return proto_expect(tokens, "]");

@@ -111,6 +111,20 @@ struct proto_field *proto_add_field(struct proto_message *message)
     return field;
 }
 
+void proto_add_param(struct proto_field *field, const char *key, const char *value)
+{
+    if (key == NULL) {
+        return;
+    }
+    if (strcmp(key, "connect.type") == 0) {
+        field->connect_type = value;
+    } else if (strcmp(key, "scale") == 0) {
+        field->scale = value;
+    } else if (strcmp(key, "precision") == 0) {
+        field->precision = value;
+    }
+}
+
 struct proto_enum *proto_add_enum(struct proto *proto, const struct proto_message *parent,
                                   const char *name)
 {

@@ -72,6 +72,7 @@ struct proto_field {
     bool presence; /* whether it is set can be told */
     bool packed;   /* when written; both are read */
     bool delimited;
+    const char *connect_type, *scale, *precision; /* from confluent.field_meta; NULL = none */
 
     /* ---- made by proto_link ---- */
     enum proto_wire_type wire;
@@ -163,6 +164,10 @@ struct proto_message *proto_add_message(struct proto *proto, struct proto_messag
 
 /* Until the next one is added. */
 struct proto_field *proto_add_field(struct proto_message *message);
+
+/* One of the `params` in the option confluent.field_meta. The field borrows `value`. Both texts may
+ * be NULL. */
+void proto_add_param(struct proto_field *field, const char *key, const char *value);
 
 struct proto_enum *proto_add_enum(struct proto *proto, const struct proto_message *parent,
                                   const char *name);

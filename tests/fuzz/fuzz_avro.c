@@ -1,5 +1,7 @@
 /* A schema in the first line, and behind it the bytes of a datum, or JSON. Nothing crashes. What
  * can be read is JSON; and where our own bytes are read and written again, they stay the same. */
+#include "field_check.h"
+
 #include "formats/avro.h"
 
 #include <assert.h>
@@ -40,6 +42,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct err err;
     struct avro *avro = avro_new(&file, 1, &err);
 
+    if (avro != NULL) {
+        struct field_type type = {0};
+
+        avro_fields(avro, &type);
+        field_check(&type);
+    }
     if (avro != NULL && line != NULL) {
         size_t rest = size - schema_size - 1;
 

@@ -3,6 +3,8 @@
  *
  * By itself (libFuzzer): clang -fsanitize=fuzzer,address with the library's sources; in tests
  * tests/fuzz/replay.c runs the corpus. */
+#include "field_check.h"
+
 #include "formats/proto.h"
 
 #include <assert.h>
@@ -20,6 +22,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     assert(proto != NULL || (err.kind == ERR_SETTINGS && strlen(err.text) > 10));
     if (message != NULL) {
+        struct field_type type = {0};
+
+        proto_fields(message, &type);
+        field_check(&type);
         /* The schema itself is a record as good as any other. */
         if (!proto_decode(message, "", 0, &out, &err) ||
             !proto_decode(message, data, size, &out, &err)) {

@@ -1,0 +1,112 @@
+/* The types of the JSON that avro_decode gives.
+ *
+ * Connect's converters keep a field's meaning in `connect.name`, `connect.parameters` and
+ * `connect.type`. These go before `logicalType`, which can't tell as much: Connect's Timestamp has
+ * no zone, but is written as timestamp-millis, and a Decimal without a precision gets one of 64. */
+#include "base/mem.h"
+#include "formats/avro_schema.h"
+#include "formats/field_build.h"
+
+static const enum field_kind KINDS[] = {
+    [AVRO_NULL] = FIELD_ANY,
+    [AVRO_BOOLEAN] = FIELD_BOOLEAN,
+    [AVRO_INT] = FIELD_INT32,
+    [AVRO_LONG] = FIELD_INT64,
+    [AVRO_FLOAT] = FIELD_FLOAT32,
+    [AVRO_DOUBLE] = FIELD_FLOAT64,
+    [AVRO_BYTES] = FIELD_BYTES,
+    [AVRO_STRING] = FIELD_TEXT,
+    [AVRO_FIXED] = FIELD_BYTES,
+    [AVRO_ENUM] = FIELD_TEXT,
+    [AVRO_ARRAY] = FIELD_LIST,
+    [AVRO_MAP] = FIELD_MAP,
+    [AVRO_UNION] = FIELD_ANY,
+    [AVRO_RECORD] = FIELD_STRUCT,
+    [AVRO_DECIMAL] = FIELD_DECIMAL,
+    [AVRO_DATE] = FIELD_DATE,
+    [AVRO_TIME] = FIELD_TIME,
+    [AVRO_TIMESTAMP] = FIELD_INSTANT,
+    [AVRO_LOCAL_TIMESTAMP] = FIELD_TIMESTAMP,
+    [AVRO_UUID] = FIELD_UUID,
+};
+
+void avro_note_meaning(struct avro_type *type, yyjson_val *object)
+{
+    const char *name = yyjson_get_str(yyjson_obj_get(object, "connect.name"));
+    const char *base = yyjson_get_str(yyjson_obj_get(object, "connect.type"));
+
+    if (type->kind == AVRO_INT && field_kind_named(base) == FIELD_INT16) {
+        type->meaning.kind = FIELD_INT16;
+    }
+    if (type->kind == AVRO_STRING &&
+        yyjson_equals_str(yyjson_obj_get(object, "logicalType"), "uuid")) {
+        type->meaning.kind = FIELD_UUID;
+    }
+    /* With connect.meta.data=false, a record still has Connect's name as its own. */
+    field_type_mean(&type->meaning, name != NULL ? name : type->name,
+                    yyjson_obj_get(object, "connect.parameters"));
+}
+
+/* The only branch that isn't null; NULL = there are several, or none. */
+static const struct avro_type *avro_only_branch(const struct avro_type *choice, bool *has_null)
+{
+    const struct avro_type *only = NULL;
+
+    for (uint32_t i = 0; i < choice->count; i++) {
+        if (choice->parts[i].type->kind == AVRO_NULL) {
+            *has_null = true;
+        } else if (only == NULL) {
+            only = choice->parts[i].type;
+        } else {
+            return NULL;
+        }
+    }
+    return only;
+}
+
+static void avro_describe(struct field_build *build, struct field_type *type,
+                          const struct field_source *source)
+{
+    const struct avro_type *from = source->part;
+    bool has_null = false;
+
+    while (from != NULL && from->kind == AVRO_UNION) {
+        from = avro_only_branch(from, &has_null);
+    }
+    if (from == NULL) {
+        return;
+    }
+    if (from->kind == AVRO_RECORD || from->kind == AVRO_ARRAY || from->kind == AVRO_MAP) {
+        if (!field_build_open(build, KINDS[from->kind], from, from->count)) {
+            return;
+        }
+        for (const struct avro_part *part = from->parts; part < from->parts + from->count; part++) {
+            char *name = NULL;
+
+            if (from->kind == AVRO_RECORD) {
+                size_t size;
+                const char *at = avro_part_name(part, &size);
+
+                name = mem_print("%.*s", (int)size, at);
+            }
+            field_build_add(build, name,
+                            (struct field_source){.describe = avro_describe, .part = part->type});
+            free(name);
+        }
+    }
+    type->is_required = !has_null;
+    if (from->meaning.kind != FIELD_ANY) {
+        type->kind = from->meaning.kind;
+        type->digits = from->meaning.digits;
+        type->precision = from->meaning.precision;
+    } else {
+        type->kind = KINDS[from->kind];
+        type->digits = (int)from->digits;
+        type->precision = from->kind == AVRO_DECIMAL ? (int)from->precision : 0;
+    }
+}
+
+void avro_fields(const struct avro *avro, struct field_type *type)
+{
+    field_build(type, (struct field_source){.describe = avro_describe, .part = avro->root});
+}
