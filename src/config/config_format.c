@@ -30,13 +30,37 @@ static bool read_converter(const char *text, enum format_kind *kind_out)
     return false;
 }
 
+/* FIELD_ANY: the text names no format of numbers. */
+static enum field_kind read_number_format(const char *text)
+{
+    static const struct {
+        const char *name, *converter;
+        enum field_kind kind;
+    } NUMBERS[] = {
+        {"long", "org.apache.kafka.connect.converters.LongConverter", FIELD_INT64},
+        {"integer", "org.apache.kafka.connect.converters.IntegerConverter", FIELD_INT32},
+        {"short", "org.apache.kafka.connect.converters.ShortConverter", FIELD_INT16},
+        {"double", "org.apache.kafka.connect.converters.DoubleConverter", FIELD_FLOAT64},
+        {"float", "org.apache.kafka.connect.converters.FloatConverter", FIELD_FLOAT32},
+    };
+
+    for (size_t i = 0; i < sizeof(NUMBERS) / sizeof(NUMBERS[0]); i++) {
+        if (strcmp(NUMBERS[i].name, text) == 0 || strcmp(NUMBERS[i].converter, text) == 0) {
+            return NUMBERS[i].kind;
+        }
+    }
+    return FIELD_ANY;
+}
+
 bool config_format_read(const char *text, struct config_format *format_out)
 {
     static const char AVRO[] = "avro:";
     static const char PROTOBUF[] = "protobuf:";
-    struct config_format format = {.kind = FORMAT_PLAIN};
+    struct config_format format = {.kind = FORMAT_PLAIN, .number = read_number_format(text)};
 
-    if (strcmp(text, "registry") == 0) {
+    if (format.number != FIELD_ANY) {
+        format.kind = FORMAT_NUMBER;
+    } else if (strcmp(text, "registry") == 0) {
         format.kind = FORMAT_REGISTRY;
     } else if (strncmp(text, AVRO, strlen(AVRO)) == 0) {
         format.kind = FORMAT_AVRO;

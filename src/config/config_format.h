@@ -3,14 +3,16 @@
 #define CONFIG_FORMAT_H
 
 #include "config/config.h"
+#include "formats/field_type.h"
 
-enum format_kind { FORMAT_PLAIN, FORMAT_REGISTRY, FORMAT_AVRO, FORMAT_PROTOBUF };
+enum format_kind { FORMAT_PLAIN, FORMAT_REGISTRY, FORMAT_AVRO, FORMAT_PROTOBUF, FORMAT_NUMBER };
 
 struct config_format {
     enum format_kind kind;
     const char *file; /* of the schema, not ended: it has file_size bytes; NULL = none */
     int file_size;
-    const char *message; /* of Protobuf; NULL = the file's first */
+    const char *message;    /* of Protobuf; NULL = the file's first */
+    enum field_kind number; /* of FORMAT_NUMBER */
 };
 
 /* False: it isn't one. *format_out borrows the text. */

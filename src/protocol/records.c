@@ -61,8 +61,8 @@ static bool is_end(const struct bytes *part, const struct bytes *whole)
            part->at + part->size == whole->at + whole->size;
 }
 
-void records_translate(struct records *records, size_t index, struct bytes key, struct bytes value,
-                       const char *fault)
+void records_translate(struct records *records, size_t index, struct translated key,
+                       struct translated value, const char *fault)
 {
     struct input_record *record = &records->items[index];
     struct own_bytes *own;
@@ -73,14 +73,21 @@ void records_translate(struct records *records, size_t index, struct bytes key, 
         records->own = mem_grow(records->own, records->own_room, sizeof(*records->own));
     }
     own = &records->own[records->own_count++];
-    *own = (struct own_bytes){.key = record->key, .value = record->value};
+    *own = (struct own_bytes){
+        .key = record->key,
+        .value = record->value,
+        .key_type = key.type,
+        .value_type = value.type,
+        .key_is_unquoted = key.is_unquoted,
+        .value_is_unquoted = value.is_unquoted,
+    };
     record->own = (uint32_t)records->own_count;
     if (fault != NULL) {
         own->fault = arena_copy(&records->bytes, fault, strlen(fault));
         records->faults++;
     }
-    record->key = is_end(&key, &own->key) ? key : copy(records, &key);
-    record->value = is_end(&value, &own->value) ? value : copy(records, &value);
+    record->key = is_end(&key.text, &own->key) ? key.text : copy(records, &key.text);
+    record->value = is_end(&value.text, &own->value) ? value.text : copy(records, &value.text);
 }
 
 struct own_bytes records_own(const struct records *records, const struct input_record *record)

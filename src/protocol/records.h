@@ -49,12 +49,22 @@ struct input_record {
     uint32_t own;
 };
 
+/* What a translator has made of a key or a value. */
+struct translated {
+    struct bytes text;
+    const struct field_type *type; /* as in struct own_bytes */
+    bool is_unquoted;
+};
+
 /* What a record has in Kafka, where SQL sees something else. */
 struct own_bytes {
     struct bytes key, value;
     const char *fault; /* why nothing could be made of them; NULL = it could */
-    /* What their schemas say about the JSON; NULL = they have none. Borrowed from the schemas. */
+    /* What their schemas say about the JSON; NULL = they have none. Borrowed from the translator,
+     * which keeps them until it is closed. */
     const struct field_type *key_type, *value_type;
+    /* All of the JSON was one string, and SQL sees its text. Then 123 and null are texts. */
+    bool key_is_unquoted, value_is_unquoted;
 };
 
 /* Zero at first. */
@@ -79,8 +89,8 @@ void records_add(struct records *records, const struct input_record *record);
 /* SQL sees `key` and `value` in place of the record's own bytes, which stay beside them. Copies
  * them, unless they are the end of those bytes. `fault`: why SQL can't see the record; NULL = it
  * can. Once for each record, before records_sort. */
-void records_translate(struct records *records, size_t index, struct bytes key, struct bytes value,
-                       const char *fault);
+void records_translate(struct records *records, size_t index, struct translated key,
+                       struct translated value, const char *fault);
 
 /* What the record has in Kafka. */
 struct own_bytes records_own(const struct records *records, const struct input_record *record);

@@ -36,6 +36,19 @@ complains_of() {
     [[ $output == *"ledger.path = orders.db  # default"* ]]
 }
 
+@test "Connect's converters of numbers are formats, and SQL sends on the number's text" {
+    echo "INSERT INTO output (key, value) SELECT key, key + 1 FROM batch" >p.sql
+    printf '%s\n' '{"key":"\u0004\u0001","payload":""}' '{"key":"123","payload":""}' >sample
+    run_it --try -X pipeline.sql=p.sql -X output.topic=out -X on.bad.record=set-aside \
+        -X key.converter=org.apache.kafka.connect.converters.ShortConverter job.conf <sample
+    [ "$status" -eq 0 ]
+    [[ $output == *'"key":"1025","payload":"1026"'* ]]
+    [[ $complaints == *"key: has 3 bytes, but the format short needs 2"* ]]
+    run_it --check -X key.format=int job.conf
+    [ "$status" -eq 78 ]
+    complains_of "key.format" "long, integer, short, double or float"
+}
+
 @test "only a log-in by Kerberos loads the plugins of the SASL library" {
     for mechanism in GSSAPI SCRAM-SHA-512; do
         LD_DEBUG=files "$oncesinkd" --check -X security.protocol=SASL_SSL -X "sasl.mechanisms=$mechanism" \

@@ -30,6 +30,11 @@ static void add(struct records *records, uint32_t range, const char *key, const 
     records_add(records, &record);
 }
 
+static struct translated untyped(struct bytes bytes)
+{
+    return (struct translated){.text = bytes};
+}
+
 static void a_translated_record_keeps_its_own_bytes(void **state)
 {
     struct records records = {0};
@@ -37,10 +42,11 @@ static void a_translated_record_keeps_its_own_bytes(void **state)
 
     (void)state;
     add(&records, 1, "k1", "v1");
-    records_translate(&records, 0, records.items[0].key, text("{\"a\":1}"), NULL);
+    records_translate(&records, 0, untyped(records.items[0].key), untyped(text("{\"a\":1}")), NULL);
     add(&records, 0, NULL, "v2");
     add(&records, 0, "k3", "v3");
-    records_translate(&records, 2, records.items[2].key, records.items[2].value, "is damaged");
+    records_translate(&records, 2, untyped(records.items[2].key), untyped(records.items[2].value),
+                      "is damaged");
     records_sort(&records, 2);
 
     assert_text(records.items[0].value, "v2");
@@ -78,7 +84,7 @@ static void the_end_of_the_own_bytes_needs_no_copy(void **state)
     json = (struct bytes){.at = records.items[0].value.at + 5,
                           .size = records.items[0].value.size - 5};
     taken = records.bytes.taken;
-    records_translate(&records, 0, records.items[0].key, json, NULL);
+    records_translate(&records, 0, untyped(records.items[0].key), untyped(json), NULL);
     assert_int_equal(records.bytes.taken, taken);
     assert_text(records.items[0].value, "{\"a\":1}");
     assert_int_equal(records_own(&records, &records.items[0]).value.size, sizeof(VALUE) - 1);

@@ -7,7 +7,7 @@
 #include "formats/schema_file.h"
 #include "protocol/records.h"
 
-enum schema_kind { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON };
+enum schema_kind { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON, SCHEMA_NUMBER };
 
 struct schema;
 
@@ -15,15 +15,24 @@ struct schema;
  * records tell which, and those that we write are the file's first. NULL: ERR_SETTINGS. */
 struct schema *schema_new(enum schema_kind kind, const struct schema_file *files, size_t count,
                           const char *message, struct err *err);
+
+/* A record is one number, as Kafka's serializers write it. `kind`: an integer's or a float's. Such
+ * a schema only reads. */
+struct schema *schema_new_number(enum field_kind kind);
 void schema_free(struct schema *schema); /* accepts NULL */
 
 /* `index`: where a Protobuf record says which message it is, if not in front of `data` (NULL).
  *
- * *text_out is what SQL sees: JSON, or the text itself where all of the record is one text. It is
- * in `room`, or a part of `data`. ERR_CONTENT: the data don't fit the schema. */
-MUST_CHECK bool schema_decode(const struct schema *schema, struct bytes data,
-                              const struct bytes *index, struct json_writer *room,
-                              struct bytes *text_out, struct err *err);
+ * made_out->text is what SQL sees: JSON, or the text itself where all of the record is one text. It
+ * is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT: the data
+ * don't fit the schema. */
+MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
+                              struct json_writer *room, struct translated *made_out,
+                              struct err *err);
+
+/* `text` is what SQL sees already: gives it the type that schema_decode would. With Protobuf, the
+ * settings must have named the message. */
+struct translated schema_describe(struct schema *schema, struct bytes text);
 
 /* Appends the record's data, behind the bytes that name the schema: with Protobuf there is also the
  * message. ERR_CONTENT names the field that doesn't fit. */

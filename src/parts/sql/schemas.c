@@ -202,8 +202,7 @@ static bool fetch_named(const struct schemas *schemas, struct named_schema *name
 }
 
 bool schemas_named(struct schemas *schemas, const struct framing *framing,
-                   const struct patience *patience, const struct schema **schema_out,
-                   struct err *err)
+                   const struct patience *patience, struct schema **schema_out, struct err *err)
 {
     struct named_schema *found = schemas_find(schemas, framing);
     struct named_schema named = {.framing = *framing};

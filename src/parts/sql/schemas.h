@@ -18,12 +18,12 @@ struct schemas {
 void schemas_deinit(struct schemas *schemas);
 
 /* The schema that a record's bytes name. `patience` NULL: without asking the registry. Valid until
- * the next call.
+ * schemas_deinit: records borrow its types, so no schema is ever dropped or replaced.
  *
  * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
  * Others are registry_get's. */
 MUST_CHECK bool schemas_named(struct schemas *schemas, const struct framing *framing,
-                              const struct patience *patience, const struct schema **schema_out,
+                              const struct patience *patience, struct schema **schema_out,
                               struct err *err);
 
 /* The latest schema of a subject, fetched now: the caller frees it. *id_out: its id. ERR_DECISION:

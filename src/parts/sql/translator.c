@@ -41,7 +41,7 @@ struct translator {
     struct schemas schemas;
     struct config_format in[PARTS];
     enum config_output_format out[PARTS];
-    struct schema *files[PARTS]; /* of formats with a file */
+    struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
     struct json_writer rooms[PARTS];
     struct subject *subjects;
     size_t subject_count;
@@ -113,8 +113,11 @@ bool translator_open(const struct config *config, struct ledger *ledger, struct 
     for (enum part part = KEY; ok && part < PARTS; part++) {
         is_plain &=
             translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN;
-        ok = translator->in[part].file == NULL ||
-             read_schema(&translator->in[part], SETTINGS[part], &translator->files[part], err);
+        if (translator->in[part].kind == FORMAT_NUMBER) {
+            translator->fixed[part] = schema_new_number(translator->in[part].number);
+        } else if (translator->in[part].file != NULL) {
+            ok = read_schema(&translator->in[part], SETTINGS[part], &translator->fixed[part], err);
+        }
     }
     if (ok && config_format_asks_registry(config)) {
         translator->registry = registry_new(config, ledger, runtime);
@@ -139,7 +142,7 @@ void translator_close(struct translator *translator)
         free(translator->subjects[i].topic);
     }
     for (enum part part = KEY; part < PARTS; part++) {
-        schema_free(translator->files[part]);
+        schema_free(translator->fixed[part]);
         json_writer_deinit(&translator->rooms[part]);
     }
     free(translator->subjects);
@@ -166,9 +169,9 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
 /* Its schema is named by a header, or in front of it. */
 static bool read_framed(struct translator *translator, const struct input_record *record,
                         enum part part, struct bytes own, const struct patience *patience,
-                        struct bytes *text_out, struct err *err)
+                        struct translated *made_out, struct err *err)
 {
-    const struct schema *schema;
+    struct schema *schema;
     struct framing framing;
     struct bytes header;
     struct bytes index;
@@ -190,27 +193,28 @@ static bool read_framed(struct translator *translator, const struct input_record
         own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
     }
     return schema_decode(schema, own, has_header ? &index : NULL, &translator->rooms[part],
-                         text_out, err);
+                         made_out, err);
 }
 
 static bool read_part(struct translator *translator, const struct input_record *record,
-                      enum part part, const struct patience *patience, struct bytes *text_out,
+                      enum part part, const struct patience *patience, struct translated *made_out,
                       struct err *err)
 {
     struct bytes own = part == KEY ? record->key : record->value;
 
-    *text_out = own;
+    *made_out = (struct translated){.text = own};
     if (own.size < 0 || translator->in[part].kind == FORMAT_PLAIN) {
         return true;
     }
-    if (translator->files[part] == NULL) {
-        return read_framed(translator, record, part, own, patience, text_out, err);
+    if (translator->fixed[part] == NULL) {
+        return read_framed(translator, record, part, own, patience, made_out, err);
     }
-    if (schema_decode(translator->files[part], own, NULL, &translator->rooms[part], text_out,
+    if (schema_decode(translator->fixed[part], own, NULL, &translator->rooms[part], made_out,
                       err)) {
         return true;
     }
-    return framing_is_likely(own.at, (size_t)own.size)
+    /* A small number begins with zeros, as the id of a schema does. */
+    return translator->in[part].kind != FORMAT_NUMBER && framing_is_likely(own.at, (size_t)own.size)
                ? err_set(err, err->kind, 0,
                          "begins with the id of a schema registry: %s.format = registry reads it",
                          PART_NAMES[part])
@@ -221,7 +225,7 @@ bool translator_read(struct translator *translator, struct records *records, siz
                      const struct patience *patience, struct err *err)
 {
     const struct input_record *record;
-    struct bytes texts[PARTS];
+    struct translated made[PARTS];
 
     if (translator == NULL ||
         (translator->in[KEY].kind == FORMAT_PLAIN && translator->in[VALUE].kind == FORMAT_PLAIN)) {
@@ -229,17 +233,35 @@ bool translator_read(struct translator *translator, struct records *records, siz
     }
     record = &records->items[index];
     for (enum part part = KEY; part < PARTS; part++) {
-        if (!read_part(translator, record, part, patience, &texts[part], err)) {
+        if (!read_part(translator, record, part, patience, &made[part], err)) {
             if (err->kind != ERR_CONTENT) {
                 return false;
             }
             err_wrap(err, "%s", PART_NAMES[part]);
-            records_translate(records, index, record->key, record->value, err->text);
+            records_translate(records, index, (struct translated){.text = record->key},
+                              (struct translated){.text = record->value}, err->text);
             return true;
         }
     }
-    records_translate(records, index, texts[KEY], texts[VALUE], NULL);
+    records_translate(records, index, made[KEY], made[VALUE], NULL);
     return true;
+}
+
+void translator_give_types(struct translator *translator, struct records *records, size_t index)
+{
+    struct translated made[PARTS] = {
+        [KEY] = {.text = records->items[index].key},
+        [VALUE] = {.text = records->items[index].value},
+    };
+
+    for (enum part part = KEY; translator != NULL && part < PARTS; part++) {
+        if (translator->fixed[part] != NULL && made[part].text.size >= 0) {
+            made[part] = schema_describe(translator->fixed[part], made[part].text);
+        }
+    }
+    if (made[KEY].type != NULL || made[VALUE].type != NULL) {
+        records_translate(records, index, made[KEY], made[VALUE], NULL);
+    }
 }
 
 /* ---- output ---- */

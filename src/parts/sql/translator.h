@@ -30,6 +30,10 @@ void translator_close(struct translator *translator); /* accepts NULL */
 MUST_CHECK bool translator_read(struct translator *translator, struct records *records,
                                 size_t index, const struct patience *patience, struct err *err);
 
+/* In place of translator_read, for a record that is JSON already, as a sample's may be. It gets the
+ * types of a format that is the same for all records; a registry's tells none. Accepts NULL. */
+void translator_give_types(struct translator *translator, struct records *records, size_t index);
+
 /* Lets the rows of `output` become bytes in that run; once for a batch. Accepts NULL. */
 void translator_join(struct translator *translator, struct user_sql_run *run);
 
