@@ -33,18 +33,25 @@ static const char COPY_SQL[] = "WITH theirs AS " THEIRS(
             "UNION ALL SELECT 4, place, sql FROM theirs WHERE type <> 'table') ORDER BY step, "
             "place)";
 
+/* What stands between the expressions of two columns, to join them with a comma. Parentheses around
+ * every 50 keep the whole below SQLite's limit for the depth of an expression. */
+#define JOINT(number) "iif(" number " % 50 = 0, ') || '','' || (', ' || '','' || ')"
+
 /* For each table a statement that adds its rows to oncesink_row, as text. */
+/* clang-format off */
 static const char NOTE_SQL[] =
-    "SELECT group_concat(printf('INSERT INTO oncesink_row SELECT %d, %Q, %s, %s, ''{'' || %s || "
-    "''}'' FROM main.\"%w\"', ?, name, coalesce(first, 'rowid'), coalesce(key, 'rowid'), fields, "
-    "name), ';') FROM (SELECT name, "
+    "SELECT group_concat(printf('INSERT INTO oncesink_row SELECT %d, %Q, %s, (%s), "
+    "''{'' || (%s) || ''}'' FROM main.\"%w\"', "
+    "?, name, coalesce(first, 'rowid'), coalesce(key, 'rowid'), fields, name), ';') "
+    "FROM (SELECT name, "
     "(SELECT printf('\"%w\"', name) FROM pragma_table_info(t.name) WHERE pk = 1) AS first, "
-    "(SELECT group_concat(printf('quote(\"%w\")', name), ' || ') FROM pragma_table_info(t.name) "
-    "WHERE pk > 0) AS key, "
+    "(SELECT group_concat(printf('quote(\"%w\")', name), " JOINT("pk") ") "
+    "FROM pragma_table_info(t.name) WHERE pk > 0) AS key, "
     "(SELECT group_concat(printf('%Q || json_quote(iif(typeof(\"%w\") = ''blob'', quote(\"%w\"), "
-    "\"%w\"))', json_quote(name) || ':', name, name, name), ' || '','' || ') "
+    "\"%w\"))', json_quote(name) || ':', name, name, name), " JOINT("cid") ") "
     "FROM pragma_table_info(t.name)) AS fields "
     "FROM " THEIRS("main") " t WHERE type = 'table')";
+/* clang-format on */
 
 static const char ROWS_SQL[] =
     "SELECT printf('{\"table\":%s%s%s}', json_quote(name), ifnull(',\"was\":' || was, ''), "
