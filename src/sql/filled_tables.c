@@ -1,6 +1,7 @@
 /* SQLite tells which tables the SQL writes to, also by triggers, when it compiles the statements.
  * That takes a ledger in which every table is as the text says. So the scratch ledger's tables that
- * the text creates are dropped before, and made anew by it. */
+ * the text defines otherwise are dropped before, and made anew by it. The others stay: an old table
+ * may have a name or a type that a new one can't have. */
 #include "sql/filled_tables.h"
 
 #include "base/mem.h"
@@ -38,25 +39,38 @@ static bool table_definition(struct ledger *ledger, const char *table, char **de
     return ok;
 }
 
-static bool drop_created(struct ledger *scratch, const char *text, struct err *err)
+static bool table_drop_if_changed(struct ledger *scratch, const struct sql_create *wanted,
+                                  struct err *err)
+{
+    struct sql_create there = {0};
+    char *type;
+    char *text;
+    bool ok = user_sql_find(scratch, wanted->name, &type, &text, err);
+
+    if (ok && type != NULL && strcmp(type, "table") == 0) {
+        sql_create_read((struct sql_piece){.at = text, .end = text + strlen(text)}, &there);
+        ok = sql_same(there.rest, wanted->rest) ||
+             table_execute(scratch, "DROP TABLE \"%w\"", wanted->name, err);
+    }
+    free(there.name);
+    free(type);
+    free(text);
+    return ok;
+}
+
+static bool drop_changed(struct ledger *scratch, const char *text, struct err *err)
 {
     struct sql_piece statement;
     bool ok = true;
 
     while (ok && (statement = sql_statement(&text), statement.at < statement.end)) {
         struct sql_create create;
-        char *there = NULL;
 
-        if (!sql_begins(statement, "CREATE")) {
-            continue;
+        if (sql_begins(statement, "CREATE")) {
+            sql_create_read(statement, &create);
+            ok = !sql_is(create.kind, "TABLE") || table_drop_if_changed(scratch, &create, err);
+            free(create.name);
         }
-        sql_create_read(statement, &create);
-        if (sql_is(create.kind, "TABLE")) {
-            ok = table_definition(scratch, create.name, &there, err) &&
-                 (there == NULL || table_execute(scratch, "DROP TABLE \"%w\"", create.name, err));
-        }
-        free(there);
-        free(create.name);
     }
     return ok;
 }
@@ -103,7 +117,7 @@ bool filled_tables_find(struct ledger *ledger, struct ledger *scratch,
                         struct err *err)
 {
     struct user_sql *sql = NULL;
-    bool ok = drop_created(scratch, text->text, err) && user_sql_open(scratch, text, 0, &sql, err);
+    bool ok = drop_changed(scratch, text->text, err) && user_sql_open(scratch, text, 0, &sql, err);
 
     *tables_out = (struct filled_tables){0};
     for (size_t i = 0; ok && i < sql->filled.count; i++) {

@@ -21,7 +21,7 @@ static const char *const SQL[STATEMENTS] = {
              "'partition', 'offset', 'tstype', 'ts', 'broker', 'headers', 'key', 'payload', "
              "'key_schema_id', 'key_error', 'value_schema_id', 'payload_error')), "
              "(SELECT group_concat(key) FROM json_each(?1)) IN ('schema,payload', "
-             "'payload,schema')",
+             "'payload,schema') AND json_type(?1, '$.schema') IN ('object', 'null')",
     [READ_TEXT] = "SELECT ?1 ->> '$'",
     [WRITE_TEXT] = "SELECT json_quote(?1)",
 };
@@ -220,7 +220,8 @@ static bool refuse_text(struct bytes text, struct err *err)
                                    : "");
 }
 
-/* Connect writes values with their schema. The job gets such a value whole. */
+/* Connect writes values with their schema, which is an object or null. The job gets such a value
+ * whole. */
 static bool read_row(struct record_json *json, sqlite3_stmt *row, struct bytes text,
                      struct record_line *line, struct err *err)
 {

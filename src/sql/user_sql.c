@@ -4,6 +4,7 @@
  * What it may do is judged when SQLite compiles it: nothing of the ledger's own (`authorize`). */
 #include "sql/user_sql_internal.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
@@ -292,16 +293,33 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
     return true;
 }
 
+/* 66d87b3 took any bytes. Its jobs go on, also if e346a17 has refused them in between. */
+static bool check_encoding(const struct user_sql *sql, struct err *err)
+{
+    const struct sql_piece foreign = sql_foreign(sql->text);
+
+    if (foreign.at == foreign.end) {
+        return true;
+    }
+    if (ledger_identity(sql->ledger)->upgraded_from > 0) {
+        log_warning("%s:%d: a text that isn't UTF-8 (is it Windows-1252?) is used with the bytes "
+                    "that it has, so it equals no text of a JSON value. Unless you mean these "
+                    "bytes, save the file as UTF-8",
+                    sql->file, sql_line_of(sql->text, foreign.at));
+        return true;
+    }
+    return user_sql_refuse(sql, foreign.at, err,
+                           "a text that isn't UTF-8 (is it Windows-1252?): save the file as UTF-8");
+}
+
 /* [txn] In the order of the text, so that each statement sees the tables made before it. */
 static bool compile_text(struct user_sql *sql, int64_t wall_ms, struct err *err)
 {
     const char *at = sql->text;
-    struct sql_piece statement = sql_foreign(at);
+    struct sql_piece statement;
 
-    if (statement.at < statement.end) {
-        return user_sql_refuse(sql, statement.at, err,
-                               "a text that isn't UTF-8 (is it Windows-1252?): save the file as "
-                               "UTF-8");
+    if (!check_encoding(sql, err) || !user_sql_json_watch(sql, err)) {
+        return false;
     }
     while (statement = sql_statement(&at), statement.at < statement.end) {
         if (!(sql_begins(statement, "CREATE") ? user_sql_create(sql, statement, wall_ms, err)
@@ -532,6 +550,7 @@ bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *er
     }
     ok = ok && (sql->follower_count == 0 || user_sql_run_followers(sql, err));
     run->last = sql->last == NULL ? run->first : (size_t)(sql->last - run->records->items);
+    user_sql_json_warn_of_zeros(sql->json, run);
     user_sql_json_forget(sql->json);
     sqlite3_hard_heap_limit64(0);
     sql->run = NULL;

@@ -238,6 +238,12 @@ struct yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value 
  * False: SQLite had no memory; free it then, too. */
 MUST_CHECK bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out);
 
+/* Finds out which warnings this text and this ledger need. Each comes once. */
+MUST_CHECK bool user_sql_json_watch(struct user_sql *sql, struct err *err);
+
+/* After a run: warns if json_each or json_tree may have cut a text of its records. */
+void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_sql_run *run);
+
 /* Frees the text that was parsed last. */
 void user_sql_json_forget(struct user_sql_json *json);
 

@@ -7,18 +7,22 @@
  *
  * They answer what is plain: valid JSON, and a path. All else SQLite's own functions answer, on a
  * connection that has them: broken texts and paths, and where SQLite's versions differ. So every
- * result is SQLite's, but two that would be wrong:
+ * result is SQLite's, but three that would be wrong:
  *
  * - A name is found however the text writes it: Python has "gr\u00f6\u00dfe" for größe. SQLite 3.40
  *   compares the bytes. Its other functions still do, so json(X) writes the names plainly for them.
  *   (To wrap those makes them twice as slow.)
  * - A whole number of more than 64 bits keeps its digits (give_integer).
+ * - A text with U+0000 is whole. SQLite 3.40 ends it there. Its json_each and json_tree still do,
+ *   so the job warns of that.
  *
  * tests/ledger/test_user_sql_json.c compares them. */
 #include "sql/user_sql_internal.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "formats/json_reader.h"
+#include "ledger/ledger_origin.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -51,6 +55,9 @@ struct user_sql_json {
 
     struct json_reader reader;
     bool found_by_escapes; /* the last path led over a name that has escapes in the text */
+
+    /* Warnings that are still to be given, when their cause comes. */
+    bool warns_of_names, warns_of_numbers, warns_of_zeros;
 };
 
 /* ---- parsing ---- */
@@ -253,6 +260,38 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
     return ok;
 }
 
+/* The path has found nothing. Maybe its writer meant a field whose name looks like a path, as
+ * geo.lat does. That is the whole path, or its rest behind names that are there. */
+static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
+{
+    const char *whole = (const char *)sqlite3_value_text(path);
+    yyjson_val *object = json->reader.root;
+    const char *first;
+    const char *rest;
+
+    if (!json->warns_of_names || whole == NULL) {
+        return;
+    }
+    first = rest = strncmp(whole, "$.", 2) == 0 ? whole + 2 : whole;
+    /* One plain name is simply missing. */
+    if (strpbrk(rest, ".[") == NULL && !isdigit((unsigned char)whole[0])) {
+        return;
+    }
+    while (yyjson_obj_get(object, rest) == NULL) {
+        size_t size = strcspn(rest, ".");
+
+        object = yyjson_obj_getn(object, rest, size);
+        if (object == NULL || rest[size] == '\0' || strpbrk(rest + size + 1, ".[") == NULL) {
+            return;
+        }
+        rest += size + 1;
+    }
+    log_warning("pipeline.sql: the path '%s' finds nothing, but a record has a field with the name "
+                "%s. For that field write '$.%.*s\"%s\"'",
+                whole, rest, (int)(rest - first), first, rest);
+    json->warns_of_names = false;
+}
+
 /* Where a path leads in the texts of a shape. SQLite keeps it while the path stays the same. */
 struct path_end {
     uint64_t shape_number;
@@ -273,6 +312,9 @@ static bool json_find_again(sqlite3_context *context, const struct json_function
     }
     if (!json_find(function, reader->root, path, found_out)) {
         return false;
+    }
+    if (*found_out == NULL) {
+        json_warn_of_name(function->json, path);
     }
     if (reader->shape_number != 0) {
         end = mem_grow(NULL, 1, sizeof(*end));
@@ -368,6 +410,7 @@ static bool give_real(sqlite3_context *context, const char *text)
  * its digits; in new JSON it is a number again. */
 static void give_integer(sqlite3_context *context, const char *text)
 {
+    const struct json_function *function = sqlite3_user_data(context);
     const int sign = *text == '-' ? -1 : 1;
     int64_t number = 0;
     bool fits = true;
@@ -376,28 +419,24 @@ static void give_integer(sqlite3_context *context, const char *text)
         fits = !__builtin_mul_overflow(number, 10, &number) &&
                !__builtin_add_overflow(number, sign * (*at - '0'), &number);
     }
-    if (!fits) {
-        sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
-        sqlite3_result_subtype(context, SUBTYPE_JSON);
-    } else {
+    if (fits) {
         sqlite3_result_int64(context, number);
+        return;
+    }
+    sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
+    sqlite3_result_subtype(context, SUBTYPE_JSON);
+    if (function->json->warns_of_numbers) {
+        log_warning("pipeline.sql: a record has a whole number of more than 64 bits. The SQL gets "
+                    "it as a text with all its digits, where earlier releases rounded it. A text "
+                    "is greater than any number: to compare it, write CAST(… AS REAL)");
+        function->json->warns_of_numbers = false;
     }
 }
 
-static bool give_string(sqlite3_context *context, yyjson_val *value)
+static void give_string(sqlite3_context *context, yyjson_val *value)
 {
-    size_t size = yyjson_get_len(value);
-    char *text;
-    bool ok;
-
-    if (strlen(yyjson_get_str(value)) == size) {
-        sqlite3_result_text64(context, yyjson_get_str(value), size, SQLITE_TRANSIENT, SQLITE_UTF8);
-        return true;
-    }
-    text = yyjson_val_write(value, 0, NULL); /* with \u0000, about which SQLite's versions differ */
-    ok = text != NULL && give_as_sqlite(context, text);
-    free(text);
-    return ok;
+    sqlite3_result_text64(context, yyjson_get_str(value), yyjson_get_len(value), SQLITE_TRANSIENT,
+                          SQLITE_UTF8);
 }
 
 static bool give_value(sqlite3_context *context, yyjson_val *value)
@@ -415,22 +454,67 @@ static bool give_value(sqlite3_context *context, yyjson_val *value)
         give_integer(context, yyjson_get_raw(value));
         return true;
     case YYJSON_TYPE_STR:
-        return give_string(context, value);
+        give_string(context, value);
+        return true;
     default:
         return give_json(context, value);
     }
 }
 
-static void ask_sqlite(sqlite3_context *context, int argc, sqlite3_value **argv)
+/* With a zero byte behind it. */
+static struct bytes value_text(sqlite3_value *value)
 {
-    const struct json_function *function = sqlite3_user_data(context);
+    const char *text = (const char *)sqlite3_value_text(value);
+
+    return (struct bytes){.at = text, .size = text == NULL ? -1 : sqlite3_value_bytes(value)};
+}
+
+static bool has_zero_escape(struct bytes text)
+{
+    return text.size > 0 &&
+           memmem(text.at, (size_t)text.size, "\\u0000", strlen("\\u0000")) != NULL;
+}
+
+static int own_step(sqlite3_stmt *own, int argc, sqlite3_value **argv)
+{
     int code = SQLITE_OK;
 
     for (int i = 0; code == SQLITE_OK && i < argc; i++) {
-        code = sqlite3_bind_value(function->own, i + 1, argv[i]);
+        code = sqlite3_bind_value(own, i + 1, argv[i]);
     }
-    code = code == SQLITE_OK ? sqlite3_step(function->own) : code;
+    return code == SQLITE_OK ? sqlite3_step(own) : code;
+}
+
+/* SQLite has given a text that it may have ended at U+0000. As JSON it gives all of it. */
+static void give_uncut(sqlite3_context *context, sqlite3_value **argv)
+{
+    const struct json_function *function = sqlite3_user_data(context);
+    sqlite3_stmt *own = function->json->functions[ARROW].own;
+    int code = own_step(own, 2, argv);
+
     if (code == SQLITE_ROW) {
+        yyjson_doc *doc = user_sql_json_read(value_text(sqlite3_column_value(own, 0)));
+
+        if (yyjson_is_str(yyjson_doc_get_root(doc))) {
+            give_string(context, yyjson_doc_get_root(doc));
+        }
+        yyjson_doc_free(doc);
+    } else {
+        sqlite3_result_error_code(context, code);
+    }
+    sqlite3_reset(own);
+    sqlite3_clear_bindings(own);
+}
+
+static void ask_sqlite(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    const struct json_function *function = sqlite3_user_data(context);
+    const bool unquotes = function->which == EXTRACT || function->which == ARROW_TEXT;
+    const int code = own_step(function->own, argc, argv);
+    int type = SQLITE_NULL;
+
+    if (code == SQLITE_ROW) {
+        type = sqlite3_column_type(function->own, 0);
         sqlite3_result_value(context, sqlite3_column_value(function->own, 0));
     } else {
         sqlite3_result_error(context, sqlite3_errmsg(function->json->db), -1);
@@ -438,6 +522,14 @@ static void ask_sqlite(sqlite3_context *context, int argc, sqlite3_value **argv)
     }
     sqlite3_reset(function->own);
     sqlite3_clear_bindings(function->own);
+    if (unquotes && type == SQLITE_TEXT && has_zero_escape(value_text(argv[0]))) {
+        give_uncut(context, argv);
+    }
+    if (code == SQLITE_ROW && type == SQLITE_NULL && argc == 2 &&
+        sqlite3_value_type(argv[1]) == SQLITE_TEXT &&
+        user_sql_json_root(function->json, argv[0]) != NULL) {
+        json_warn_of_name(function->json, argv[1]);
+    }
 }
 
 static bool json_answer(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -512,6 +604,46 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
     /* SQLite makes these two tables at their first use. Then the authorizer would refuse it. */
     return ok && sqlite3_exec(db, "SELECT 1 FROM json_each('0'), json_tree('0')", NULL, NULL,
                               NULL) == SQLITE_OK;
+}
+
+/* Does the text use json_each or json_tree? */
+static bool walks_json(const char *text)
+{
+    for (struct sql_piece word = sql_token(&text); word.at < word.end; word = sql_token(&text)) {
+        if (sql_is(word, "json_each") || sql_is(word, "json_tree")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool user_sql_json_watch(struct user_sql *sql, struct err *err)
+{
+    static const char CUTS_SQL[] = "SELECT value = '' FROM json_each('[\"\\u0000\"]')";
+    struct user_sql_json *json = sql->json;
+    enum ledger_origin origin;
+
+    if (!ledger_origin(sql->ledger, &origin, err)) {
+        return false;
+    }
+    json->warns_of_names = true;
+    json->warns_of_numbers = origin == ORIGIN_66D87B3;
+    return !walks_json(sql->text) ||
+           ledger_ask_if(sql->ledger, &json->warns_of_zeros, err, CUTS_SQL);
+}
+
+void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_sql_run *run)
+{
+    for (size_t i = run->first; json->warns_of_zeros && i < run->limit; i++) {
+        const struct input_record *record = &run->records->items[i];
+
+        if (has_zero_escape(record->key) || has_zero_escape(record->value)) {
+            log_warning(
+                "pipeline.sql: a record has a text with U+0000, and json_each and json_tree "
+                "end a text there. With json_each(X) AS j, X ->> j.fullkey is all of it");
+            json->warns_of_zeros = false;
+        }
+    }
 }
 
 void user_sql_json_forget(struct user_sql_json *json)

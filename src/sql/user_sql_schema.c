@@ -112,6 +112,30 @@ static bool counts_itself(struct sql_piece word)
     return false;
 }
 
+/* The word in a column's definition that would make it count by itself; at == end: it has none. */
+static struct sql_piece column_find_counter(struct sql_piece column)
+{
+    const char *at = column.at;
+
+    sql_token(&at); /* its name */
+    for (struct sql_piece word = sql_token(&at); word.at < column.end; word = sql_token(&at)) {
+        if (counts_itself(word)) {
+            return word;
+        }
+        /* From here on there are names of other columns and tables. */
+        if (sql_is(word, "(") || sql_is(word, "REFERENCES")) {
+            break;
+        }
+        /* The next word is a text or a name. */
+        if (sql_is(word, "DEFAULT") || sql_is(word, "CONSTRAINT") || sql_is(word, "COLLATE")) {
+            if (sql_is(sql_token(&at), "(")) {
+                break;
+            }
+        }
+    }
+    return (struct sql_piece){0};
+}
+
 /* Only of a new table: there may be old ones, with ids that their SQL gives. */
 static bool check_columns(const struct user_sql *sql, const struct sql_create *create,
                           struct err *err)
@@ -125,14 +149,9 @@ static bool check_columns(const struct user_sql *sql, const struct sql_create *c
     for (size_t i = 0; ok && i < columns.columns; i++) {
         const char *at = columns.items[i].at;
         struct sql_piece name = sql_token(&at);
-        struct sql_piece word = sql_token(&at);
+        struct sql_piece word = column_find_counter(columns.items[i]);
 
-        /* Behind these there may be other names. */
-        while (word.at < columns.items[i].end && !sql_is(word, "(") &&
-               !sql_is(word, "REFERENCES") && !counts_itself(word)) {
-            word = sql_token(&at);
-        }
-        if (word.at < columns.items[i].end && counts_itself(word)) {
+        if (word.at != word.end) {
             ok = user_sql_refuse(sql, word.at, err,
                                  "SQLite has no %.*s, and the column would stay empty: write %.*s "
                                  "INTEGER PRIMARY KEY, which counts by itself",
@@ -142,6 +161,17 @@ static bool check_columns(const struct user_sql *sql, const struct sql_create *c
     }
     free(columns.items);
     return ok;
+}
+
+/* Only of a new table: the name was free in 66d87b3. A table that has it hides the program's. */
+static bool check_new_name(const struct user_sql *sql, struct sql_piece statement,
+                           const struct sql_create *create, struct err *err)
+{
+    return strcasecmp(create->name, "batch_changes") != 0 ||
+           user_sql_refuse(sql, statement.at, err,
+                           "'%s' is taken: the program has a table of that name; give yours "
+                           "another one",
+                           create->name);
 }
 
 /* ---- what is there ---- */
@@ -208,17 +238,6 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
 
 /* ---- tables that grew ---- */
 
-static bool same_piece(struct sql_piece a, struct sql_piece b)
-{
-    char *first = sql_normal(a);
-    char *second = sql_normal(b);
-    bool same = strcmp(first, second) == 0;
-
-    free(first);
-    free(second);
-    return same;
-}
-
 /* The new definition has the old one's columns, and maybe more behind them; all else is the
  * same. */
 static bool has_grown(const struct sql_columns *old, const struct sql_columns *new)
@@ -226,11 +245,11 @@ static bool has_grown(const struct sql_columns *old, const struct sql_columns *n
     size_t more = new->columns - old->columns;
 
     if (new->columns < old->columns || new->count != old->count + more ||
-        !same_piece(old->tail, new->tail)) {
+        !sql_same(old->tail, new->tail)) {
         return false;
     }
     for (size_t i = 0; i < old->count; i++) {
-        if (!same_piece(old->items[i], new->items[i < old->columns ? i : i + more])) {
+        if (!sql_same(old->items[i], new->items[i < old->columns ? i : i + more])) {
             return false;
         }
     }
@@ -350,7 +369,7 @@ static bool create_compare(struct user_sql *sql, struct sql_piece statement,
     bool ok = true;
 
     sql_create_read(whole, &before);
-    same = before.unique == create->unique && same_piece(before.rest, create->rest);
+    same = before.unique == create->unique && sql_same(before.rest, create->rest);
     if (!same && sql_is(create->kind, "TABLE") && sql_columns_read(before.rest, &old) &&
         sql_columns_read(create->rest, &new)) {
         same = true;
@@ -389,12 +408,11 @@ bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t w
     }
     if (ok && type != NULL) {
         ok = create_compare(sql, statement, &create, there, wall_ms, err);
+    } else if (ok && sql_is(create.kind, "TABLE")) {
+        ok = check_new_name(sql, statement, &create, err) && check_columns(sql, &create, err) &&
+             create_execute(sql, statement, err) && tell_new_table(sql, create.name, wall_ms, err);
     } else if (ok) {
-        bool is_table = sql_is(create.kind, "TABLE");
-
-        ok = (!is_table || check_columns(sql, &create, err)) &&
-             create_execute(sql, statement, err) &&
-             (!is_table || tell_new_table(sql, create.name, wall_ms, err));
+        ok = create_execute(sql, statement, err);
     }
     free(type);
     free(there);

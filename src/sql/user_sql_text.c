@@ -165,6 +165,17 @@ char *sql_normal(struct sql_piece piece)
     return join_tokens(piece, false);
 }
 
+bool sql_same(struct sql_piece a, struct sql_piece b)
+{
+    char *first = sql_normal(a);
+    char *second = sql_normal(b);
+    bool same = strcmp(first, second) == 0;
+
+    free(first);
+    free(second);
+    return same;
+}
+
 char *sql_line(struct sql_piece piece)
 {
     return join_tokens(piece, true);

@@ -37,6 +37,9 @@ struct sql_piece sql_statement(const char **at);
  * caller's to free. */
 char *sql_normal(struct sql_piece piece);
 
+/* Do both have the same sql_normal? */
+bool sql_same(struct sql_piece a, struct sql_piece b);
+
 /* The piece as it was written, but on one line and without comments. The caller's to free. */
 char *sql_line(struct sql_piece piece);
 

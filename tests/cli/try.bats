@@ -333,3 +333,140 @@ SAMPLE
     [ "$status" -eq 78 ]
     [[ $complaints == *"o.proto: has no message Nobody"* ]]
 }
+
+@test "a line is a value of Kafka Connect only if its schema is an object or null" {
+    echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
+    printf '%s\n' '{"schema":"v1","payload":"x"}' '{"schema":null,"payload":1}' >sample
+    run_it --try
+    [[ ${lines[0]} == *'"payload":"x"}' ]]
+    [[ ${lines[1]} == *'"payload":"{\"schema\":null,\"payload\":1}"}' ]]
+}
+
+@test "a table may have as many columns as SQLite takes, and all in its key" {
+    columns=$(seq -s , -f 'c%g' 1 2000)
+    key=$(seq -s , -f 'c%g' 1 1999)
+    make_ledger orders.db
+    sqlite3 orders.db "CREATE TABLE t ($columns, PRIMARY KEY ($key)); INSERT INTO t VALUES ($(seq -s , 1 2000))"
+    echo 'UPDATE t SET c2000 = (SELECT value FROM batch)' >p.sql
+    echo '{"payload":"new"}' >sample
+    run_it --try
+    same=$(seq 1 1999 | sed 's/.*/"c&":&/' | paste -sd ,)
+    [ "$output" = '{"table":"t","was":{'"$same"',"c2000":2000},"is":{'"$same"',"c2000":"new"}}' ]
+}
+
+@test "rows whose keys have the same digits are told apart" {
+    echo 'CREATE TABLE t (a, b, c, PRIMARY KEY (a, b, c)); INSERT INTO t VALUES (0, 1, 23), (0, 12, 3)' >p.sql
+    echo '{"payload":""}' >sample
+    run_it --try
+    [ "${#lines[@]}" -eq 2 ]
+}
+
+@test "a path that finds nothing is told of once, if a field has that name" {
+    printf '{"payload":%s}\n' '{"geo":{"lat":1}}' '{"n":1}' >sample
+    for _ in 1 2; do
+        echo '{"payload":{"geo.lat":5,"at":{"x.y":5},"a[0]":5,"7":5}}' >>sample
+    done
+    while read -r path better; do
+        echo "INSERT INTO output (value) SELECT value ->> '$path' FROM batch" >p.sql
+        run_it --try
+        [ "$(grep -c warning complaints)" -eq 1 ]
+        [[ $complaints == *"the path '$path' finds nothing"*"write '$better'"* ]]
+        echo "INSERT INTO output (value) SELECT value ->> '$better' FROM batch" >p.sql
+        run_it --try
+        [[ ${lines[3]} == *'"payload":"5"}' && $complaints != *warning* ]]
+    done <<'PATHS'
+$.geo.lat $."geo.lat"
+$.at.x.y $.at."x.y"
+$.a[0] $."a[0]"
+PATHS
+    # Newer versions of SQLite take a name alone for the field.
+    for name in geo.lat 7; do
+        echo "INSERT INTO output (value) SELECT value ->> '$name' FROM batch" >p.sql
+        run_it --try
+        [[ ${lines[3]} == *'"payload":"5"}' || $complaints == *"write '\$.\"$name\"'"* ]]
+    done
+    echo "INSERT INTO output (key, value) SELECT value ->> 'geo.lon', value ->> '\$.at.z' FROM batch" >p.sql
+    run_it --try
+    [[ $status -eq 0 && $complaints != *warning* ]]
+}
+
+@test "a text with U+0000 is whole, of JSON, Avro and Protobuf, and the SQL can take it out" {
+    cat >p.sql <<'SQL'
+INSERT INTO output (key, value)
+SELECT value ->> 'body', replace(replace(value, '\\', '\u005c'), '\u0000', '') ->> 'body' FROM batch
+SQL
+    echo '{"type":"record","name":"Note","fields":[{"name":"body","type":"string"}]}' >n.avsc
+    echo 'syntax = "proto3"; message Note { string body = 1; }' >n.proto
+    while read -r format payload; do
+        printf '{"payload":%s}\n' "$payload" >sample
+        run_it --try -X "value.format=$format"
+        [[ $output == *'"key":"a\u0000b\\u0000","payload":"ab\\u0000"}' ]] || { echo "$format: $output $complaints"; return 1; }
+    done <<'FORMATS'
+plain {"body":"a\u0000b\\u0000"}
+avro:n.avsc "\u0012a\u0000b\\u0000"
+protobuf:n.proto "\n\ta\u0000b\\u0000"
+FORMATS
+}
+
+@test "json_each cuts no text at U+0000 in silence" {
+    echo 'INSERT INTO output (key, value) SELECT j.value, b.value ->> j.fullkey FROM batch b, json_each(b.value) j' >p.sql
+    printf '%s\n' '{"payload":["a"]}' >sample
+    run_it --try
+    [[ $status -eq 0 && $complaints != *warning* ]]
+    printf '%s\n' '{"payload":["a\u0000b"]}' '' '{"payload":["a\u0000b"]}' >sample
+    run_it --try
+    [[ ${lines[0]} == *'"payload":"a\u0000b"}' ]]
+    [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a text there' complaints)" -eq 1 ]
+}
+
+@test "only a ledger of 66d87b3 is warned that a number beyond 64 bits is a text" {
+    echo "INSERT INTO output (key, value) SELECT value ->> 'a', CAST(value ->> 'a' AS REAL) < 0 FROM batch" >p.sql
+    printf '{"payload":{"a":%s}}\n' -1 -18446744073709551615 -18446744073709551614 >sample
+    for schema in 12 19 ""; do
+        rm -f orders.db*
+        make_ledger orders.db $schema
+        run_it --try
+        [[ ${lines[1]} == *'"key":"-18446744073709551615","payload":"1"}' ]]
+        [ "$(grep -c 'warning: .*CAST(… AS REAL)' complaints)" -eq $((schema == 12)) ]
+    done
+}
+
+@test "SQL in Windows-1252 goes on with a ledger that comes from 66d87b3" {
+    printf "INSERT INTO output (value) SELECT hex('Gr\xf6\xdfe') FROM batch" >p.sql
+    echo '{"payload":""}' >sample
+    make_ledger orders.db 19
+    run_it --try
+    [[ $status -eq 78 && $complaints == *"p.sql:1: a text that isn't UTF-8"* ]]
+    sqlite3 orders.db 'UPDATE oncesink_ledger SET upgraded_from = 12'
+    for _ in "e346a17 has opened it" "66d87b3 has left it"; do
+        run_it --try
+        [[ $output == *'"payload":"4772F6DF65"}' && $complaints == *"warning: p.sql:1: a text that isn't UTF-8"* ]]
+        run_it --init
+        [ "$status" -eq 0 ]
+        rm orders.db*
+        make_ledger orders.db 12
+    done
+}
+
+@test "a table named batch_changes goes on, and a new one is refused" {
+    echo 'CREATE TABLE IF NOT EXISTS batch_changes (n); INSERT INTO batch_changes SELECT count(*) FROM batch' >p.sql
+    echo '{"payload":""}' >sample
+    run_it --try
+    [[ $status -eq 78 && $complaints == *"p.sql:1: 'batch_changes' is taken"* ]]
+    make_ledger orders.db 12
+    sqlite3 orders.db 'CREATE TABLE batch_changes (n)'
+    run_it --try
+    [ "$output" = '{"table":"batch_changes","is":{"n":1}}' ]
+    run_it --init
+    [ "$status" -eq 0 ]
+}
+
+@test "serial is refused as a column's type, and not as its default or a constraint's name" {
+    echo '{"payload":""}' >sample
+    echo 'CREATE TABLE t (n, kind TEXT CONSTRAINT identity NOT NULL DEFAULT serial); INSERT INTO t (n) VALUES (1)' >p.sql
+    run_it --try
+    [ "$output" = '{"table":"t","is":{"n":1,"kind":"serial"}}' ]
+    echo 'CREATE TABLE t (n, kind serial DEFAULT 1); INSERT INTO t (n) VALUES (1)' >p.sql
+    run_it --try
+    [[ $status -eq 78 && $complaints == *"SQLite has no serial"* ]]
+}

@@ -81,11 +81,28 @@ static void a_table_with_another_definition_is_made_anew(void **state)
     ledger_close(ledger);
 }
 
+static void a_table_that_couldnt_be_made_today_is_emptied(void **state)
+{
+    struct ledger *ledger = must_open(&place);
+    struct filled_tables tables;
+
+    (void)state;
+    tell(&place, "CREATE TABLE batch_changes (id SERIAL); INSERT INTO batch_changes VALUES (1)");
+    tables = find(ledger, "CREATE TABLE IF NOT EXISTS batch_changes (id serial);"
+                          "INSERT INTO batch_changes SELECT key FROM batch");
+    empty(ledger, &tables);
+    filled_tables_deinit(&tables);
+    assert_int_equal(ask_integer(&place, "SELECT count(*) FROM batch_changes"), 0);
+    ledger_close(ledger);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_the_sql_only_reads_stays, place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(a_table_with_another_definition_is_made_anew, place_setup,
+                                        place_teardown),
+        cmocka_unit_test_setup_teardown(a_table_that_couldnt_be_made_today_is_emptied, place_setup,
                                         place_teardown),
     };
 

@@ -353,6 +353,16 @@ static bool is_large_integer(sqlite3_stmt *own, sqlite3_stmt *fast)
            strncmp((const char *)sqlite3_column_text(fast, 1) + 1, digits, strlen(digits)) == 0;
 }
 
+/* SQLite 3.40 ends a text at U+0000. Here it goes on. */
+static bool is_uncut(sqlite3_stmt *own, sqlite3_stmt *fast)
+{
+    return sqlite3_column_type(own, 0) == SQLITE_TEXT &&
+           sqlite3_column_type(fast, 0) == SQLITE_TEXT &&
+           sqlite3_column_bytes(fast, 0) > sqlite3_column_bytes(own, 0) &&
+           strcmp((const char *)sqlite3_column_text(own, 0),
+                  (const char *)sqlite3_column_text(fast, 0)) == 0;
+}
+
 static void compare(struct library *sides, const struct text *json, const struct text *path,
                     unsigned number)
 {
@@ -368,7 +378,8 @@ static void compare(struct library *sides, const struct text *json, const struct
     same = sqlite3_step(own) == sqlite3_step(fast) &&
            sqlite3_extended_errcode(sides[0].db) == sqlite3_extended_errcode(sides[1].db) &&
            strcmp(sqlite3_errmsg(sides[0].db), sqlite3_errmsg(sides[1].db)) == 0 &&
-           ((is_same(own, fast, 0) && is_same(own, fast, 1)) || is_large_integer(own, fast));
+           ((is_same(own, fast, 0) && is_same(own, fast, 1)) || is_large_integer(own, fast) ||
+            is_uncut(own, fast));
     if (!same && !has_escaped_name(json, path) && !is_respelled(which, json)) {
         fail_msg("text %u, SQLite %s: %s\nX (%zu bytes): %.*s\nP: %.*s\nSQLite: %s (%s)\n"
                  "here:   %s (%s)",
@@ -491,10 +502,41 @@ static void a_name_is_found_however_it_is_written(void **state)
     user_sql_json_free(fast);
 }
 
+/* Also with paths and texts that are left to SQLite's own functions. */
+static void a_text_with_a_zero_is_whole(void **state)
+{
+    static const char *const WAYS[] = {
+        "'{\"a\":\"x\\u0000y\"}' ->> 'a'",
+        "json_extract('{\"a\":\"x\\u0000y\"}', '$.a')",
+        "'[\"x\\u0000y\"]' ->> 0",
+        "'[\"x\\u0000y\"]' ->> '[0]'",
+        "'{\"half\":\"\\ud83d\",\"a\":\"x\\u0000y\"}' ->> 'a'",
+        "json_extract('{\"a\":\"x\\u0000y\",\"b\":\"\xff\"}', '$.a')",
+    };
+    struct user_sql_json *fast = NULL;
+    struct library side = {0};
+
+    (void)state;
+    side_open(&side, &fast);
+    for (size_t i = 0; i < sizeof(WAYS) / sizeof(WAYS[0]); i++) {
+        char *text = sqlite3_mprintf("SELECT hex(%s)", WAYS[i]);
+        sqlite3_stmt *ask;
+
+        assert_int_equal(sqlite3_prepare_v2(side.db, text, -1, &ask, NULL), SQLITE_OK);
+        assert_int_equal(sqlite3_step(ask), SQLITE_ROW);
+        assert_string_equal(sqlite3_column_text(ask, 0), "780079");
+        sqlite3_finalize(ask);
+        sqlite3_free(text);
+    }
+    side_close(&side);
+    user_sql_json_free(fast);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_name_is_found_however_it_is_written),
+        cmocka_unit_test(a_text_with_a_zero_is_whole),
         cmocka_unit_test(rows_of_one_shape_have_the_answers_of_sqlite),
         cmocka_unit_test(random_questions_have_the_answers_of_sqlite),
     };
