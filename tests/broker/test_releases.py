@@ -2,7 +2,8 @@
 
 import pytest
 
-from left import CASES, FIRST, SECOND, Left
+from left import CASES, FIRST, SECOND, WITH_TABLES, Left
+from left_tables import TABLE_CASES, left_table_job
 from recover import recover
 
 
@@ -41,6 +42,17 @@ def test_each_record_is_there_once(left_by, release, name):
     if case.view:
         assert job.service.one("SELECT text FROM notes")[0] == "mine"
         assert job.service.one("SELECT count(*) FROM sqlite_master WHERE name = 'where_is'")[0] == 1
+    job.service.close_ledger()
+    answer = recover("verify", job.service.ledger)
+    assert answer.code == 0, answer
+
+
+@pytest.mark.parametrize("release, name", [(release, name) for release in WITH_TABLES for name in TABLE_CASES])
+def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgres, release, name):
+    left = left_by(release)
+    job, whole = left_table_job(name, left.folder / "jobs", left.at["here"], postgres)
+    job.until_end()
+    assert job.whole() == whole, job.service.log_tail()
     job.service.close_ledger()
     answer = recover("verify", job.service.ledger)
     assert answer.code == 0, answer

@@ -50,25 +50,28 @@ FROM oncesink_batch_range r JOIN oncesink_batch b USING (batch) JOIN oncesink_ba
 VIEW = """CREATE VIEW where_is AS SELECT r.batch, b.state, o.topic, o.partition, o.next_offset
 FROM oncesink_batch_range r JOIN oncesink_batch b USING (batch) JOIN oncesink_output o;"""
 
-BOTH = {
+EACH = {
     "settled": Case(),
     "transactional": Case("transaction-before-commit", TRANSACTIONAL),
     "committed": Case("transaction-after-commit", TRANSACTIONAL),
     "none": Case("transaction-before-commit", {**TRANSACTIONAL, "output.provenance": "none"}, "none"),
     "set-aside": Case("set-aside-after-commit", {"on.bad.record": "set-aside", "error.topic": "set-aside-error"}),
 }
+SINCE_66D87B3 = EACH | {
+    "headers": Case("deliver-middle", view=VIEW),
+    "sql": Case("stage-after-commit"),
+    "shared": Case("transaction-before-commit", SHARED),
+    "mirror": Case("deliver-middle"),
+}
 CASES = {
-    "f600cea": BOTH | {
+    "f600cea": EACH | {
         "headers": Case("deliver-middle", view=OLD_VIEW),
         "positions": Case("deliver-middle", {"output.provenance": "positions"}, "none"),
     },
-    "66d87b3": BOTH | {
-        "headers": Case("deliver-middle", view=VIEW),
-        "sql": Case("stage-after-commit"),
-        "shared": Case("transaction-before-commit", SHARED),
-        "mirror": Case("deliver-middle"),
-    },
+    "66d87b3": SINCE_66D87B3,
+    "e346a17": SINCE_66D87B3,
 }
+WITH_TABLES = ["e346a17"]       # these have the cases of left_tables.py, too
 
 
 def clusters(release):
@@ -96,6 +99,10 @@ def run_case(name, case, folder, at):
     if case.view:
         with contextlib.closing(sqlite3.connect(service.ledger)) as ledger:
             ledger.executescript(PERSONS_OWN + case.view)
+    tidy(service)
+
+
+def tidy(service):
     for path in service.folder.iterdir():
         if path.suffix in (".log", ".conf", ".lock") or path.name.endswith("-shm"):
             path.unlink()

@@ -1,0 +1,164 @@
+"""The cases of left.py that fill tables, in PostgreSQL or in the ledger.
+
+Each has three lots of records. The release settles the first, is killed in the second, and never sees the third. A twin
+of the job reads all three with the same release, undisturbed: its tables are what today's program must come to.
+The job's folder keeps these as whole.json, and the database as it was after the kill as database.sql.
+"""
+
+import dataclasses
+import json
+import pathlib
+import subprocess
+
+from postgres import postgres_program
+from service import Service
+from sql_case import encoded
+
+# NAME is the job's name. The table without a key shows a row that came twice.
+IN_DATABASE = """
+CREATE TABLE "NAME-orders" (id bigint PRIMARY KEY, shop text NOT NULL DEFAULT 'web', price numeric CHECK (price >= 0),
+    paid boolean DEFAULT false, at timestamptz, local timestamp, tags text[], grid int[], doc jsonb, raw bytea,
+    note text DEFAULT 'none', kafka_offset bigint);
+CREATE TABLE "NAME-log" (id bigint, note text DEFAULT 'none', at timestamptz, tags text[], kafka_key text);
+CREATE TABLE oncesink_job (job text PRIMARY KEY, ledger text NOT NULL DEFAULT '', batch bigint NOT NULL DEFAULT 0,
+    stamp text NOT NULL DEFAULT '', incarnation text NOT NULL DEFAULT '', offsets jsonb NOT NULL DEFAULT '[]',
+    written timestamptz NOT NULL DEFAULT now());
+"""
+# No more than e346a17's manual asks for.
+GRANTS = """
+CREATE ROLE "{role}" LOGIN PASSWORD 'p';
+REVOKE ALL ON DATABASE "{role}" FROM PUBLIC;
+GRANT CONNECT, TEMPORARY ON DATABASE "{role}" TO "{role}";
+GRANT USAGE ON SCHEMA public TO "{role}";
+GRANT SELECT, INSERT, UPDATE, DELETE ON oncesink_job, "NAME-orders" TO "{role}";
+GRANT INSERT ON "NAME-log" TO "{role}";
+"""
+TO_DATABASE = """
+INSERT INTO db."NAME-orders" (id, shop, price, paid, at, local, tags, grid, doc, raw, oncesink_deletes)
+SELECT key, value ->> 'shop', field(value, 'price'), value ->> 'paid', value ->> 'at', value ->> 'local',
+       field(value, 'tags'), value -> 'grid', value -> 'doc', CAST(value ->> 'raw' AS BLOB), value IS NULL
+FROM batch WHERE topic = 'NAME-orders';
+INSERT INTO db."NAME-log" (id, note, at, tags)
+SELECT value ->> 'id', value ->> 'note', value ->> 'at', field(value, 'tags') FROM batch WHERE topic = 'NAME-log';
+"""
+IN_LEDGER = """
+CREATE TABLE IF NOT EXISTS "NAME-orders" (id TEXT PRIMARY KEY, shop TEXT NOT NULL DEFAULT 'web', price TEXT, paid TEXT,
+    at INTEGER, tags TEXT, grid, doc TEXT, note TEXT DEFAULT 'none', kafka_offset INTEGER);
+CREATE TABLE IF NOT EXISTS "NAME-log" (id INTEGER, note TEXT DEFAULT 'none', at, tags TEXT, kafka_key TEXT);
+"""
+
+FULL = ('{"shop":"Oslo","price":12345678901234567890.50,"paid":true,"at":1798119900123,"local":1798119900123,'
+        r'"tags":["a,b","q\"\\",null,"NULL"],"grid":[[1,2],[3,4]],"doc":{"a":[1,"x\ty"]},"raw":"AAH/",'
+        r'"note":"t\tab\n\\N é"}')
+# Each lot has (KEY, VALUE) for both topics.
+LOTS = [
+    [(str(key), FULL) for key in range(1, 9)],
+    [("1", {"shop": "Bern", "price": 7.5}),                     # the other columns get their defaults again
+     ("2", None),
+     ("3", None), ("3", {"shop": "again", "tags": []}),
+     ("4", {"shop": "first"}), ("4", {"shop": "last", "paid": False, "at": "2026-12-24T13:45:00+01:00"}),
+     ("10", FULL),
+     ("11", {"shop": None, "note": None, "at": -1500, "doc": "text"}),
+     ("12", {"shop": "gone"}), ("12", None),
+     ("13", None),
+     ("14", FULL), ("15", FULL)],
+    [("5", None), ("6", {"shop": "Porto"}), ("14", None), ("15", {"price": 1}), ("16", FULL)],
+]
+REFUSED = ("17", {"price": -1})
+
+
+@dataclasses.dataclass
+class TableCase:
+    killed: str
+    sql: str = ""               # none: output.table
+    in_database: bool = True
+    refuses: bool = False       # PostgreSQL refuses a row of the second lot
+
+
+TABLE_CASES = {
+    "table": TableCase("stage-after-commit", IN_LEDGER, in_database=False),
+    **{f"{name}-{moment}": TableCase(f"database-{moment}-commit", **how) for moment in ("before", "after")
+       for name, how in {"follow": {}, "rows": {"sql": TO_DATABASE}, "refused": {"refuses": True}}.items()},
+}
+
+
+class TableJob:
+    """The job `name`, or its twin. `dump`: its database's tables, if they aren't new."""
+
+    def __init__(self, name, folder, topics, postgres, twin=False, dump=None):
+        self.name, self.case, self.topics = name, TABLE_CASES[name], topics
+        job = f"{name}-twin" if twin else name
+        self.tables = [f"{name}-orders", f"{name}-log"]
+        self.error = f"{job}-error"
+        self.service = Service(pathlib.Path(folder) / job, {
+            "job.name": job, "bootstrap.servers": topics.bootstrap, "input.topics": ",".join(self.tables),
+            "error.topic": self.error, "batch.interval.ms": 200})
+        settings = self.service.settings
+        if self.case.sql:
+            (self.service.folder / "pipeline.sql").write_text(self.case.sql.replace("NAME", name))
+            settings["pipeline.sql"] = "pipeline.sql"
+        if self.case.sql != TO_DATABASE:
+            settings["output.table"] = "{topic}"
+        if self.case.refuses:
+            settings["on.bad.record"] = "set-aside"
+        if self.case.in_database:
+            self.database = postgres.create(job)
+            self.database.run(dump or IN_DATABASE.replace("NAME", name))
+            self.database.run(GRANTS.format(role=job).replace("NAME", name))
+            settings["output.database"] = self.database.address_for(f"{job}:p")
+
+    def feed(self, lot):
+        """Returns how many records that were. In the ledger, every other key comes as Kafka Connect writes it."""
+        def spelt(key):
+            return key if self.case.in_database or int(key) % 2 else {"schema": {}, "payload": {"id": int(key)}}
+        orders, log = self.tables
+        records = [*((orders, spelt(key), value) for key, value in lot), *((log, key, value) for key, value in lot)]
+        self.topics("produce", records=[{"topic": topic, "partition": 0, "key": encoded(key), "value": encoded(value)}
+                                        for topic, key, value in records])
+        return len(records)
+
+    def until_end(self):
+        assert self.service.run("--until-end") == 0, self.service.log_tail()
+
+    def whole(self):
+        """The rows of each table as texts, and how many records the error topic has."""
+        def lines(table):
+            if self.case.in_database:
+                return self.database.run(f'COPY "{table}" TO STDOUT').splitlines()
+            return [json.dumps(tuple(row)) for row in self.service.rows(f'SELECT * FROM "{table}"')]
+        return {"refused": self.topics("ends", topics=[self.error])[self.error]["0"]["high"],
+                **{table: sorted(lines(table)) for table in self.tables}}
+
+    def dump(self):
+        """Without psql's own commands, which differ between its versions."""
+        text = subprocess.run([postgres_program("pg_dump"), "--no-owner", "--no-privileges", self.database.address],
+                              check=True, capture_output=True, encoding="utf-8").stdout
+        return "".join(line for line in text.splitlines(True) if not line.startswith(("\\restrict", "\\unrestrict")))
+
+
+def run_table_case(name, folder, twins_folder, topics, postgres):
+    """What make_ledgers does. Returns the job's service."""
+    job, twin = TableJob(name, folder, topics, postgres), TableJob(name, twins_folder, topics, postgres, twin=True)
+    topics("create_topics", topics={topic: {"partitions": 1} for topic in (*job.tables, job.error, twin.error)})
+    job.feed(LOTS[0])
+    job.until_end()
+    twin.until_end()
+    count = job.feed(LOTS[1] + [REFUSED] * job.case.refuses)
+    assert job.service.run(failpoint=f"{job.case.killed}:kill") == -9, job.service.log_tail()
+    assert job.service.in_doubt()["planned"] == count
+    twin.until_end()
+    job.feed(LOTS[2])
+    twin.until_end()
+    (job.service.folder / "whole.json").write_text(json.dumps(twin.whole(), indent=1))
+    if job.case.in_database:
+        (job.service.folder / "database.sql").write_text(job.dump(), encoding="utf-8")
+    job.service.close()
+    twin.service.close()
+    return job.service
+
+
+def left_table_job(name, folder, topics, postgres):
+    """What the test does: the job as the release has left it, and what its tables must come to."""
+    own = pathlib.Path(folder) / name
+    dump = (own / "database.sql").read_text(encoding="utf-8") if TABLE_CASES[name].in_database else None
+    return TableJob(name, folder, topics, postgres, dump=dump), json.loads((own / "whole.json").read_text())
