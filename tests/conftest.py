@@ -11,6 +11,8 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "support"))
 
+from copies import Copy, whole_database     # noqa: E402
+from debezium import LOGICAL, Capture, Connect  # noqa: E402
 from full import FULL       # noqa: E402
 from job import Job         # noqa: E402
 from kafka import SHORT_LIVED, Kafka, jvm_options      # noqa: E402
@@ -138,6 +140,67 @@ def postgres():
 def database(postgres, name):
     """An empty database at the run's PostgreSQL."""
     return postgres.create(name)
+
+
+@pytest.fixture(scope="module")
+def logical_postgres():
+    """A second PostgreSQL, whose log Debezium can read."""
+    with Postgres(**LOGICAL) as running:
+        yield running
+
+
+@pytest.fixture
+def source(logical_postgres, name):
+    """An empty database there."""
+    return logical_postgres.create(name)
+
+
+@pytest.fixture(scope="module")
+def connect(topics):
+    """Kafka Connect with Debezium. It is large, so it ends with the tests of one file."""
+    with Connect(topics, ["postgres", "mariadb", "avro"] if FULL else ["postgres"]) as running:
+        yield running
+
+
+@pytest.fixture
+def own_topics(topics, name):
+    """Deletes the topics NAME.… when the test ends: hundreds of them would slow the later tests."""
+    yield
+    topics("delete_topics", topics=[topic for topic in topics("list_topics")["topics"] if topic.startswith(f"{name}.")])
+
+
+@pytest.fixture
+def new_capture(connect, own_topics, name):
+    """Lets Debezium read a source into the topics NAME.… (Capture's arguments), until the test ends."""
+    captures = []
+
+    def make(*arguments, **how):
+        captures.append(Capture(connect, name, *arguments, **how))
+        return captures[-1]
+    yield make
+    for capture in captures:
+        capture.close()
+
+
+@pytest.fixture
+def new_copy(topics, own_topics, tmp_path, name, database):
+    """Makes a job that copies the topics NAME.… into `database` (settings); it is ended with the test."""
+    copies = []
+
+    def make(**settings):
+        copies.append(Copy(topics, tmp_path, name, database, **settings))
+        return copies[-1]
+    yield make
+    for copy in copies:
+        copy.service.close()
+
+
+@pytest.fixture
+def whole_database_job(topics, tmp_path, name, database):
+    """The job that the guide begins with, from the topics NAME.public.… into `database`."""
+    service = Service(tmp_path / name, whole_database(topics.bootstrap, name, database))
+    yield service
+    service.close()
 
 
 @pytest.fixture(scope="session")

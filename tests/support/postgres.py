@@ -54,6 +54,29 @@ class Database:
         lines = self.run(f"SELECT row_to_json(t) FROM ({query}) t").split("\n")[:-1]
         return [tuple(json.loads(line).values()) for line in lines]
 
+    def types(self):
+        """{"SCHEMA.TABLE": {column: its type}} of all tables."""
+        return dict(self.rows("""
+            SELECT nspname || '.' || relname, json_object_agg(attname, format_type(atttypid, atttypmod) ORDER BY attnum)
+            FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid
+            WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|information_schema$)' AND attnum > 0 AND NOT attisdropped
+            GROUP BY 1 ORDER BY 1"""))
+
+    def texts(self, show=lambda table, column: f'"{column}"::text'):
+        """{"SCHEMA.TABLE": [{column: text or None}]} of all tables. `show` gives the SQL for a cell."""
+        types = self.types()
+        queries = ["""SELECT coalesce(jsonb_agg(r), '[]') FROM (SELECT {} FROM "{}"."{}") r;""".format(
+            ", ".join(f'{show(table, column)} AS "{column}"' for column in columns), *table.split(".", 1))
+            for table, columns in types.items()]
+        return dict(zip(types, map(json.loads, self.run("".join(queries)).split("\n")[:-1]), strict=True))
+
+    def connector(self, prefix, bootstrap):
+        """The settings that Debezium can't do without. Debian's PostgreSQL lacks its default plug-in."""
+        name = prefix.replace("-", "_")
+        return {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
+                "database.hostname": "127.0.0.1", "database.port": self.server.port, "database.user": OWNER,
+                "database.dbname": self.name, "slot.name": name, "publication.name": name}
+
     def back_up(self):
         self.server.admin.run(f'CREATE DATABASE "{self.name}-backup" TEMPLATE "{self.name}"')
 
