@@ -37,6 +37,7 @@
 
 enum {
     DIGITS_MAX = 9,     /* of an index in a path */
+    LOOKS_MAX = 1000,   /* in a batch, for a field whose name looks like a path */
     SUBTYPE_JSON = 'J', /* tells SQLite's other JSON functions that a text is JSON */
 };
 
@@ -58,6 +59,7 @@ struct user_sql_json {
 
     /* Warnings that are still to be given, when their cause comes. */
     bool warns_of_names, warns_of_numbers, warns_of_zeros;
+    unsigned looks; /* of json_warn_of_name in this batch */
 };
 
 /* ---- parsing ---- */
@@ -264,12 +266,16 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
  * geo.lat does. That is the whole path, or its rest behind names that are there. */
 static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
 {
-    const char *whole = (const char *)sqlite3_value_text(path);
+    const char *whole;
     yyjson_val *object = json->reader.root;
     const char *first;
     const char *rest;
 
-    if (!json->warns_of_names || whole == NULL) {
+    if (!json->warns_of_names || json->looks == LOOKS_MAX) {
+        return;
+    }
+    whole = (const char *)sqlite3_value_text(path);
+    if (whole == NULL) {
         return;
     }
     first = rest = strncmp(whole, "$.", 2) == 0 ? whole + 2 : whole;
@@ -277,6 +283,7 @@ static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
     if (strpbrk(rest, ".[") == NULL && !isdigit((unsigned char)whole[0])) {
         return;
     }
+    json->looks++;
     while (yyjson_obj_get(object, rest) == NULL) {
         size_t size = strcspn(rest, ".");
 
@@ -649,6 +656,7 @@ void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_s
 void user_sql_json_forget(struct user_sql_json *json)
 {
     json_reader_reset(&json->reader);
+    json->looks = 0;
 }
 
 void user_sql_json_free(struct user_sql_json *json)
