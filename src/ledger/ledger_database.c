@@ -7,8 +7,6 @@
 #include <lz4.h>
 #include <stdlib.h>
 
-enum { KEEP_REFUSED = 10000 };
-
 bool ledger_database_load(struct ledger *ledger, struct rows_place *written_out,
                           char staged_out[STAMP_SIZE], struct err *err)
 {
@@ -38,6 +36,10 @@ bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch, struct 
 {
     assert(ledger->in_transaction);
     return ledger_run(ledger, err, "DELETE FROM oncesink_set_aside WHERE batch > ?1 OR retry > ?1",
+                      after_batch) &&
+           ledger_run(ledger, err, "DELETE FROM oncesink_refused_row WHERE batch > ?",
+                      after_batch) &&
+           ledger_run(ledger, err, "UPDATE oncesink_refused_row SET retry = 0 WHERE retry > ?",
                       after_batch) &&
            ledger_run(ledger, err,
                       "INSERT OR REPLACE INTO oncesink_void_batches "
@@ -134,98 +136,4 @@ bool ledger_database_offsets(struct ledger *ledger, int64_t after_batch, char **
         after_batch);
 
     return ledger_take_text(ledger, row, text_out, err);
-}
-
-/* ---- rows that it refuses ---- */
-
-void ledger_database_error_record(const struct ledger_refused_row *row, int64_t wall_ms,
-                                  struct outbox *outbox)
-{
-    outbox_add(outbox, &(struct outbox_record){
-                           .key.size = -1,
-                           .value = {.at = row->value, .size = (int64_t)strlen(row->value)},
-                           .headers.size = -1,
-                           .timestamp_ms = wall_ms,
-                           .topic = outbox_topic(outbox, row->error_topic),
-                           .partition = row->error_partition,
-                           .reason = row->reason,
-                       });
-}
-
-/* What the stored outbox names of the inputs (S3) stays as it is. */
-static bool outbox_extend(struct ledger *ledger, const struct batch *batch,
-                          const struct ledger_refused_row *rows, size_t count, int64_t wall_ms,
-                          struct err *err)
-{
-    bool *whole = mem_array(batch->definition.input_count, sizeof(*whole));
-    struct outbox outbox = {0};
-    void *blob = NULL;
-    size_t size = 0;
-    bool ok =
-        ledger_outbox_load(ledger, &blob, &size, err) &&
-        (outbox_unpack(blob, size, batch, &outbox) || ledger_damaged(ledger, err, "the outbox"));
-
-    free(blob);
-    if (ok) {
-        for (size_t i = 0; i < count; i++) {
-            ledger_database_error_record(&rows[i], wall_ms, &outbox);
-        }
-        blob = outbox_pack(&outbox, batch, whole, &size);
-        ok = ledger_run(ledger, err, "UPDATE oncesink_outbox SET records = ?, data = ?",
-                        (int64_t)outbox.count, ledger_blob(blob, (int64_t)size));
-        free(blob);
-    }
-    outbox_deinit(&outbox);
-    free(whole);
-    return ok;
-}
-
-bool ledger_database_refuse(struct ledger *ledger, const struct batch *batch,
-                            const struct ledger_refused_row *rows, size_t count, int64_t wall_ms,
-                            struct err *err)
-{
-    bool ok = true;
-
-    assert(ledger->in_transaction);
-    for (size_t i = 0; ok && i < count; i++) {
-        const struct ledger_refused_row *row = &rows[i];
-
-        ok = ledger_run(
-            ledger, err,
-            "INSERT INTO oncesink_refused_row (stamp, position, batch, topic, partition, "
-            "offset, value, reason, error_topic, error_partition, wall_ms) VALUES "
-            "((SELECT stamp FROM oncesink_outbox), ?1, ?2, ?3, iif(?3 IS NULL, NULL, ?4), "
-            "iif(?3 IS NULL, NULL, ?5), ?6, ?7, ?8, ?9, ?10)",
-            (int64_t)row->position, batch->number, row->topic, row->partition, row->offset,
-            row->value, row->reason, row->error_topic, row->error_partition, wall_ms);
-    }
-    return ok && outbox_extend(ledger, batch, rows, count, wall_ms, err) &&
-           ledger_run(ledger, err,
-                      "UPDATE oncesink_ledger SET total_set_aside = total_set_aside + ?",
-                      (int64_t)count) &&
-           ledger_run(ledger, err, "UPDATE oncesink_database SET total_refused = total_refused + ?",
-                      (int64_t)count) &&
-           ledger_run(ledger, err,
-                      "DELETE FROM oncesink_refused_row WHERE refused <= (SELECT max(refused) FROM "
-                      "oncesink_refused_row) - ? AND stamp <> (SELECT stamp FROM oncesink_outbox)",
-                      KEEP_REFUSED);
-}
-
-bool ledger_database_left_out(struct ledger *ledger, bool *left_out, size_t count, struct err *err)
-{
-    sqlite3_stmt *row = ledger_rows(ledger, err,
-                                    "SELECT position FROM oncesink_refused_row "
-                                    "WHERE stamp = (SELECT stamp FROM oncesink_outbox)");
-    bool ok = true;
-
-    while (ledger_next(ledger, row, &ok, err)) {
-        size_t position = (size_t)sqlite3_column_int64(row, 0);
-
-        if (position < count) {
-            left_out[position] = true;
-        } else {
-            ok = ledger_damaged(ledger, err, "a position in oncesink_refused_row");
-        }
-    }
-    return ok;
 }

@@ -16,7 +16,8 @@ MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_pla
                                     struct err *err);
 
 /* [txn] The job reads again what the batches after that one have read. So it meets the records
- * again that they have set aside, and none of those may be retried. */
+ * again that they have set aside, and none of those may be retried. The refused rows that they have
+ * retried are wanted again. */
 MUST_CHECK bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch,
                                         struct err *err);
 
@@ -39,32 +40,5 @@ MUST_CHECK bool ledger_database_rows(struct ledger *ledger, struct rows *rows, s
  * frees it; NULL = the ledger has none of them any more. */
 MUST_CHECK bool ledger_database_offsets(struct ledger *ledger, int64_t after_batch, char **text_out,
                                         struct err *err);
-
-/* ---- rows that it refuses (D4) ---- */
-
-struct ledger_refused_row {
-    size_t position;   /* among the batch's rows */
-    const char *topic; /* of its record; NULL = unknown */
-    int32_t partition;
-    int64_t offset;
-    char *value; /* of rows_json */
-    char *reason;
-    const char *error_topic; /* must have a place */
-    int32_t error_partition;
-};
-
-/* [txn] These rows of the staged batch are left out. Its outbox gets a record for each, behind the
- * others. The newest 10,000 of other batches stay. */
-MUST_CHECK bool ledger_database_refuse(struct ledger *ledger, const struct batch *batch,
-                                       const struct ledger_refused_row *rows, size_t count,
-                                       int64_t wall_ms, struct err *err);
-
-/* Sets left_out[position] of each that is. `count`: how many rows the staged batch has. */
-MUST_CHECK bool ledger_database_left_out(struct ledger *ledger, bool *left_out, size_t count,
-                                         struct err *err);
-
-/* The row's record for its error topic. */
-void ledger_database_error_record(const struct ledger_refused_row *row, int64_t wall_ms,
-                                  struct outbox *outbox);
 
 #endif

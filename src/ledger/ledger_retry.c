@@ -4,9 +4,6 @@
 
 #include <assert.h>
 
-/* Without a topic: all. −1: all partitions, or offsets. */
-#define IS_WANTED "(?1 IS NULL OR (topic = ?1 AND ?2 IN (partition, -1) AND ?3 IN (offset, -1)))"
-
 static const struct ledger_record ALL = {.topic = NULL};
 
 bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *which,
@@ -17,7 +14,7 @@ bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *whi
     sqlite3_stmt *row =
         ledger_rows(ledger, err,
                     "SELECT reason, count(*) FROM oncesink_set_aside WHERE retry IS NULL "
-                    "AND " IS_WANTED " GROUP BY 1 ORDER BY 2 DESC, 1",
+                    "AND " LEDGER_IS_WANTED " GROUP BY 1 ORDER BY 2 DESC, 1",
                     wanted->topic, wanted->partition, wanted->offset);
     bool ok = true;
 
@@ -32,9 +29,10 @@ bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
     const struct ledger_record *wanted = which == NULL ? &ALL : which;
 
     assert(ledger->in_transaction);
-    return ledger_run(ledger, err,
-                      "UPDATE oncesink_set_aside SET retry = 0 WHERE retry IS NULL AND " IS_WANTED,
-                      wanted->topic, wanted->partition, wanted->offset);
+    return ledger_run(
+        ledger, err,
+        "UPDATE oncesink_set_aside SET retry = 0 WHERE retry IS NULL AND " LEDGER_IS_WANTED,
+        wanted->topic, wanted->partition, wanted->offset);
 }
 
 /* NULL has no bytes, and an empty blob no address. */
@@ -47,7 +45,8 @@ static const void *take_blob(sqlite3_stmt *row, int column, int64_t *size_out)
     return is_null || bytes != NULL ? bytes : "";
 }
 
-bool ledger_retry_load(struct ledger *ledger,
+/* A negative number names a row of oncesink_refused_row. */
+bool ledger_retry_load(struct ledger *ledger, int64_t batch,
                        bool (*take)(void *arg, int64_t row, const struct ledger_record *record),
                        void *arg, struct err *err)
 {
@@ -55,8 +54,12 @@ bool ledger_retry_load(struct ledger *ledger,
     sqlite3_stmt *row =
         ledger_rows(ledger, err,
                     "SELECT set_aside, topic, partition, offset, timestamp_ms, key, value, headers "
-                    "FROM oncesink_set_aside WHERE retry = 0 "
-                    "ORDER BY topic, partition, offset, set_aside");
+                    "FROM oncesink_set_aside WHERE retry = ?1 UNION ALL "
+                    "SELECT -refused, topic, partition, offset, record_timestamp_ms, record_key, "
+                    "record_value, record_headers FROM oncesink_refused_row "
+                    "WHERE retry = ?1 AND record_timestamp_ms IS NOT NULL "
+                    "ORDER BY topic, partition, offset",
+                    batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
@@ -83,29 +86,50 @@ bool ledger_retry_done(struct ledger *ledger, int64_t batch, const int64_t *rows
 
     assert(ledger->in_transaction);
     for (size_t i = 0; ok && i < count; i++) {
-        ok = ledger_run(ledger, err,
-                        "UPDATE oncesink_set_aside SET retry = ?, key = NULL, value = NULL, "
-                        "headers = NULL WHERE set_aside = ?",
-                        batch, rows[i]);
+        ok = rows[i] >= 0
+                 ? ledger_run(ledger, err,
+                              "UPDATE oncesink_set_aside SET retry = ? WHERE set_aside = ?", batch,
+                              rows[i])
+                 : ledger_run(ledger, err,
+                              "UPDATE oncesink_refused_row SET retry = ? WHERE refused = ?", batch,
+                              -rows[i]);
     }
     return ok;
 }
 
-/* The answer is an enum ledger_aside. A start that was only found is that of a later copy. */
+bool ledger_retry_has(struct ledger *ledger, int64_t batch, bool *has_out, struct err *err)
+{
+    return ledger_ask_if(ledger, has_out, err,
+                         "SELECT EXISTS (SELECT 1 FROM oncesink_set_aside WHERE retry = ?1) "
+                         "OR EXISTS (SELECT 1 FROM oncesink_refused_row WHERE retry = ?1)",
+                         batch);
+}
+
+/* A start that was only found is that of a later copy. */
+bool ledger_retry_is_void(struct ledger *ledger, int64_t batch, const char *incarnation,
+                          bool *is_out, struct err *err)
+{
+    return ledger_ask_if(ledger, is_out, err,
+                         "SELECT EXISTS (SELECT 1 FROM oncesink_void_batches "
+                         "WHERE ?1 > after_batch AND ?1 <= until_batch) OR NOT EXISTS "
+                         "(SELECT 1 FROM oncesink_incarnation "
+                         "WHERE incarnation = ?2 AND began_with <> 'found')",
+                         batch, incarnation);
+}
+
+/* The answer is an enum ledger_aside. */
 bool ledger_retry_find(struct ledger *ledger, const struct ledger_error_record *from,
                        enum ledger_aside *aside_out, struct err *err)
 {
-    int64_t aside;
+    int64_t aside = LEDGER_ASIDE_VOID;
+    bool is_void;
 
-    if (!ledger_ask(ledger, &aside, err,
-                    "SELECT CASE WHEN EXISTS (SELECT 1 FROM oncesink_void_batches "
-                    "WHERE ?1 > after_batch AND ?1 <= until_batch) OR NOT EXISTS "
-                    "(SELECT 1 FROM oncesink_incarnation "
-                    "WHERE incarnation = ?5 AND began_with <> 'found') THEN 3 "
-                    "ELSE ifnull((SELECT iif(retry IS NULL, 1, 2) FROM oncesink_set_aside "
-                    "WHERE batch = ?1 AND topic = ?2 AND partition = ?3 AND offset = ?4), 0) END",
-                    from->batch, from->record.topic, from->record.partition, from->record.offset,
-                    from->incarnation)) {
+    if (!ledger_retry_is_void(ledger, from->batch, from->incarnation, &is_void, err) ||
+        (!is_void && !ledger_ask(ledger, &aside, err,
+                                 "SELECT iif(retry IS NULL, 1, 2) FROM oncesink_set_aside "
+                                 "WHERE batch = ? AND topic = ? AND partition = ? AND offset = ?",
+                                 from->batch, from->record.topic, from->record.partition,
+                                 from->record.offset))) {
         return false;
     }
     *aside_out = (enum ledger_aside)aside;

@@ -4,8 +4,9 @@
  *     kept ─ledger_retry_want→ wanted ─ledger_retry_done→ done, by that batch
  *
  * What fails again is set aside again, and gets a row of its own. A row that is done loses its
- * record's bytes, and stays: so no record is taken from its error topic that was done. Main
- * thread. */
+ * record's bytes when that batch is settled, and stays: so no record is taken from its error topic
+ * that was done. The records of refused rows (ledger_refused.h) join them once they are wanted.
+ * Main thread. */
 #ifndef LEDGER_RETRY_H
 #define LEDGER_RETRY_H
 
@@ -21,16 +22,23 @@ MUST_CHECK bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_
 MUST_CHECK bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
                                   struct err *err);
 
-/* Calls `take` for each wanted record, by topic, partition and offset, until it returns false. The
- * bytes are valid during the call. `row` names it for ledger_retry_done. */
-MUST_CHECK bool ledger_retry_load(struct ledger *ledger,
+enum { LEDGER_RETRY_WANTED = 0 }; /* in place of the batch that retries them: none has yet */
+
+/* Calls `take` for each record that the unsettled batch retries, by topic, partition and offset,
+ * until it returns false. The bytes are valid during the call. `row` names it for
+ * ledger_retry_done. */
+MUST_CHECK bool ledger_retry_load(struct ledger *ledger, int64_t batch,
                                   bool (*take)(void *arg, int64_t row,
                                                const struct ledger_record *record),
                                   void *arg, struct err *err);
 
-/* [txn] The batch has put these records through the SQL. */
+/* [txn] The batch has put these records through the SQL, or has these refused rows. */
 MUST_CHECK bool ledger_retry_done(struct ledger *ledger, int64_t batch, const int64_t *rows,
                                   size_t count, struct err *err);
+
+/* The batch retries records or refused rows. */
+MUST_CHECK bool ledger_retry_has(struct ledger *ledger, int64_t batch, bool *has_out,
+                                 struct err *err);
 
 /* ---- records that come back from their error topic ---- */
 

@@ -59,7 +59,7 @@ static struct seen load(struct ledger *ledger)
     struct seen seen = {0};
     struct err err = {0};
 
-    must(ledger_retry_load(ledger, see, &seen, &err));
+    must(ledger_retry_load(ledger, LEDGER_RETRY_WANTED, see, &seen, &err));
     return seen;
 }
 
@@ -235,8 +235,11 @@ static void a_record_comes_back_from_its_error_topic_once(void **state)
     ledger_close(ledger);
 }
 
-static void what_was_retried_loses_its_bytes(void **state)
+static void what_was_retried_loses_its_bytes_when_the_batch_is_settled(void **state)
 {
+    static const char WITHOUT_BYTES[] = "SELECT count(*) FROM oncesink_set_aside WHERE retry = 4 "
+                                        "AND coalesce(key, value, headers) IS NULL";
+    struct batch batch;
     struct ledger *ledger = with_set_aside();
     struct seen seen;
 
@@ -244,10 +247,13 @@ static void what_was_retried_loses_its_bytes(void **state)
     want(ledger, NULL);
     seen = load(ledger);
     tell(&place, "UPDATE oncesink_set_aside SET key = x'00', value = x'00', headers = x'00'");
+    sample_batch(&batch, 4, PARTITIONS, 300, 100);
+    must_stage(ledger, &batch, 7);
     done(ledger, 4, &seen);
-    assert_int_equal(ask_integer(&place, "SELECT count(*) FROM oncesink_set_aside WHERE retry = 4 "
-                                         "AND coalesce(key, value, headers) IS NULL"),
-                     3);
+    assert_int_equal(ask_integer(&place, WITHOUT_BYTES), 0);
+    must_settle(ledger, &batch);
+    assert_int_equal(ask_integer(&place, WITHOUT_BYTES), 3);
+    batch_deinit(&batch);
     ledger_close(ledger);
 }
 
@@ -294,8 +300,8 @@ int main(void)
                                         place_teardown),
         cmocka_unit_test_setup_teardown(a_record_comes_back_from_its_error_topic_once, place_setup,
                                         place_teardown),
-        cmocka_unit_test_setup_teardown(what_was_retried_loses_its_bytes, place_setup,
-                                        place_teardown),
+        cmocka_unit_test_setup_teardown(what_was_retried_loses_its_bytes_when_the_batch_is_settled,
+                                        place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(what_the_job_reads_again_does_not_come_back, place_setup,
                                         place_teardown),
     };

@@ -6,13 +6,16 @@
  *
  * Older ones come back from their error topic, which is read from its beginning. Of each record the
  * ledger tells whether it went through the SQL again. So whoever calls the command again gets the
- * next ones. */
+ * next ones.
+ *
+ * Rows that the database has refused are marked in the same way. They never come back from an error
+ * topic, which has only a text for people: their records there name those that the ledger has. */
 #include "recover/survey.h"
 
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "kafka/record_headers.h"
-#include "ledger/ledger_retry.h"
+#include "ledger/ledger_refused.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,7 +24,8 @@
 static const struct command_line_usage USAGE = {
     .doc = "Puts records that were set aside through today's SQL, each once: all that the ledger "
            "has, or those of --record, which also takes older ones from an error topic. What fails "
-           "again is set aside again. FILE is the job's settings. The service must not run.\v"
+           "again is set aside again. The same goes for rows that the database has refused. FILE "
+           "is the job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 there is no such record; "
            "75 the service runs, or no broker answers; 77 the job has no SQL, or the error topic "
            "doesn't keep times; 65, 78 ledger or settings can't be used.",
@@ -33,6 +37,8 @@ enum { REASONS_SHOWN = 10, ERRORS_MAX = 10000 };
 struct retrying {
     struct survey *survey;
     int64_t records; /* that the ledger has */
+    int64_t rows;    /* the same, of refused rows; also those that an error topic names */
+    int64_t unfit;   /* rows that it has, and that can't be retried */
     int64_t reasons;
     bool *in_errors; /* beside the places of the command line: an error topic has them */
     bool wants;      /* [txn] the ledger gets what is found there; else it is only counted */
@@ -44,6 +50,7 @@ struct retrying {
     int64_t tried;      /* did that already, or will */
     int64_t read_again; /* the job reads them again by itself, or has */
     int64_t unnamed;    /* don't say which input record they are */
+    int64_t rows_gone;  /* are rows that the ledger lacks */
     int64_t others;     /* weren't set aside by this job */
 };
 
@@ -55,15 +62,39 @@ static struct ledger_record record_of(const struct command_line_place *place)
 
 /* ---- what the ledger has ---- */
 
-static void take_reason(void *arg, const char *reason, int64_t records)
+static void tell_reason(struct retrying *it, const char *reason, int64_t count)
 {
-    struct retrying *it = arg;
     char number[NUMBER_SIZE];
 
-    it->records += records;
     if (it->reasons++ < REASONS_SHOWN) {
-        answer_add(&it->survey->answer, "%s: %s", command_line_number(records, number), reason);
+        answer_add(&it->survey->answer, "%s: %s", command_line_number(count, number), reason);
     }
+}
+
+static void take_records(void *arg, const char *reason, int64_t records)
+{
+    ((struct retrying *)arg)->records += records;
+    tell_reason(arg, reason, records);
+}
+
+static void take_rows(void *arg, const char *reason, int64_t rows)
+{
+    ((struct retrying *)arg)->rows += rows;
+    tell_reason(arg, reason, rows);
+}
+
+/* `which`: NULL = all. */
+static bool count_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
+{
+    struct ledger *ledger = it->survey->ledger;
+
+    return ledger_retry_reasons(ledger, which, take_records, it, err) &&
+           ledger_refused_reasons(ledger, which, take_rows, it, &it->unfit, err);
+}
+
+static bool want_kept(struct ledger *ledger, const struct ledger_record *which, struct err *err)
+{
+    return ledger_retry_want(ledger, which, err) && ledger_refused_want(ledger, which, err);
 }
 
 static bool refuse_place(const struct config *config, const struct command_line_place *place,
@@ -91,17 +122,17 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
                        config_path(survey->config));
     }
     if (survey->line.place_count == 0) {
-        return ledger_retry_reasons(survey->ledger, NULL, take_reason, it, err);
+        return count_kept(it, NULL, err);
     }
     for (size_t i = 0; i < survey->line.place_count; i++) {
         const struct command_line_place *place = &survey->line.places[i];
         const struct ledger_record which = record_of(place);
-        int64_t before = it->records;
+        int64_t before = it->records + it->rows + it->unfit;
 
-        if (!ledger_retry_reasons(survey->ledger, &which, take_reason, it, err)) {
+        if (!count_kept(it, &which, err)) {
             return false;
         }
-        it->in_errors[i] = it->records == before;
+        it->in_errors[i] = it->records + it->rows + it->unfit == before;
         if (it->in_errors[i] && config_inputs_has(survey->config, place->topic)) {
             return refuse_place(survey->config, place, err);
         }
@@ -167,6 +198,42 @@ static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
     return true;
 }
 
+/* As rows_json begins it. */
+static bool is_row(const rd_kafka_message_t *message)
+{
+    static const char BEGINNING[] = "{\"table\":\"db.";
+
+    return message->key == NULL && message->len > strlen(BEGINNING) &&
+           memcmp(message->payload, BEGINNING, strlen(BEGINNING)) == 0;
+}
+
+static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
+                      const struct provenance *provenance, struct err *err)
+{
+    const struct ledger_error_row from = {
+        .batch = provenance->batch,
+        .incarnation = provenance->incarnation,
+        .position = provenance->offset,
+        .value = {.at = message->payload, .size = (int64_t)message->len},
+    };
+    enum ledger_aside aside;
+
+    if (!ledger_refused_find(it->survey->ledger, &from, &aside, err)) {
+        return false;
+    }
+    if (aside == LEDGER_ASIDE_TRIED) {
+        it->tried++;
+    } else if (aside == LEDGER_ASIDE_VOID) {
+        it->read_again++;
+    } else if (aside == LEDGER_ASIDE_GONE) {
+        it->rows_gone++;
+    } else {
+        it->rows++;
+        return !it->wants || ledger_refused_want_one(it->survey->ledger, &from, err);
+    }
+    return true;
+}
+
 static bool on_error_record(void *arg, struct survey_place *place,
                             const rd_kafka_message_t *message, struct err *err)
 {
@@ -182,6 +249,8 @@ static bool on_error_record(void *arg, struct survey_place *place,
     } else if (strncmp(provenance.ledger, ledger_identity(it->survey->ledger)->uuid,
                        PROVENANCE_LEDGER_SIZE - 1) != 0) {
         it->read_again++; /* a new ledger begins anew */
+    } else if (provenance.topic[0] == '\0' && is_row(message)) {
+        ok = judge_row(it, message, &provenance, err);
     } else if (provenance.topic[0] == '\0') {
         it->unnamed++;
     } else {
@@ -272,20 +341,22 @@ static bool put_wanted(struct retrying *it, struct err *err)
 {
     const struct command_line *line = &it->survey->line;
     struct ledger *ledger = it->survey->ledger;
-    bool ok = ledger_begin(ledger, err) &&
-              (line->place_count > 0 || ledger_retry_want(ledger, NULL, err));
+    bool ok = ledger_begin(ledger, err) && (line->place_count > 0 || want_kept(ledger, NULL, err));
 
     for (size_t i = 0; ok && i < line->place_count; i++) {
         const struct ledger_record which = record_of(&line->places[i]);
 
-        ok = it->in_errors[i] || ledger_retry_want(ledger, &which, err);
+        ok = it->in_errors[i] || want_kept(ledger, &which, err);
     }
     it->wants = true;
     ok = ok && look_in_errors(it, err) &&
          (it->records + it->wanted == 0 ||
           ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
                        "%" PRId64 " records that were set aside shall go through the SQL again",
-                       it->records + it->wanted));
+                       it->records + it->wanted)) &&
+         (it->rows == 0 ||
+          ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                       "%" PRId64 " rows that were refused shall be retried", it->rows));
     return ledger_finish(ledger, ok, err);
 }
 
@@ -304,6 +375,10 @@ static void tell_errors(const struct retrying *it)
         {it->unnamed, "left out, as they don't say which input record they are: an earlier "
                       "version has written them. Those that the ledger still has go through "
                       "the SQL without --record"},
+        {it->rows_gone, "left out, as they are refused rows that the ledger no longer has whole. "
+                        "Insert them yourself: their error records have the values"},
+        {it->unfit, "left out, as an earlier version has refused these rows, and the job has read "
+                    "their records again since, or they had bytes that are no text"},
         {it->others, "left out, as this job hasn't set them aside"},
     };
     char number[NUMBER_SIZE];
@@ -332,12 +407,18 @@ static void tell_retry(const struct retrying *it)
         answer_add(&survey->answer,
                    "The next start puts %s record%s through the SQL, before it reads others.",
                    command_line_number(records, number), records == 1 ? "" : "s");
-    } else {
-        answer_add(&survey->answer, survey->line.place_count == 0
+    }
+    if (it->rows > 0) {
+        answer_add(&survey->answer,
+                   "The next start retries %s refused row%s, before it reads other records.",
+                   command_line_number(it->rows, number), it->rows == 1 ? "" : "s");
+    }
+    survey->nothing = records + it->rows == 0;
+    if (survey->nothing) {
+        answer_add(&survey->answer, survey->line.place_count == 0 && it->unfit == 0
                                         ? "The ledger has no record that was set aside."
                                         : "No record is left that could go through the SQL again.");
     }
-    survey->nothing = records == 0;
 }
 
 static bool retry_records(struct survey *survey, struct err *err)

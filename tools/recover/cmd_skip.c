@@ -1,11 +1,13 @@
 /* oncesink-recover skip CONF --record TOPIC[PARTITION]:OFFSET --reason TEXT: a person gives up a
- * record on which the job stops.
+ * record on which the job stops. A row that the SQL has made for the database comes from no certain
+ * record, so --row names it by its position in the staged batch.
  *
  * Only the decision is stored. The next start meets the record again, and then does with it what
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
  * known here of what was delivered, and a record that can be processed by then is. */
 #include "recover/survey.h"
 
+#include "ledger/ledger_refused.h"
 #include "ledger/ledger_repair.h"
 
 #include <inttypes.h>
@@ -14,8 +16,8 @@
 
 static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
-           "or it doesn't fit the table. The next start sends it to its error topic instead. FILE "
-           "is the job's settings. The service must not run.\v"
+           "it doesn't fit the table, or the database refuses its row. The next start sends it to "
+           "its error topic instead. FILE is the job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job isn't at this "
            "record; 75 the service runs; 65, 78 ledger or settings can't be used.",
     .takes = TAKES_YES | TAKES_RECORD,
@@ -59,26 +61,78 @@ static bool put_skip(const struct survey *survey, struct err *err)
     return ledger_finish(survey->ledger, ok, err);
 }
 
+static bool skip_row(struct survey *survey, struct err *err)
+{
+    const struct command_line *line = &survey->line;
+    struct ledger *ledger = survey->ledger;
+    int64_t batch;
+    int64_t rows;
+
+    if (!ledger_refused_staged(ledger, &batch, &rows, err)) {
+        return false;
+    }
+    if (batch != line->row_batch || line->row_position >= rows) {
+        return err_set(err, ERR_USAGE, 0,
+                       "no row %" PRId64 " of batch %" PRId64 " waits for the database. If the job "
+                       "stops at a row, its message has the command",
+                       line->row_position, line->row_batch);
+    }
+    if (line->yes) {
+        bool ok = ledger_begin(ledger, err) &&
+                  ledger_refused_skip(ledger, line->row_position, err) &&
+                  ledger_event(ledger, EVENT_OPERATOR, batch, survey_wall_ms(), err,
+                               "row %" PRId64 " of batch %" PRId64 " is given up: %s",
+                               line->row_position, batch, line->reason);
+
+        if (!ledger_finish(ledger, ok, err)) {
+            return false;
+        }
+    }
+    answer_add(&survey->answer,
+               "Row %" PRId64 " of batch %" PRId64 " goes to its error topic if the database still "
+               "refuses it. All other rows are written as before.",
+               line->row_position, batch);
+    return true;
+}
+
+/* The inputs have moved when a batch is staged. But the database may still refuse the row that
+ * output.table has made of the record. */
+static bool check_not_processed(const struct survey *survey, int64_t next_offset, struct err *err)
+{
+    const struct command_line_place *place = &survey->line.record;
+    const struct ledger_record record = {
+        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+    bool is_staged = false;
+
+    if (place->offset >= next_offset) {
+        return true;
+    }
+    if (!ledger_refused_is_staged(survey->ledger, &record, &is_staged, err)) {
+        return false;
+    }
+    if (is_staged && survey->config->output_table != NULL) {
+        return true;
+    }
+    return err_set(err, ERR_USAGE, 0,
+                   "%s[%d] offset %" PRId64 " was processed; the job goes on at offset %" PRId64
+                   "%s",
+                   place->topic, (int)place->partition, place->offset, next_offset,
+                   is_staged ? ". If the database refuses a row of the SQL, the job's message has "
+                               "the command, with --row"
+                             : "");
+}
+
 static bool skip_record(struct survey *survey, struct err *err)
 {
     const struct command_line_place *record = &survey->line.record;
     int64_t at;
 
-    if (!survey_open_ledger(survey, err)) {
-        return false;
-    }
     at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
     if (at < 0) {
         return refuse_topic(survey, err);
     }
-    if (record->offset < survey->inputs.items[at].next_offset) {
-        return err_set(err, ERR_USAGE, 0,
-                       "%s[%d] offset %" PRId64
-                       " was processed; the job goes on at offset %" PRId64,
-                       record->topic, (int)record->partition, record->offset,
-                       survey->inputs.items[at].next_offset);
-    }
-    if (survey->line.yes && !put_skip(survey, err)) {
+    if (!check_not_processed(survey, survey->inputs.items[at].next_offset, err) ||
+        (survey->line.yes && !put_skip(survey, err))) {
         return false;
     }
     answer_add(&survey->answer,
@@ -88,7 +142,15 @@ static bool skip_record(struct survey *survey, struct err *err)
     return true;
 }
 
+static bool skip_one(struct survey *survey, struct err *err)
+{
+    if (!survey_open_ledger(survey, err)) {
+        return false;
+    }
+    return survey->line.row_batch > 0 ? skip_row(survey, err) : skip_record(survey, err);
+}
+
 int cmd_skip(int argc, char **argv)
 {
-    return survey_run(argc, argv, &USAGE, skip_record);
+    return survey_run(argc, argv, &USAGE, skip_one);
 }

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 /* Options without a short name. */
-enum { KEY_TO = 256, KEY_TO_TIME, KEY_TO_CUT, KEY_TO_LAST_COPIED };
+enum { KEY_TO = 256, KEY_TO_TIME, KEY_TO_CUT, KEY_TO_LAST_COPIED, KEY_ROW };
 
 /* Each option, and the commands that have it: 0 = all. */
 static const struct {
@@ -42,6 +42,8 @@ static const struct {
     {TAKES_BATCHES, {"to-batch", 't', "N", 0, "The last batch; without this, the newest", 0}},
     {TAKES_RECORD,
      {"record", 'r', "TOPIC[PARTITION]:OFFSET", 0, "The record on which the job stops", 0}},
+    {TAKES_RECORD,
+     {"row", KEY_ROW, "BATCH:POSITION", 0, "Or the row of the SQL that the database refuses", 0}},
     {TAKES_RECORDS,
      {"record", 'r', "TOPIC[PARTITION]:OFFSET", 0,
       "Only this record, of an input or an error topic; may be given again. TOPIC[PARTITION] and "
@@ -166,6 +168,25 @@ static int64_t take_batch(struct argp_state *state, const char *text)
     return number;
 }
 
+static void take_row(struct argp_state *state, const char *text, struct command_line *line)
+{
+    const char *at = text;
+
+    if (!read_number(&at, ':', INT64_MAX, &line->row_batch) || line->row_batch == 0 ||
+        !read_number(&at, '\0', INT64_MAX, &line->row_position)) {
+        argp_error(state, "'%s' isn't written as BATCH:POSITION", text);
+    }
+}
+
+static void take_output(struct argp_state *state, const char *text, struct command_line *line)
+{
+    if (line->output_count == COMMAND_LINE_OUTPUTS_MAX) {
+        argp_error(state, "more than %d outputs; leave --output out to mean all",
+                   COMMAND_LINE_OUTPUTS_MAX);
+    }
+    line->outputs[line->output_count++] = text;
+}
+
 static void check_all_there(struct argp_state *state, const struct command_line_usage *usage,
                             const struct command_line *line)
 {
@@ -180,8 +201,11 @@ static void check_all_there(struct argp_state *state, const struct command_line_
         argp_error(state, "which topic? Give --input TOPIC");
     } else if ((usage->takes & TAKES_GROUP) != 0 && (line->group == NULL || *line->group == '\0')) {
         argp_error(state, "which consumers? Give --group GROUP");
-    } else if ((usage->takes & TAKES_RECORD) != 0 && line->record.topic[0] == '\0') {
-        argp_error(state, "which record? Give --record TOPIC[PARTITION]:OFFSET");
+    } else if ((usage->takes & TAKES_RECORD) != 0 &&
+               (line->record.topic[0] != '\0') == (line->row_batch > 0)) {
+        argp_error(
+            state,
+            "which record? Give --record TOPIC[PARTITION]:OFFSET, or else --row BATCH:POSITION");
     } else if ((usage->takes & TAKES_RECORD) != 0 && line->reason == NULL) {
         argp_error(state, "why? Give --reason TEXT, which the ledger keeps");
     } else if ((usage->takes & TAKES_TARGET) != 0 && targets != 1) {
@@ -220,6 +244,9 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
             take_place(state, text, ':', &line->record);
         }
         return 0;
+    case KEY_ROW:
+        take_row(state, text, line);
+        return 0;
     case KEY_TO:
         take_place(state, text, '=', add_place(line));
         return 0;
@@ -244,11 +271,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         line->to_batch = take_batch(state, text);
         return 0;
     case 'o':
-        if (line->output_count == COMMAND_LINE_OUTPUTS_MAX) {
-            argp_error(state, "more than %d outputs; leave --output out to mean all",
-                       COMMAND_LINE_OUTPUTS_MAX);
-        }
-        line->outputs[line->output_count++] = text;
+        take_output(state, text, line);
         return 0;
     case ARGP_KEY_ARG:
         take_argument(state, parsing, text);

@@ -24,7 +24,7 @@ enum {
     TAKES_INPUT = 8,  /* must be there */
     TAKES_ACCEPT_LOSS = 16,
     TAKES_BATCHES = 32, /* --from-batch and --to-batch */
-    TAKES_RECORD = 64,  /* --record and --reason; both must be there */
+    TAKES_RECORD = 64,  /* --record or --row, and --reason */
     TAKES_TARGET = 128, /* one of --to-batch, --to, --to-time and --to-cut */
     TAKES_GROUP = 256,  /* must be there */
     TAKES_LAST_COPIED = 512,
@@ -56,6 +56,8 @@ struct command_line {
     int64_t from_batch; /* 1 if not given */
     int64_t to_batch;   /* INT64_MAX if not given */
     struct command_line_place record;
+    int64_t row_batch; /* --row; 0 = not given */
+    int64_t row_position;
     const char *reason;
     /* --to, or those of TAKES_RECORDS; the caller's to free; NULL = not given */
     struct command_line_place *places;

@@ -141,25 +141,37 @@ bool database_prepare(struct database *database, struct err *err)
 
 /* ---- a batch ---- */
 
+/* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
+ * lacks their columns. */
+static bool database_write_table(struct database *database, const struct postgres_rows *part,
+                                 struct database_refused *refused, struct err *err)
+{
+    const struct postgres_table *table;
+
+    if (postgres_tables_find(&database->tables, database->postgres, part->rows->name, &table,
+                             err) &&
+        postgres_table_check(table, part->rows, err)) {
+        return postgres_write(database->postgres, table, part, err);
+    }
+    return err->kind == ERR_SETTINGS && database_refused_add_table(refused, part->left_out, err);
+}
+
 static bool database_write_tables(struct database *database, struct database_refused *refused,
                                   struct err *err)
 {
     const struct rows *rows = &database->job->active.outbox.rows;
     size_t count = rows_count(rows);
     bool *left_out = mem_array(count, sizeof(*left_out));
-    bool ok = ledger_database_left_out(database->job->runtime.ledger, left_out, count, err);
+    bool ok = ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
 
     for (size_t i = 0; ok && i < rows->table_count; i++) {
         const struct postgres_rows part = {.rows = &rows->tables[i],
                                            .left_out = left_out + refused->first,
                                            .refused = database_refused_add,
                                            .arg = refused};
-        const struct postgres_table *table;
 
         refused->table = part.rows;
-        ok = part.rows->count == 0 || (postgres_tables_find(&database->tables, database->postgres,
-                                                            part.rows->name, &table, err) &&
-                                       postgres_write(database->postgres, table, &part, err));
+        ok = part.rows->count == 0 || database_write_table(database, &part, refused, err);
         if (!ok && err->kind == ERR_SETTINGS) { /* these rows were made for the table as it was */
             err->kind = ERR_DECISION;
             err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",

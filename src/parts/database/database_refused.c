@@ -1,69 +1,309 @@
+/* What the ledger keeps of a refused row decides how it is retried:
+ *
+ *     output.table ─► its record, which goes through the table as that is then
+ *                      └ the input has lost the record since the batch was staged ─► the row
+ *     the user's SQL ─► the row, since the SQL has had its other effects */
 #include "parts/database/database_refused.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/job_internal.h"
 #include "core/topics_outputs.h"
+#include "ledger/ledger_repair.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { ROW_SHOWN = 250 }; /* bytes of it in a message */
+/* Bytes of a row, and of PostgreSQL's words, in a message. The command at its end must fit, too. */
+enum { ROW_SHOWN = 200, REASON_SHOWN = 300 };
 
 void database_refused_deinit(struct database_refused *refused)
 {
     for (size_t i = 0; i < refused->count; i++) {
+        ledger_row_origin_deinit(&refused->rows[i].origin);
         free(refused->rows[i].value);
         free(refused->rows[i].reason);
+        free(refused->rows[i].packed);
+    }
+    for (size_t i = 0; i < refused->earlier_count; i++) {
+        ledger_row_origin_deinit(&refused->earlier[i]);
     }
     free(refused->rows);
+    free(refused->earlier);
+}
+
+/* ---- a row is refused ---- */
+
+/* The ledger tells whether the batch is a retry, also after a restart. No retry has ranges. */
+static bool refused_know_batch(struct database_refused *refused, struct err *err)
+{
+    struct ledger *ledger = refused->job->runtime.ledger;
+    const struct batch *plan = &refused->job->active.plan;
+
+    if (refused->knows_batch || plan->range_count > 0) {
+        return true;
+    }
+    refused->knows_batch = true;
+    return ledger_retry_has(ledger, plan->number, &refused->is_retry, err) &&
+           ledger_refused_origins(ledger, plan->number, &refused->earlier, &refused->earlier_count,
+                                  err);
+}
+
+/* The line of a retried row names its input by an earlier definition, so the ledger is asked. The
+ * error topic that the row had may be none of the job's any more: then it gets the first one. */
+static struct ledger_row_origin refused_earlier_origin(const struct definition *definition,
+                                                       const struct ledger_row_origin *earlier)
+{
+    size_t input = definition->input_count - 1;
+
+    while (input > 0 && strcmp(definition->inputs[input].error_topic, earlier->error_topic) != 0) {
+        input--;
+    }
+    return (struct ledger_row_origin){
+        .topic = earlier->topic == NULL ? NULL : mem_text(earlier->topic),
+        .partition = earlier->partition,
+        .offset = earlier->offset,
+        .error_topic = mem_text(definition->inputs[input].error_topic),
+    };
+}
+
+/* Only where a table follows a topic is it certain which record a row was made of. */
+static struct ledger_row_origin refused_line_origin(const struct definition *definition,
+                                                    const struct rows_table *table,
+                                                    struct bytes line)
+{
+    const struct rows_origin origin = rows_origin(line);
+    const struct definition_input *input =
+        &definition->inputs[origin.input < definition->input_count ? origin.input : 0];
+
+    return (struct ledger_row_origin){
+        .topic = rows_follow_topic(table) ? mem_text(input->topic) : NULL,
+        .partition = origin.partition,
+        .offset = origin.offset,
+        .error_topic = mem_text(input->error_topic),
+    };
+}
+
+static char *refused_json(const struct rows_table *table, struct bytes line,
+                          const struct ledger_row_origin *origin)
+{
+    char *name = origin->topic == NULL ? NULL
+                                       : mem_print("%s[%" PRId32 "]:%" PRId64, origin->topic,
+                                                   origin->partition, origin->offset);
+    char *json = rows_json(table, line, name);
+
+    free(name);
+    return json;
+}
+
+static void *refused_pack(const struct rows_table *table, struct bytes line, size_t *size_out)
+{
+    struct rows_table one = *table;
+    void *packed;
+
+    one.lines = (struct json_writer){0};
+    one.count = 0;
+    json_put(&one.lines, line.at, (size_t)line.size);
+    rows_close(&one);
+    packed = rows_pack(&(struct rows){.tables = &one, .table_count = 1}, size_out);
+    json_writer_deinit(&one.lines);
+    return packed;
+}
+
+/* The row stands for one record: it is all that the record has led to. */
+static bool refused_is_record(const struct database_refused *refused,
+                              const struct ledger_refused_row *row)
+{
+    return refused->job->runtime.config->output_table != NULL && row->origin.topic != NULL &&
+           refused->earlier_count == 0;
+}
+
+/* By the settings, or by a person's decision. */
+static bool refused_may_go(const struct database_refused *refused,
+                           const struct ledger_refused_row *row, bool *may_out, struct err *err)
+{
+    const struct active_batch *active = &refused->job->active;
+    struct ledger *ledger = refused->job->runtime.ledger;
+    const struct ledger_record record = {.topic = row->origin.topic,
+                                         .partition = row->origin.partition,
+                                         .offset = row->origin.offset};
+
+    if (active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE || refused->is_retry) {
+        *may_out = true;
+        return true;
+    }
+    if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
+        return false;
+    }
+    return *may_out || !refused_is_record(refused, row) ||
+           ledger_is_skipped(ledger, &record, may_out, err);
+}
+
+/* The end of the message; the caller frees it. */
+static char *refused_advice(const struct database_refused *refused,
+                            const struct ledger_refused_row *row)
+{
+    static const char SET_ASIDE[] = ", or set on.bad.record=set-aside, then start again";
+    const struct job *job = refused->job;
+    const char *file = config_path(job->runtime.config);
+
+    if (job->active.complete) {
+        return mem_text(", then start again");
+    }
+    if (refused_is_record(refused, row)) {
+        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, row->origin.topic,
+                         (int)row->origin.partition, row->origin.offset);
+    }
+    return mem_print("%s; or set this one aside: oncesink-recover skip %s --row %" PRId64
+                     ":%zu --reason refused",
+                     SET_ASIDE, file, job->active.plan.number, row->position);
 }
 
 /* A transaction of Kafka that has ended the batch can't get more records. That is so only if the
  * database had the batch, and was restored since. */
-static bool refused_check(const struct database_refused *refused, const char *value,
-                          struct err *err)
+static bool refused_check(const struct database_refused *refused,
+                          const struct ledger_refused_row *row, struct err *err)
 {
     const struct active_batch *active = &refused->job->active;
-    const struct err why = *err;
+    bool may_go = false;
+    char *advice;
 
-    if (active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE && !active->complete) {
+    if (!active->complete && !refused_may_go(refused, row, &may_go, err)) {
+        return false;
+    }
+    if (may_go) {
         return true;
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "a row of batch %" PRId64 " is refused by %s: %.*s%s. Change the table%s, then "
-                   "start again",
-                   active->plan.number, why.text, err_fit(value, ROW_SHOWN), value,
-                   strlen(value) > ROW_SHOWN ? "…" : "",
-                   active->complete ? "" : ", or set on.bad.record=set-aside");
+    advice = refused_advice(refused, row);
+    err_set(err, ERR_DECISION, 0,
+            "a row of batch %" PRId64 " is refused by %.*s%s: %.*s%s. Change the table%s",
+            active->plan.number, err_fit(row->reason, REASON_SHOWN), row->reason,
+            strlen(row->reason) > REASON_SHOWN ? "…" : "", err_fit(row->value, ROW_SHOWN),
+            row->value, strlen(row->value) > ROW_SHOWN ? "…" : "", advice);
+    free(advice);
+    return false;
 }
 
-/* Only where a table follows a topic is it certain which record a row was made of. */
 bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *err)
 {
     struct database_refused *refused = arg;
     const struct definition *definition = &refused->job->active.plan.definition;
-    const struct rows_origin origin = rows_origin(line);
-    const struct definition_input *input =
-        &definition->inputs[origin.input < definition->input_count ? origin.input : 0];
-    bool is_known = rows_follow_topic(refused->table);
-    char *name =
-        mem_print("%s[%" PRId32 "]:%" PRId64, input->topic, origin.partition, origin.offset);
-    char *value = rows_json(refused->table, line, is_known ? name : NULL);
+    struct ledger_refused_row *added;
 
-    free(name);
     refused->rows = mem_grow(refused->rows, refused->count + 1, sizeof(*refused->rows));
-    refused->rows[refused->count++] = (struct ledger_refused_row){
-        .position = refused->first + row,
-        .topic = is_known ? input->topic : NULL,
-        .partition = origin.partition,
-        .offset = origin.offset,
-        .value = value,
-        .reason = mem_text(err->text),
-        .error_topic = input->error_topic,
-    };
-    return refused_check(refused, value, err);
+    added = &refused->rows[refused->count++];
+    *added = (struct ledger_refused_row){.position = refused->first + row,
+                                         .reason = mem_text(err->text)};
+    if (!refused_know_batch(refused, err)) {
+        return false;
+    }
+    added->origin = added->position < refused->earlier_count
+                        ? refused_earlier_origin(definition, &refused->earlier[added->position])
+                        : refused_line_origin(definition, refused->table, line);
+    added->value = refused_json(refused->table, line, &added->origin);
+    added->packed = refused_pack(refused->table, line, &added->packed_size);
+    return refused_check(refused, added, err);
 }
+
+bool database_refused_add_table(struct database_refused *refused, const bool *left_out,
+                                struct err *err)
+{
+    struct bytes *lines;
+    bool ok = true;
+
+    if (!refused_know_batch(refused, err) || refused->earlier_count == 0) {
+        return false;
+    }
+    lines = rows_lines(refused->table);
+    for (size_t row = 0; ok && row < refused->table->count; row++) {
+        ok = left_out[row] || database_refused_add(refused, row, lines[row], err);
+    }
+    free(lines);
+    return ok;
+}
+
+/* ---- their records ---- */
+
+/* Index of the range that the row's record was read from; −1 = no record is kept for it. */
+static int64_t refused_range(const struct database_refused *refused,
+                             const struct ledger_refused_row *row, const struct batch *batch)
+{
+    if (!refused_is_record(refused, row)) {
+        return -1;
+    }
+    return batch_find_range(batch, row->origin.topic, row->origin.partition);
+}
+
+/* The rows borrow their records' bytes. */
+static void refused_take_records(struct database_refused *refused, const struct batch *batch,
+                                 const struct records *records)
+{
+    for (size_t i = 0; i < refused->count; i++) {
+        struct ledger_refused_row *row = &refused->rows[i];
+        int64_t range = refused_range(refused, row, batch);
+        int64_t at = range < 0 ? -1 : records_find(records, (size_t)range, row->origin.offset);
+
+        if (at >= 0) {
+            row->record = sql_ledger_record(batch, records, &records->items[at]);
+        }
+    }
+}
+
+/* From the first refused one of each range on. */
+static bool refused_read_again(const struct database_refused *refused, struct records *records,
+                               struct err *err)
+{
+    const struct batch *batch = &refused->job->active.plan;
+    int64_t *from = mem_array(batch->range_count, sizeof(*from));
+    bool needs_any = false;
+    bool ok;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        from[i] = batch->ranges[i].until;
+    }
+    for (size_t i = 0; i < refused->count; i++) {
+        int64_t range = refused_range(refused, &refused->rows[i], batch);
+
+        if (range >= 0 && refused->rows[i].origin.offset < from[range]) {
+            from[range] = refused->rows[i].origin.offset;
+            needs_any = true;
+        }
+    }
+    ok = !needs_any || sql_read_again(refused->job, from, records, err);
+    free(from);
+    return ok;
+}
+
+/* The batch's records, where they aren't in memory any more. Zero at first. */
+struct reloaded {
+    struct records records;
+    struct batch from; /* the ranges of a retry, whose plan has none */
+};
+
+static bool refused_find_records(struct database_refused *refused, struct reloaded *reloaded,
+                                 struct err *err)
+{
+    const struct active_batch *active = &refused->job->active;
+
+    if (refused->is_retry) {
+        if (!sql_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
+            return false;
+        }
+        refused_take_records(refused, &reloaded->from, &reloaded->records);
+        return true;
+    }
+    if (active->records.count > 0) {
+        refused_take_records(refused, &active->plan, &active->records);
+        return true;
+    }
+    if (!refused_read_again(refused, &reloaded->records, err)) {
+        return false;
+    }
+    refused_take_records(refused, &active->plan, &reloaded->records);
+    return true;
+}
+
+/* ---- the ledger gets them ---- */
 
 /* Each row learns its error partition. The ledger gets the places of those that the batch hasn't
  * reached so far. */
@@ -75,7 +315,8 @@ static bool refused_find_places(struct database_refused *refused, struct err *er
         struct ledger_refused_row *row = &refused->rows[i];
         size_t output;
 
-        if (!aside_reach(&job->delivery, row->error_topic, row->partition, &output, err)) {
+        if (!aside_reach(&job->delivery, row->origin.error_topic, row->origin.partition, &output,
+                         err)) {
             return false;
         }
         row->error_partition = job->topics.outputs.items[output].partition;
@@ -94,8 +335,8 @@ static bool refused_steps(void *arg, struct err *err)
     const struct database_refused *refused = storing->refused;
     const struct job *job = refused->job;
 
-    return ledger_database_refuse(job->runtime.ledger, &job->active.plan, refused->rows,
-                                  refused->count, storing->wall_ms, err);
+    return ledger_refused_put(job->runtime.ledger, &job->active.plan, refused->rows, refused->count,
+                              storing->wall_ms, err);
 }
 
 bool database_refused_store(struct database_refused *refused, struct err *err)
@@ -103,23 +344,30 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     struct job *job = refused->job;
     struct outbox *outbox = &job->active.outbox;
     struct storing storing = {.refused = refused, .wall_ms = clock_wall_ms(&job->runtime.clock)};
+    struct reloaded reloaded = {0};
     bool are_found;
+    bool ok;
 
     if (refused->count == 0) {
         return true;
     }
-    if (!refused_find_places(refused, err) ||
-        !runtime_transaction(&job->runtime, refused_steps, &storing, err)) {
+    ok = refused_find_records(refused, &reloaded, err) && refused_find_places(refused, err) &&
+         runtime_transaction(&job->runtime, refused_steps, &storing, err);
+    records_deinit(&reloaded.records);
+    batch_deinit(&reloaded.from);
+    if (!ok) {
         return false;
     }
     for (size_t i = 0; i < refused->count; i++) {
-        ledger_database_error_record(&refused->rows[i], storing.wall_ms, outbox);
+        ledger_refused_error_record(&refused->rows[i], storing.wall_ms, outbox);
     }
     are_found = outbox_find_outputs(outbox, &job->topics.outputs);
     assert(are_found);
     job->active.plan.sql.set_aside += (int64_t)refused->count;
     log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The "
-                "ledger's view set_aside_records has them",
-                job->active.plan.number, refused->count, refused->rows[0].reason);
+                "ledger's view set_aside_records has them. Once the table takes them: "
+                "oncesink-recover retry %s",
+                job->active.plan.number, refused->count, refused->rows[0].reason,
+                config_path(job->runtime.config));
     return true;
 }

@@ -22,6 +22,10 @@ MUST_CHECK bool sql_open(struct job *job, struct err *err);
 /* Phase PLANNED: reads the batch, runs the SQL over it and stores what it leaves. Phase STAGED. */
 MUST_CHECK bool sql_stage(struct job *job, struct err *err);
 
+/* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. */
+struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
+                                       const struct input_record *input);
+
 /* The process ends. */
 void sql_close(struct job *job);
 
@@ -32,6 +36,11 @@ MUST_CHECK bool stage_retry_open(struct job *job, struct err *err);
 
 /* Plans a batch of them: phase PLANNED. If there are none any more, job->retries is false. */
 MUST_CHECK bool sql_plan_retry(struct job *job, struct err *err);
+
+/* The staged batch retries records. Fills zero `records` with their own bytes, and zero `from` with
+ * the ranges that they came from. The caller frees both, also after an error. */
+MUST_CHECK bool sql_reload_retried(struct job *job, struct batch *from, struct records *records,
+                                   struct err *err);
 
 /* ── stage_next.c: the next batch, while one is delivered ────────────────────────────────────── */
 
@@ -59,6 +68,11 @@ void sql_drop_next(struct job *job);
 
 /* At start: the staged batch's outbox, from the ledger. The outputs must be arranged. */
 MUST_CHECK bool sql_load_outbox(struct job *job, struct err *err);
+
+/* Phase READ_BACK: reads the staged batch's records at or above from[range] into empty `records`,
+ * with their own bytes. Those that the input has lost, or has replaced by others, are left out. */
+MUST_CHECK bool sql_read_again(struct job *job, const int64_t *from, struct records *records,
+                               struct err *err);
 
 /* Phase READ_BACK: reads again those input records whose bytes the outbox still needs.
  * ERR_DECISION: some are gone, and neither on.data.loss nor a person accepts that. */

@@ -158,32 +158,38 @@ static bool load(struct staging *staging, struct err *err)
 
 /* ---- the transaction ---- */
 
+struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
+                                       const struct input_record *input)
+{
+    const struct range *range = &batch->ranges[input->range];
+    const struct own_bytes own = records_own(records, input);
+
+    return (struct ledger_record){
+        .topic = batch->definition.inputs[range->input].topic,
+        .partition = range->partition,
+        .offset = input->offset,
+        .timestamp_ms = input->timestamp_ms,
+        .key = own.key.at,
+        .key_size = own.key.size,
+        .value = own.value.at,
+        .value_size = own.value.size,
+        .headers = input->headers.at,
+        .headers_size = input->headers.size,
+    };
+}
+
 static bool store_set_aside(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
     const struct user_sql_run *run = &staging->run;
-    const struct batch *batch = run->batch;
     size_t first = run->outbox->count - run->aside_count; /* the error records come last */
     int64_t wall_ms = clock_wall_ms(&job->runtime.clock);
     bool ok = true;
 
     for (size_t i = 0; ok && i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
-        const struct range *range = &batch->ranges[input->range];
-        const struct own_bytes own = records_own(run->records, input);
+        const struct ledger_record record = sql_ledger_record(run->batch, run->records, input);
         const struct outbox_record *error = &run->outbox->items[first + i];
-        struct ledger_record record = {
-            .topic = batch->definition.inputs[range->input].topic,
-            .partition = range->partition,
-            .offset = input->offset,
-            .timestamp_ms = input->timestamp_ms,
-            .key = own.key.at,
-            .key_size = own.key.size,
-            .value = own.value.at,
-            .value_size = own.value.size,
-            .headers = input->headers.at,
-            .headers_size = input->headers.size,
-        };
 
         ok = ledger_set_aside(job->runtime.ledger, job->active.plan.number, &record,
                               run->asides[i].reason, run->outbox->topics[error->topic],

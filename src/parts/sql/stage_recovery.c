@@ -115,13 +115,46 @@ static int32_t *list_epochs(const struct job *job)
     return epochs;
 }
 
+bool sql_read_again(struct job *job, const int64_t *from, struct records *records, struct err *err)
+{
+    const struct batch *batch = &job->active.plan;
+    int64_t *begins = mem_array(batch->range_count, sizeof(*begins));
+    int64_t *until = mem_array(batch->range_count, sizeof(*until));
+    int32_t *epochs = mem_array(batch->range_count, sizeof(*epochs));
+    size_t kept = 0;
+    bool ok;
+
+    sql_drop_next(job); /* the source goes back */
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+
+        begins[i] = is_of_other_topic(job, range) ? range->until : from[i];
+        epochs[i] = -1;
+    }
+    ok = batch_load(&job->reader, begins, 0, NULL, NULL, records, until, epochs, err);
+    free(begins);
+    free(until);
+    free(epochs);
+
+    /* A record with a later epoch is another one: the log was cut, and written again. */
+    epochs = list_epochs(job);
+    for (size_t i = 0; i < records->count; i++) {
+        const struct input_record *record = &records->items[i];
+
+        if (epochs[record->range] < 0 || record->leader_epoch <= epochs[record->range]) {
+            records->items[kept++] = *record;
+        }
+    }
+    records->count = kept;
+    free(epochs);
+    return ok;
+}
+
 bool sql_refill(struct job *job, struct err *err)
 {
     struct active_batch *active = &job->active;
     size_t count = active->plan.range_count;
     int64_t *from;
-    int64_t *until;
-    int32_t *read_epochs;
     int32_t *epochs;
     int64_t lost = -1;
     bool ok = true;
@@ -129,30 +162,18 @@ bool sql_refill(struct job *job, struct err *err)
     if (active->records.count > 0 || active->complete) {
         return true;
     }
-    sql_drop_next(job); /* the source goes back */
     for (size_t i = 0; i < active->outbox.count; i++) {
         struct outbox_record *record = &active->outbox.items[i];
 
         record->is_delivered = delivered_has(&active->delivered, 0, record->output, (int64_t)i, 0);
     }
     from = mem_array(count, sizeof(*from));
-    until = mem_array(count, sizeof(*until));
-    read_epochs = mem_array(count, sizeof(*read_epochs));
     epochs = list_epochs(job);
     if (outbox_needs(&active->outbox, &active->plan, from)) {
-        for (size_t i = 0; i < count; i++) {
-            const struct range *range = &active->plan.ranges[i];
-
-            from[i] = is_of_other_topic(job, range) ? range->until : from[i];
-            read_epochs[i] = -1;
-        }
-        ok = batch_load(&job->reader, from, 0, NULL, NULL, &active->records, until, read_epochs,
-                        err);
+        ok = sql_read_again(job, from, &active->records, err);
         lost = ok ? outbox_fill(&active->outbox, &active->records, epochs) : -1;
     }
     free(from);
-    free(until);
-    free(read_epochs);
     free(epochs);
     return ok && (lost < 0 || judge_lost(job, (size_t)lost, err));
 }

@@ -8,21 +8,28 @@
  * For the SQL they have the topics, partitions and offsets that they came from, so a batch in
  * memory has ranges for them. It isn't stored: no input moves. The outbox has all of their bytes,
  * since the inputs may have deleted them. What fails again is set aside again, also with
- * on.bad.record=stop. */
+ * on.bad.record=stop.
+ *
+ * Rows that the database has refused come the same way, if the ledger has their records. The others
+ * come first, in batches of their own: these have the rows as they were, and no SQL runs. */
 #include "parts/sql/staging.h"
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "ledger/ledger_retry.h"
+#include "ledger/ledger_refused.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+/* Writing a table takes locks of PostgreSQL until the transaction ends, and it has few. */
+enum { RETRY_TABLES_MAX = 64 };
 
 struct retry {
     struct batch from; /* what the SQL sees */
     int64_t *rows;     /* in the ledger */
     size_t count;
     size_t strange; /* records of topics that the job doesn't read */
+    bool has_rows;  /* and no records */
 };
 
 void retry_free(struct retry *retry)
@@ -42,8 +49,18 @@ const struct batch *retry_batch(const struct retry *retry)
 struct loading {
     struct retry *retry;
     struct records *records;
+    struct rows rows;
     size_t bytes_max;
+    bool is_full;
 };
+
+static void retry_note(struct retry *retry, int64_t row)
+{
+    retry->rows = mem_grow(retry->rows, retry->count + 1, sizeof(*retry->rows));
+    retry->rows[retry->count++] = row;
+}
+
+/* ---- records ---- */
 
 /* The last range, or a new one behind it: the records are sorted. */
 static struct range *range_for(struct batch *batch, uint32_t input, int32_t partition)
@@ -59,7 +76,7 @@ static struct range *range_for(struct batch *batch, uint32_t input, int32_t part
     return last;
 }
 
-static bool take(void *arg, int64_t row, const struct ledger_record *record)
+static bool loading_take_record(void *arg, int64_t row, const struct ledger_record *record)
 {
     struct loading *loading = arg;
     struct retry *retry = loading->retry;
@@ -87,10 +104,69 @@ static bool take(void *arg, int64_t row, const struct ledger_record *record)
                     .range = (uint32_t)(batch->range_count - 1),
                     .leader_epoch = -1,
                 });
-    retry->rows = mem_grow(retry->rows, retry->count + 1, sizeof(*retry->rows));
-    retry->rows[retry->count++] = row;
-    return records_size(loading->records) < loading->bytes_max;
+    retry_note(retry, row);
+    loading->is_full = records_size(loading->records) >= loading->bytes_max;
+    return !loading->is_full;
 }
+
+bool sql_reload_retried(struct job *job, struct batch *from, struct records *records,
+                        struct err *err)
+{
+    struct retry retry = {0};
+    struct loading loading = {.retry = &retry, .records = records, .bytes_max = SIZE_MAX};
+    bool ok;
+
+    definition_copy(&job->active.plan.definition, &retry.from.definition);
+    ok = ledger_retry_load(job->runtime.ledger, job->active.plan.number, loading_take_record,
+                           &loading, err);
+    records_sort(records, retry.from.range_count);
+    *from = retry.from;
+    free(retry.rows);
+    return ok;
+}
+
+/* ---- rows ---- */
+
+/* With the same lines, the two tables would be equal. */
+static bool table_takes_lines(const struct rows_table *table, struct rows *one)
+{
+    struct rows_table filled = *table;
+    size_t sizes[2];
+    void *packed[2];
+    bool is_same;
+
+    filled.lines = one->tables[0].lines;
+    filled.count = one->tables[0].count;
+    packed[0] = rows_pack(&(struct rows){.tables = &filled, .table_count = 1}, &sizes[0]);
+    packed[1] = rows_pack(one, &sizes[1]);
+    is_same = sizes[0] == sizes[1] && memcmp(packed[0], packed[1], sizes[0]) == 0;
+    free(packed[0]);
+    free(packed[1]);
+    return is_same;
+}
+
+/* The rows keep their order: a parent stays before its children. */
+static bool loading_take_row(void *arg, int64_t id, struct rows *one)
+{
+    struct loading *loading = arg;
+    struct rows *rows = &loading->rows;
+    struct rows_table *last = rows->table_count == 0 ? NULL : &rows->tables[rows->table_count - 1];
+
+    if (last != NULL && table_takes_lines(last, one)) {
+        json_put(&last->lines, one->tables[0].lines.at, one->tables[0].lines.size);
+        last->count++;
+    } else {
+        rows->tables = mem_grow(rows->tables, rows->table_count + 1, sizeof(*rows->tables));
+        rows->tables[rows->table_count++] = one->tables[0];
+        one->table_count = 0;
+    }
+    retry_note(loading->retry, id);
+    loading->is_full =
+        rows->table_count == RETRY_TABLES_MAX || rows_size(rows) >= loading->bytes_max;
+    return !loading->is_full;
+}
+
+/* ---- a batch of them ---- */
 
 /* A plan without ranges, of today's definition. */
 static void plan(struct job *job, struct retry *retry, bool is_full)
@@ -109,17 +185,9 @@ static void plan(struct job *job, struct retry *retry, bool is_full)
     plan_adopt(planner, &batch);
 }
 
-static bool note_any(void *arg, int64_t row, const struct ledger_record *record)
-{
-    (void)row;
-    (void)record;
-    *(bool *)arg = true;
-    return false;
-}
-
 bool stage_retry_open(struct job *job, struct err *err)
 {
-    return ledger_retry_load(job->runtime.ledger, note_any, &job->retries, err);
+    return ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err);
 }
 
 static bool translate(struct job *job, struct records *records, struct err *err)
@@ -133,6 +201,19 @@ static bool translate(struct job *job, struct records *records, struct err *err)
     return ok;
 }
 
+static bool loading_run(struct loading *loading, struct job *job, struct err *err)
+{
+    struct ledger *ledger = job->runtime.ledger;
+
+    if (job->database != NULL && !ledger_refused_load(ledger, loading_take_row, loading, err)) {
+        return false;
+    }
+    loading->retry->has_rows = loading->retry->count > 0;
+    return loading->retry->has_rows ||
+           (ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
+            translate(job, loading->records, err));
+}
+
 bool sql_plan_retry(struct job *job, struct err *err)
 {
     struct retry *retry = mem_zero(sizeof(*retry));
@@ -143,8 +224,8 @@ bool sql_plan_retry(struct job *job, struct err *err)
 
     definition_copy(&job->topics.definition, &retry->from.definition);
     retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
-    if (!ledger_retry_load(job->runtime.ledger, take, &loading, err) ||
-        !translate(job, &records, err)) {
+    if (!loading_run(&loading, job, err)) {
+        rows_deinit(&loading.rows);
         records_deinit(&records);
         retry_free(retry);
         return false;
@@ -159,9 +240,10 @@ bool sql_plan_retry(struct job *job, struct err *err)
         retry_free(retry);
         return true;
     }
-    plan(job, retry, records_size(&records) >= loading.bytes_max);
+    plan(job, retry, loading.is_full);
     records_sort(&records, retry->from.range_count);
     job->active.records = records;
+    job->active.outbox.rows = loading.rows;
     job->staging = staging_new(job);
     job->staging->is_idle = false;
     job->staging->is_loaded = true;
@@ -175,8 +257,14 @@ bool retry_store(const struct staging *staging, struct err *err)
     const struct retry *retry = staging->retry;
     int64_t batch = job->active.plan.number;
 
-    return ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err) &&
-           runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+    if (!ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err)) {
+        return false;
+    }
+    if (retry->has_rows) {
+        return runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+                             "%zu rows that were refused go to the database again", retry->count);
+    }
+    return runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
                          "%zu records that were set aside went through the SQL again, and %zu were "
                          "set aside again",
                          retry->count, staging->run.aside_count);

@@ -1,0 +1,172 @@
+"""Rows that PostgreSQL refuses can be skipped and retried: each is written once, whatever dies meanwhile."""
+
+import json
+
+import pytest
+
+from job import MODES
+from recover import do, follow, recover, refused
+
+SET_ASIDE = {"on.bad.record": "set-aside"}
+SMALL = "a int CONSTRAINT small CHECK (a < 10)"     # without a key, a row that is written twice is there twice
+MEND = "ALTER TABLE t DROP CONSTRAINT small"
+SQL = """CREATE TABLE IF NOT EXISTS seen (a INTEGER) STRICT;
+         INSERT INTO seen SELECT value ->> 'a' FROM batch;
+         INSERT INTO db.t (a) SELECT value ->> 'a' FROM batch;"""
+BOTH = pytest.mark.parametrize("sql", [None, SQL], ids=["table", "sql"])
+
+
+class Story:
+    """A job that fills the table t. Its input has a record {"a": …} for each of the values."""
+
+    def __init__(self, new_case, database, table, values, sql, settings):
+        database.run(f"CREATE TABLE t {table}")
+        self.database = database
+        self.case = new_case({"in": 1}, sql=sql, **{
+            "output.database": database.address, "output.create.topics": "true", "recovery.settle.ms": 200,
+            **({} if sql else {"output.table": "t"}), **settings})
+        self.service, self.run = self.case.service, self.case.until_end
+        self.case.feed(*((str(value), {"a": value, "b": "new"}) for value in values))
+
+    def die(self, moment):
+        assert self.service.run("--until-end", failpoint=f"{moment}:kill") == -9, self.service.log_tail()
+
+    def do(self, command, *arguments):
+        return do(command, self.service.ledger, self.service.file, *arguments).text
+
+    def lose_input(self, before):
+        self.case.topics("delete_records", before={f"{self.case.name}-in": {0: before}})
+
+    def table(self):
+        return [a for a, in self.database.rows("SELECT a FROM t ORDER BY a")]
+
+    def aside(self):
+        return sorted(json.loads(value)["is"]["a"] for value, in self.case.rows("SELECT value FROM set_aside_records"))
+
+
+@pytest.fixture
+def new_story(new_case, database):
+    return lambda values, sql=None, table=f"({SMALL})", **settings: Story(new_case, database, table, values, sql, settings)
+
+
+@BOTH
+def test_the_command_in_the_message_skips_one_row_and_a_retry_brings_it_back(new_story, database, sql):
+    story = new_story([1, 10, 2, 11], sql)
+    story.run(77)
+    assert ("--row 1:1 " if sql else "-in[0]:1' ") in story.service.log()
+    assert "no row 4 of batch 1" in refused("skip", story.service.file, "--row", "1:4", "--reason", "x", code=64)
+    if sql:
+        assert "--row" in refused("skip", story.service.file, "--record", f"{story.case.name}-in[0]:1", "--reason", "x", code=64)
+    follow(story.service, "skip")
+    story.run(77)
+    follow(story.service, "skip")
+    story.run()
+    assert (story.table(), story.aside()) == ([1, 2], ["10", "11"])
+
+    database.run(f"{MEND}; ALTER TABLE t ADD CHECK (a < 11)")
+    assert "retries 2 refused rows" in story.do("retry")
+    story.run()     # what is refused again doesn't stop the job
+    assert (story.table(), story.aside()) == ([1, 2, 10], ["11"])
+    first, second, again = story.case.read("error")
+    assert again == second and again[0] is None and json.loads(first[1])["is"] == {"a": "10"}
+    if sql:
+        assert story.case.rows("SELECT count(*) FROM seen") == [(4,)]
+    status = recover("status", story.service.ledger, "--json").json()["database"]
+    assert (status["rows"], status["refused"]) == (3, 3)
+    assert recover("verify", story.service.ledger).code == 0
+    assert recover("audit", story.service.file).code == 0
+
+
+@pytest.mark.parametrize("sql,mode", [(None, "idempotent"), (SQL, "transactional")], ids=["table", "sql"])
+def test_a_retried_row_is_written_once_through_kills(new_story, database, sql, mode):
+    story = new_story([1, 10, 11], sql, **SET_ASIDE, **MODES[mode])
+    story.run()
+    story.lose_input(3)
+    database.run(f"{MEND}; ALTER TABLE t ADD CONSTRAINT small CHECK (a < 11)")
+    story.do("retry")
+    for moment in ["stage-before-commit", "stage-after-commit", "database-after-rows", "database-before-commit",
+                   "database-after-commit", "settle-before-commit"]:
+        story.die(moment)
+    story.run()
+    assert (story.table(), story.aside(), len(story.case.read("error"))) == ([1, 10], ["11"], 3)
+    database.run(f"{MEND}; ALTER TABLE t ADD b text")
+    story.do("retry")
+    story.run()
+    assert database.rows("SELECT * FROM t ORDER BY a") == [(1, None), (10, None), (11, None if sql else "new")]
+    assert story.aside() == []
+
+
+def test_after_a_restart_the_record_is_read_again_or_else_the_row_is_kept(new_story, database):
+    story = new_story([10, 1, 11], **SET_ASIDE)
+    story.die("stage-after-commit")
+    story.lose_input(1)
+    story.run()
+    assert story.case.rows("SELECT offset FROM set_aside_records") == [(0,), (2,)]
+    database.run(f"{MEND}; ALTER TABLE t ADD b text")
+    story.do("retry")
+    story.run()
+    assert database.rows("SELECT * FROM t ORDER BY a") == [(1, None), (10, None), (11, "new")]
+
+
+@BOTH
+def test_all_rows_come_back_when_their_partition_is_there(new_story, database, sql):
+    story = new_story(range(200), sql, table="(a int PRIMARY KEY) PARTITION BY RANGE (a)", **SET_ASIDE)
+    story.run()
+    assert (story.table(), len(story.aside())) == ([], 200)
+    database.run("CREATE TABLE t_all PARTITION OF t DEFAULT")
+    story.do("retry")
+    story.run()
+    assert (story.table(), story.aside()) == (list(range(200)), [])
+
+
+def test_a_record_is_retried_by_the_type_that_its_column_has_then(new_story, database):
+    story = new_story(["text", [1, 2]], table="(a int)", **SET_ASIDE)
+    story.run()
+    database.run("ALTER TABLE t ALTER a TYPE jsonb USING NULL")
+    story.do("retry", "--record", f"{story.case.name}-in[0]:0")
+    story.run()
+    assert (story.table(), story.aside()) == (["text"], ["[1,2]"])
+
+
+def test_the_error_topic_names_rows_of_the_sql(new_story, database):
+    story = new_story([10, 10, 11], SQL, **SET_ASIDE)
+    story.run()
+    database.run(MEND)
+    errors = f"{story.case.name}-error"
+    assert "retries 1 refused row," in story.do("retry", "--record", f"{errors}[0]:1")
+    story.run()
+    assert (story.table(), story.aside()) == ([10], ["10", "11"])
+    said = story.do("retry", "--record", errors)
+    assert "retries 2 refused rows" in said and "1: left out, as they went through" in said, said
+    story.run()
+    assert (story.table(), story.aside()) == ([10, 10, 11], [])
+
+
+def test_a_row_whose_column_is_gone_is_refused_again_and_the_job_goes_on(new_story, database):
+    story = new_story([10], SQL, table=f"({SMALL}, b text)", **SET_ASIDE)
+    story.run()
+    database.run("ALTER TABLE t DROP a")
+    (story.service.folder / "pipeline.sql").write_text("INSERT INTO db.t (b) SELECT value ->> 'b' FROM batch;")
+    story.case.feed((None, {"b": "next"}))
+    story.do("retry")
+    story.run()
+    assert (database.rows("SELECT * FROM t"), story.aside()) == ([("next",)], ["10"])
+    assert "column" in story.case.rows("SELECT reason FROM set_aside_records")[0][0]
+
+
+def test_a_restored_database_gets_each_retried_row_once(new_story, database):
+    """10 was refused before the backup. 11 comes again from the input, so it must not be retried, too."""
+    story = new_story([10], **SET_ASIDE)
+    story.run()
+    database.back_up()
+    story.case.feed((None, {"a": 11}))
+    story.run()
+    database.run(MEND)
+    story.do("retry")
+    story.run()
+    database.restore()
+    database.run(MEND)
+    story.do("rewind", "--to-batch", 2)
+    assert "No record is left" in recover("retry", story.service.file, "--record", f"{story.case.name}-error").text
+    story.run()
+    assert (story.table(), story.aside()) == ([10, 11], [])
