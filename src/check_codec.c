@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "config/config_client.h"
-#include "kafka/client.h"
 
 #include <lz4.h>
 #include <stdlib.h>
@@ -13,8 +12,6 @@
 enum {
     SAMPLE_RECORDS = 1000,
     SAMPLE_BYTES = 1 << 20,
-    SAMPLE_MS = 5000,
-    POLL_MS = 100,
     WORTH_PERCENT = 20, /* a smaller saving gets no warning */
 };
 
@@ -35,42 +32,14 @@ static void sample_add(struct sample *sample, const void *bytes, size_t size)
     }
 }
 
-/* Whatever goes wrong leaves the sample smaller: other parts tell of missing permissions. */
-static void sample_read(const struct check *check, struct sample *sample)
+static bool sample_take(void *arg, rd_kafka_message_t *message)
 {
-    const struct client_options options = {.purpose = CLIENT_INPUT, .partitions = 1};
-    int64_t until_ms = wait_now_ms() + SAMPLE_MS;
-    rd_kafka_topic_partition_list_t *list;
-    rd_kafka_t *consumer;
-    struct err err;
-    bool more;
+    struct sample *sample = arg;
 
-    if (!client_new(check->config, &options, &consumer, &err)) {
-        return;
-    }
-    list = rd_kafka_topic_partition_list_new(1);
-    rd_kafka_topic_partition_list_add(list, check->fullest.topic, check->fullest.partition)
-        ->offset =
-        check->fullest.offset -
-        (check->fullest_offsets < SAMPLE_RECORDS ? check->fullest_offsets : SAMPLE_RECORDS);
-    more = rd_kafka_assign(consumer, list) == RD_KAFKA_RESP_ERR_NO_ERROR;
-    while (more && sample->records < SAMPLE_RECORDS && sample->size < SAMPLE_BYTES &&
-           wait_now_ms() < until_ms) {
-        rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, POLL_MS);
-
-        if (message == NULL) {
-            continue;
-        }
-        more = message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
-        if (more) {
-            sample_add(sample, message->key, message->key_len);
-            sample_add(sample, message->payload, message->len);
-            sample->records++;
-        }
-        rd_kafka_message_destroy(message);
-    }
-    rd_kafka_topic_partition_list_destroy(list);
-    client_free(consumer, "ending the consumer that has read a sample");
+    sample_add(sample, message->key, message->key_len);
+    sample_add(sample, message->payload, message->len);
+    rd_kafka_message_destroy(message);
+    return ++sample->records < SAMPLE_RECORDS && sample->size < SAMPLE_BYTES;
 }
 
 static int sample_saving_percent(const struct sample *sample)
@@ -100,7 +69,10 @@ void check_codec(struct check *check)
     struct sample sample = {.bytes = mem_array(SAMPLE_BYTES, 1)};
 
     if (check->fullest_offsets > 0) {
-        sample_read(check, &sample);
+        check_read_newest(check, &check->fullest,
+                          check->fullest_offsets < SAMPLE_RECORDS ? check->fullest_offsets
+                                                                  : SAMPLE_RECORDS,
+                          sample_take, &sample);
     }
     if (sample.size == 0) {
         check_say(check, "codec", codec, "there are no records to try compression on");

@@ -9,6 +9,8 @@
 #include "parts/database/database_place.h"
 #include "parts/sql/pipeline.h"
 #include "postgres/postgres_write.h"
+#include "table/layout.h"
+#include "table/script.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,45 +51,90 @@ static bool checking_compare(struct checking *it, struct err *err)
     return ok;
 }
 
-static void checking_tell_table(const struct checking *it, const struct postgres_table *table,
-                                const struct rows_table *rows)
+/* Names the columns that the rows have, and tries their statements. */
+static bool checking_try_rows(struct checking *it, const struct rows_table *rows, struct err *err)
 {
     struct json_writer text = {0};
+    struct table_def *def;
 
-    for (size_t c = 0; c < rows->column_count; c++) {
-        const struct postgres_column *column = postgres_table_column(table, rows->columns[c]);
-
-        if (column != NULL) {
-            char *words = mem_print("%s%s %s%s", text.size == 0 ? "" : ", ", column->name,
-                                    column->type, column->is_key ? " (key)" : "");
-
-            json_put(&text, words, strlen(words));
-            free(words);
-        }
+    if (!postgres_tables_need(&it->tables, it->postgres, rows->name, &def, err)) {
+        return false;
     }
-    json_put(&text, "", 1);
-    check_say(it->check, "table", table->name, "%s", text.at);
+    for (size_t c = 0; c < rows->column_count; c++) {
+        const struct column *column =
+            table_def_column(def, rows->columns[c], strlen(rows->columns[c]), c);
+        bool is_key;
+
+        if (column == NULL) {
+            continue;
+        }
+        is_key = rows->roles != NULL
+                     ? rows->roles[c] == ROWS_KEY
+                     : table_key_has(table_def_primary(def), (size_t)(column - def->columns));
+        script_list(&text, ", ", "%s %s%s", column->name, column->type, is_key ? " (key)" : "");
+    }
+    check_say(it->check, "table", def->name, "%s", script_text(&text));
     json_writer_deinit(&text);
+    return rows->column_count == (rows_follow_topic(rows) ? 1 : 0) ||
+           postgres_write(it->postgres, def, &(struct postgres_rows){.rows = rows}, err);
+}
+
+/* It is created as the job would create it. */
+static bool checking_try_missing(struct checking *it, struct target *target, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(it->sql);
+    char *statement;
+    bool ok;
+
+    check_sample_table(it->check, it->scratch, target);
+    if (!targets->config->table.create_tables) {
+        check_say(it->check, "table", target->name, "is missing");
+        (void)database_columns_refuse(targets, target, err);
+        check_fault(it->check, "%s", err->text);
+        return true;
+    }
+    if (!lack_has_columns(&target->lack)) {
+        check_say(it->check, "table", target->name, "is created when its first record comes");
+        return true;
+    }
+    statement = target_statement(targets, target);
+    check_say(it->check, "table", target->name, "will be created: %s", statement);
+    ok = database_columns_run(it->postgres, target, statement, err);
+    free(statement);
+    return ok;
 }
 
 static bool checking_write(struct checking *it, struct err *err)
 {
     const struct rows *shape = user_sql_shape(it->sql);
+    const struct targets *targets = user_sql_targets(it->sql);
     bool ok = postgres_run(it->postgres, mem_text("BEGIN"), err) &&
               (it->found.has_table || postgres_job_make_table(it->postgres, err)) &&
               postgres_job_try(it->postgres, err);
 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
-        const struct postgres_table *table;
+        ok = checking_try_rows(it, &shape->tables[i], err);
+    }
+    for (size_t i = 0; ok && targets != NULL && i < targets->count; i++) {
+        struct rows rows = {0};
 
-        ok = postgres_tables_find(&it->tables, it->postgres, shape->tables[i].name, &table, err);
-        if (ok) {
-            checking_tell_table(it, table, &shape->tables[i]);
-            ok = postgres_write(it->postgres, table,
-                                &(struct postgres_rows){.rows = &shape->tables[i]}, err);
+        if (targets->items[i]->def == NULL) {
+            ok = checking_try_missing(it, targets->items[i], err);
+            continue;
         }
+        layout_add_shape(&rows, targets->items[i], &targets->config->table);
+        ok = checking_try_rows(it, &rows.tables[0], err);
+        rows_deinit(&rows);
     }
     return ok;
+}
+
+static bool checking_meet(struct checking *it, struct err *err)
+{
+    const struct database_columns columns = {
+        .postgres = it->postgres, .tables = &it->tables, .sql = it->sql};
+
+    return database_columns_meet(&columns, NULL, err);
 }
 
 void check_database(struct check *check)
@@ -102,9 +149,7 @@ void check_database(struct check *check)
         !postgres_connect(it.postgres, &err) || !checking_compare(&it, &err)) {
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
-    } else if (!database_columns_meet(config, it.scratch, it.postgres, &it.tables, 0, &it.sql,
-                                      &err) ||
-               !checking_write(&it, &err)) {
+    } else if (!checking_meet(&it, &err) || !checking_write(&it, &err)) {
         check_fault(check, "%s", err.text);
     }
     user_sql_close(it.sql);

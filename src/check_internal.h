@@ -10,6 +10,8 @@
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 
+struct target;
+
 struct check {
     const struct config *config;
     FILE *out;
@@ -34,6 +36,14 @@ void check_warn(struct check *check, const char *format, ...) __attribute__((for
 /* Below it: the job won't run, or it will stop. */
 void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Gives `take` the records at the last `count` offsets before that end, until it returns false;
+ * it destroys each. Whatever goes wrong leaves them fewer: other parts tell of missing permissions. */
+void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
+                       bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
+
+/* Notes in the target's `lack` what the newest records of its first topic ask for. */
+void check_sample_table(const struct check *check, struct ledger *ledger, struct target *target);
 
 /* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
 void check_codec(struct check *check);

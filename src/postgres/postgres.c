@@ -15,6 +15,7 @@ enum {
     TELL_AFTER_MS = 5000,
     NAME_SIZE = 256,
     DETAIL_SHOWN = 300, /* bytes of it in a message */
+    FLUSH_BYTES = 64 << 10,
 };
 
 /* ---- the library ---- */
@@ -25,7 +26,9 @@ enum {
     X(PQstatus) X(PQsocket) X(PQerrorMessage) X(PQconnectionNeedsPassword) X(PQsetErrorVerbosity)  \
     X(PQsetNoticeProcessor) X(PQsetnonblocking) X(PQdb) X(PQhost) X(PQport) X(PQsendQuery)         \
     X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus)                      \
-    X(PQresultErrorField) X(PQntuples) X(PQgetvalue) X(PQclear) X(PQputCopyData) X(PQputCopyEnd)
+    X(PQresultErrorField) X(PQntuples) X(PQgetvalue) X(PQclear) X(PQputCopyData) X(PQputCopyEnd) \
+    X(PQsendQueryParams) X(PQsendQueryPrepared) X(PQenterPipelineMode) X(PQexitPipelineMode)       \
+    X(PQpipelineSync)
 /* clang-format on */
 
 /* What we call of libpq. */
@@ -43,10 +46,11 @@ static bool postgres_load(struct err *err)
 
 #define FIND(name) &&library_find(file, #name, &pq.name)
     pq.is_loaded = pq.is_loaded || (file != NULL FUNCTIONS(FIND));
-    return pq.is_loaded || err_set(err, ERR_SETTINGS, 0,
-                                   "output.database needs libpq: install the Debian package libpq5 "
-                                   "(%s)",
-                                   dlerror());
+    return pq.is_loaded ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "output.database needs libpq 14 or later: install the Debian package libpq5 "
+                   "(%s)",
+                   dlerror());
 }
 
 struct postgres {
@@ -54,11 +58,13 @@ struct postgres {
     struct patience patience;
     int (*meanwhile)(void *arg);
     void *arg;
-    bool hurries;
 
     PGconn *connection; /* NULL = none */
     PGresult *rows;
     size_t refused_line;
+    bool may_be_value; /* of the last error */
+    char *prepared;    /* the text of the last postgres_send; NULL = all are finished */
+    size_t unflushed;  /* bytes of them */
     char name[NAME_SIZE];
 };
 
@@ -85,11 +91,6 @@ void postgres_wait_with(struct postgres *postgres, struct patience patience,
     postgres->patience = patience;
     postgres->meanwhile = meanwhile;
     postgres->arg = arg;
-}
-
-void postgres_hurry(struct postgres *postgres, bool hurries)
-{
-    postgres->hurries = hurries;
 }
 
 /* ---- errors ---- */
@@ -165,7 +166,11 @@ static bool postgres_refuse(struct postgres *postgres, const PGresult *result, s
     kind = postgres_kind_of(state);
     /* Some types, such as tsvector, have other codes for a value that they can't read. */
     kind = kind == ERR_DECISION && column[0] != '\0' ? ERR_CONTENT : kind;
-    detail = column[0] != '\0' ? column : detail == NULL ? "" : detail;
+    postgres->may_be_value =
+        column[0] == '\0' && (kind == ERR_DECISION || strncmp(state, "22", 2) == 0);
+    if (column[0] != '\0' || detail == NULL) {
+        detail = column;
+    }
     err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(words, DETAIL_SHOWN), words,
             detail[0] == '\0' ? "" : " (", err_fit(detail, DETAIL_SHOWN), detail,
             detail[0] == '\0' ? "" : ")");
@@ -176,6 +181,11 @@ static bool postgres_refuse(struct postgres *postgres, const PGresult *result, s
 size_t postgres_refused_line(const struct postgres *postgres)
 {
     return postgres->refused_line;
+}
+
+bool postgres_may_be_value(const struct postgres *postgres)
+{
+    return postgres->may_be_value;
 }
 
 /* ---- waiting ---- */
@@ -192,9 +202,7 @@ static bool postgres_await(struct postgres *postgres, short events, const struct
         if (!wait_check(wait, err)) {
             return err->kind == ERR_TEMPORARY && err_wrap(err, "PostgreSQL");
         }
-        wait_ms = postgres->meanwhile != NULL && !postgres->hurries
-                      ? postgres->meanwhile(postgres->arg)
-                      : WAIT_STEP_MS;
+        wait_ms = postgres->meanwhile != NULL ? postgres->meanwhile(postgres->arg) : WAIT_STEP_MS;
         if (wait_now_ms() - wait->begun_ms >= TELL_AFTER_MS) {
             wait_tell("PostgreSQL doesn't answer, or another transaction has a lock that the job "
                       "needs (pg_stat_activity tells)");
@@ -228,6 +236,22 @@ static bool postgres_flush(struct postgres *postgres, struct err *err)
     return left == 0 || postgres_lost(postgres, ERR_TEMPORARY, err);
 }
 
+/* *result_out: the caller's to clear; NULL = the statement has no more. */
+static bool postgres_next_result(struct postgres *postgres, const struct wait *wait,
+                                 PGresult **result_out, struct err *err)
+{
+    while (pq.PQisBusy(postgres->connection) != 0) {
+        if (!postgres_await(postgres, POLLIN, wait, err)) {
+            return false;
+        }
+        if (pq.PQconsumeInput(postgres->connection) == 0) {
+            return postgres_lost(postgres, ERR_TEMPORARY, err);
+        }
+    }
+    *result_out = pq.PQgetResult(postgres->connection);
+    return true;
+}
+
 /* Takes all results, or those up to the beginning of a COPY. The first error counts. */
 static bool postgres_take_results(struct postgres *postgres, struct err *err)
 {
@@ -239,17 +263,15 @@ static bool postgres_take_results(struct postgres *postgres, struct err *err)
     for (bool more = ok; more;) {
         PGresult *result;
         ExecStatusType status;
+        struct err trouble;
 
-        while (pq.PQisBusy(postgres->connection) != 0) {
-            if (!postgres_await(postgres, POLLIN, &wait, err)) {
-                return false;
+        if (!postgres_next_result(postgres, &wait, &result, &trouble)) {
+            /* The server may have said why it ends the connection. */
+            if (ok || err->kind == ERR_CONTENT || trouble.kind != ERR_TEMPORARY) {
+                *err = trouble;
             }
-            if (pq.PQconsumeInput(postgres->connection) == 0) {
-                return (ok || err->kind == ERR_CONTENT) &&
-                       postgres_lost(postgres, ERR_TEMPORARY, err);
-            }
+            return false;
         }
-        result = pq.PQgetResult(postgres->connection);
         status = pq.PQresultStatus(result);
         more = result != NULL && status != PGRES_COPY_IN;
         if (status == PGRES_TUPLES_OK) {
@@ -375,6 +397,8 @@ void postgres_disconnect(struct postgres *postgres)
         postgres->rows = NULL;
         postgres->connection = NULL;
     }
+    free(postgres->prepared);
+    postgres->prepared = NULL;
 }
 
 bool postgres_is_connected(const struct postgres *postgres)
@@ -389,15 +413,107 @@ const char *postgres_name(const struct postgres *postgres)
 
 /* ---- statements ---- */
 
+static void postgres_forget_rows(struct postgres *postgres)
+{
+    pq.PQclear(postgres->rows);
+    postgres->rows = NULL;
+}
+
 bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
 {
     bool is_sent = pq.PQsendQuery(postgres->connection, sql) != 0;
 
     free(sql);
-    pq.PQclear(postgres->rows);
-    postgres->rows = NULL;
+    postgres_forget_rows(postgres);
     return is_sent ? postgres_take_results(postgres, err)
                    : postgres_lost(postgres, ERR_TEMPORARY, err);
+}
+
+bool postgres_send(struct postgres *postgres, const char *sql, const struct json_writer *parameters,
+                   size_t count, struct err *err)
+{
+    PGconn *connection = postgres->connection;
+    const char **values = mem_array(count, sizeof(*values));
+    int *sizes = mem_array(2 * count, sizeof(*sizes));
+    int *formats = sizes + count;
+    bool is_sent = postgres->prepared != NULL || pq.PQenterPipelineMode(connection) != 0;
+
+    postgres->refused_line = 0;
+    for (size_t i = 0; i < count; i++) {
+        values[i] = parameters[i].at;
+        sizes[i] = (int)parameters[i].size;
+        formats[i] = 1; /* binary */
+        postgres->unflushed += parameters[i].size;
+    }
+    /* The statement has no name, so a pooler needn't know of it. It lasts until the next one. */
+    if (postgres->prepared != NULL && strcmp(postgres->prepared, sql) == 0) {
+        is_sent =
+            pq.PQsendQueryPrepared(connection, "", (int)count, values, sizes, formats, 0) != 0;
+    } else if (is_sent) {
+        is_sent =
+            pq.PQsendQueryParams(connection, sql, (int)count, NULL, values, sizes, formats, 0) != 0;
+        free(postgres->prepared);
+        postgres->prepared = mem_text(sql);
+    }
+    free(values);
+    free(sizes);
+    if (!is_sent) {
+        return postgres_lost(postgres, ERR_TEMPORARY, err);
+    }
+    if (postgres->unflushed < FLUSH_BYTES) {
+        return true;
+    }
+    postgres->unflushed = 0;
+    return postgres_flush(postgres, err);
+}
+
+/* A null result stands behind each statement's. After an error the other statements are skipped. */
+bool postgres_finish(struct postgres *postgres, struct err *err)
+{
+    ExecStatusType status = PGRES_COMMAND_OK;
+    struct wait wait;
+    size_t number = 1;
+    bool ok = true;
+
+    postgres_forget_rows(postgres);
+    free(postgres->prepared);
+    postgres->prepared = NULL;
+    if (pq.PQpipelineSync(postgres->connection) == 0) {
+        return postgres_lost(postgres, ERR_TEMPORARY, err);
+    }
+    if (!postgres_flush(postgres, err)) {
+        return false;
+    }
+    wait_init(&wait, &postgres->patience);
+    while (status != PGRES_PIPELINE_SYNC) {
+        PGresult *result;
+
+        if (!postgres_next_result(postgres, &wait, &result, err)) {
+            return false;
+        }
+        if (result == NULL && pq.PQstatus(postgres->connection) == CONNECTION_BAD) {
+            return (ok || err->kind != ERR_TEMPORARY) &&
+                   postgres_lost(postgres, ERR_TEMPORARY, err);
+        }
+        if (result == NULL) {
+            number++;
+            continue;
+        }
+        status = pq.PQresultStatus(result);
+        if (ok && status == PGRES_FATAL_ERROR) {
+            ok = postgres_refuse(postgres, result, err);
+            postgres->refused_line = number;
+        }
+        if (ok && postgres->rows == NULL && pq.PQntuples(result) > 0) {
+            postgres->rows = result;
+            postgres->refused_line = number;
+        } else {
+            pq.PQclear(result);
+        }
+    }
+    return pq.PQexitPipelineMode(postgres->connection) != 0
+               ? ok
+               : postgres_lost(postgres, ERR_TEMPORARY, err);
 }
 
 int postgres_row_count(const struct postgres *postgres)
@@ -431,29 +547,18 @@ bool postgres_copy_end(struct postgres *postgres, struct err *err)
                : postgres_lost(postgres, ERR_TEMPORARY, err);
 }
 
-/* Between the quotes, each letter of `doubled` twice. */
-static char *postgres_quote(const char *before, const char *text, const char *doubled)
-{
-    size_t size = strlen(before);
-    char *quoted = mem_zero(size + 2 * strlen(text) + 2);
-
-    memcpy(quoted, before, size + 1);
-    for (; *text != '\0'; text++) {
-        if (strchr(doubled, *text) != NULL) {
-            quoted[size++] = *text;
-        }
-        quoted[size++] = *text;
-    }
-    quoted[size] = doubled[0];
-    return quoted;
-}
-
+/* A backslash is doubled, too, whatever standard_conforming_strings says. */
 char *postgres_quote_text(const char *text)
 {
-    return postgres_quote("E'", text, "'\\");
-}
+    char *quoted = mem_zero(2 * strlen(text) + sizeof("E''"));
+    char *to = mempcpy(quoted, "E'", 2);
 
-char *postgres_quote_name(const char *name)
-{
-    return postgres_quote("\"", name, "\"");
+    for (; *text != '\0'; text++) {
+        if (*text == '\'' || *text == '\\') {
+            *to++ = *text;
+        }
+        *to++ = *text;
+    }
+    *to = '\'';
+    return quoted;
 }

@@ -9,15 +9,16 @@
  *     ERR_TEMPORARY   The server is away, is only a standby, or has a deadlock. Try again.
  *     ERR_CONTENT     A row is refused. The transaction can go on from a savepoint.
  *     ERR_SETTINGS    libpq is missing, the address is wrong, or the first log-in is refused.
- *     ERR_DECISION    Anything else, such as a missing permission.
+ *     ERR_DECISION    Anything else, such as a missing permission. The same holds.
  *
- * After any error but ERR_CONTENT call postgres_disconnect, which also ends the transaction. Main
+ * After any other error call postgres_disconnect, which also ends the transaction. Main
  * thread. */
 #ifndef POSTGRES_H
 #define POSTGRES_H
 
 #include "base/wait.h"
 #include "config/config.h"
+#include "formats/json_writer.h"
 
 struct postgres;
 
@@ -29,9 +30,6 @@ void postgres_free(struct postgres *postgres); /* accepts NULL */
  * many ms it wants to go on with that; NULL = there is none. */
 void postgres_wait_with(struct postgres *postgres, struct patience patience,
                         int (*meanwhile)(void *arg), void *arg);
-
-/* While it is set, nothing is done meanwhile: a longer wait follows, which is better for that. */
-void postgres_hurry(struct postgres *postgres, bool hurries);
 
 MUST_CHECK bool postgres_connect(struct postgres *postgres, struct err *err);
 void postgres_disconnect(struct postgres *postgres); /* also when it isn't connected */
@@ -52,11 +50,23 @@ MUST_CHECK bool postgres_copy_put(struct postgres *postgres, const char *lines, 
                                   struct err *err);
 MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 
-/* After ERR_CONTENT: the line of the COPY that PostgreSQL seems to name, from 1 on; 0 = none. */
+/* Sends a statement, and doesn't wait for it. Its parameters are in PostgreSQL's binary form. Until
+ * postgres_finish only further ones may be sent. The same text again isn't planned again. */
+MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql,
+                              const struct json_writer *parameters, size_t count, struct err *err);
+
+/* Waits for those that were sent; none runs after one has failed. The rows that stay are those of
+ * the first that has given some. */
+MUST_CHECK bool postgres_finish(struct postgres *postgres, struct err *err);
+
+/* After an error: the line of the COPY that PostgreSQL seems to name. After postgres_finish: the
+ * statement that has failed, or else has given the rows. From 1 on; 0 = none. */
 size_t postgres_refused_line(const struct postgres *postgres);
 
-/* For SQL: a text in quotes, and a name in quotes. The caller frees them. */
+/* The last error may be that of a value which its column can't take, and doesn't name the column. */
+bool postgres_may_be_value(const struct postgres *postgres);
+
+/* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);
-char *postgres_quote_name(const char *name);
 
 #endif

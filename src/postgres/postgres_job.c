@@ -17,15 +17,14 @@
  *
  * - A commit that the disk doesn't have would look like a restored database after a crash.
  * - The server notices within a minute that the job's machine is gone, and frees the row.
- * - A constraint that waits for the commit couldn't tell which row breaks it.
- * - The rows of a batch are sorted in memory, and aren't worth compiling for. */
+ * - The rows of a batch are joined in memory, and aren't worth compiling for. */
 #define BEGIN_SQL                                                                                  \
     "BEGIN ISOLATION LEVEL READ COMMITTED; "                                                       \
     "SELECT set_config('synchronous_commit', 'on', true) "                                         \
     "WHERE current_setting('synchronous_commit') = 'off'; "                                        \
     "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; "                  \
     "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
-    "SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "            \
+    "SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "                                           \
     "INSERT INTO oncesink_job (job) VALUES (%s) "                                                  \
     "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE
 

@@ -1,87 +1,151 @@
 #include "postgres/postgres_table.h"
 
-#include "base/mem.h"
-
-#include <stdlib.h>
+#include "table/script.h"
 
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
 
-/* A domain counts as the type that it is made of. */
-#define COLUMNS_SQL                                                                                \
-    "SELECT c.oid::regclass, c.relkind IN ('r', 'p') AND NOT c.relrowsecurity, a.attname, "        \
-    "format_type(b.oid, greatest(a.atttypmod, t.typtypmod)), b.typname, "                          \
-    "coalesce(pg_get_expr(d.adbin, d.adrelid), t.typdefault), "                                    \
-    "a.attnum = ANY (k.conkey), a.attgenerated <> '' OR a.attidentity = 'a', a.attidentity = 'd' " \
-    "FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid "                                   \
-    "JOIN pg_type t ON t.oid = a.atttypid "                                                        \
-    "JOIN pg_type b ON b.oid = coalesce(nullif(t.typbasetype, 0), t.oid) "                         \
-    "LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum "                          \
-    "LEFT JOIN pg_constraint k ON k.conrelid = c.oid AND k.contype = 'p' "                         \
-    "WHERE c.oid = to_regclass(%s) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum"
+struct postgres_table {
+    char *asked;           /* the name that it is found by */
+    struct table_def *def; /* NULL = there is none */
+    int64_t asked_ms;      /* 0 = it must be asked for */
+    bool is_used;          /* since then */
+};
 
-static void table_forget(struct postgres_table *table)
-{
-    for (size_t i = 0; i < table->count; i++) {
-        free(table->columns[i].name);
-        free(table->columns[i].type);
-        free(table->columns[i].fallback);
-    }
-    free(table->columns);
-    free(table->name);
-    *table = (struct postgres_table){.asked = table->asked};
-}
+/* Goes from each column's type through domains and arrays, to the type that all is made of.
+ *
+ * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut a
+ * value off where an assignment refuses it, so these go without their length. */
+#define COLUMNS_SQL                                                                                \
+    "WITH RECURSIVE way (attnum, type, typmod, list, list_typmod, fallback, required) AS ("        \
+    " SELECT attnum, atttypid, atttypmod, 0::oid, -1, NULL::text COLLATE \"C\", attnotnull"        \
+    " FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped UNION ALL"      \
+    " SELECT attnum, CASE WHEN typtype = 'd' THEN typbasetype ELSE typelem END,"                   \
+    " greatest(typmod, typtypmod), CASE WHEN list = 0 AND typtype <> 'd' THEN type ELSE list END," \
+    " CASE WHEN list = 0 AND typtype <> 'd' THEN typmod ELSE list_typmod END,"                     \
+    " coalesce(fallback, CASE WHEN list = 0 THEN typdefault END),"                                 \
+    " required OR (list = 0 AND typnotnull)"                                                       \
+    " FROM way JOIN pg_type ON oid = type WHERE typtype = 'd' OR typinput = 'array_in'::regproc) " \
+    "SELECT json_agg(json_build_object('name', attname,"                                           \
+    " 'type', format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END,"             \
+    " 'cast', format_type(coalesce(nullif(list, 0), type),"                                        \
+    "  CASE WHEN typcategory IN ('S', 'V') THEN -1 WHEN list <> 0 THEN list_typmod"                \
+    "  ELSE typmod END),"                                                                          \
+    " 'default', coalesce((SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef"                     \
+    "  WHERE adrelid = c.oid AND adnum = a.attnum), fallback), 'required', required,"              \
+    " 'made', CASE WHEN attgenerated <> '' THEN 'generated' WHEN attidentity = 'a' THEN 'always'"  \
+    "  WHEN attidentity = 'd' THEN 'by default' END,"                                              \
+    " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND"                                \
+    "  (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation))"                   \
+    " ORDER BY a.attnum) "                                                                         \
+    "FROM way JOIN pg_attribute a ON attrelid = c.oid AND a.attnum = way.attnum "                  \
+    "JOIN pg_type t ON t.oid = type WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc"
+
+/* Indexes of expressions, or of some rows only, tell no row. */
+#define KEYS_SQL                                                                                   \
+    "SELECT json_agg(json_build_object('primary', indisprimary, 'deferrable', NOT indimmediate,"   \
+    " 'columns', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute"                      \
+    "  WHERE attrelid = c.oid AND attnum = ANY (indkey[0:indnkeyatts - 1])))"                      \
+    " ORDER BY NOT indisprimary, indexrelid) FROM pg_index "                                       \
+    "WHERE indrelid = c.oid AND indisunique AND indisvalid AND indexprs IS NULL AND indpred IS "   \
+    "NULL"
+
+/* As a replica, the session neither checks foreign keys nor runs ordinary triggers. A table's
+ * partitions may have triggers and indexes of their own. */
+#define TRIGGER_SQL                                                                                \
+    "SELECT FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND "                \
+    "tgenabled IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")"
+
+#define ORDER_SQL                                                                                  \
+    "CASE WHEN EXISTS (" TRIGGER_SQL " AND tgtype & 1 = 1) THEN 'single'"                          \
+    " WHEN EXISTS (" TRIGGER_SQL ") OR c.oid = ANY (parents) OR c.relhasrules OR EXISTS"           \
+    " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
+    "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
+
+/* A row for each name of the array, in its order. */
+#define TABLES_SQL                                                                                 \
+    "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
+    " 'database', true, 'id', c.oid::bigint, 'columns', (" COLUMNS_SQL "),"                        \
+    " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
+    " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
+    " 'checks', relchecks > 0, 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"     \
+    "  extract(timezone FROM timestamptz '2000-07-01') = 0) END "                                  \
+    "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
+    "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
+    "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
+    "LATERAL (SELECT c.oid || ARRAY (SELECT relid::oid FROM pg_partition_tree(c.oid)) AS family,"  \
+    " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
+    "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f "                                         \
+    "ORDER BY place"
 
 void postgres_tables_deinit(struct postgres_tables *tables)
 {
     for (size_t i = 0; i < tables->count; i++) {
-        table_forget(&tables->items[i]);
+        table_def_free(tables->items[i].def);
         free(tables->items[i].asked);
     }
     free(tables->items);
     *tables = (struct postgres_tables){0};
 }
 
-static bool table_describe(struct postgres_table *table, struct postgres *postgres, struct err *err)
+void postgres_tables_doubt(struct postgres_tables *tables)
 {
-    enum { TABLE, TAKES_COPY, NAME, TYPE, BASE, FALLBACK, IS_KEY, IS_MADE, MAY_BE_MADE };
-    char *name = postgres_quote_text(table->asked);
-    bool ok = postgres_run(postgres, mem_print(COLUMNS_SQL, name), err);
+    for (size_t i = 0; i < tables->count; i++) {
+        tables->items[i].asked_ms = 0;
+    }
+}
 
-    free(name);
-    table_forget(table);
-    if (!ok) {
-        return false;
-    }
-    if (postgres_row_count(postgres) == 0) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "the database %s has no table %s: create it, or mend its name",
-                       postgres_name(postgres), table->asked);
-    }
-    table->name = mem_text(postgres_text(postgres, 0, TABLE));
-    table->takes_copy = postgres_is_true(postgres, 0, TAKES_COPY);
-    table->count = (size_t)postgres_row_count(postgres);
-    table->columns = mem_array(table->count, sizeof(*table->columns));
-    table->asked_ms = wait_now_ms();
-    for (int i = 0; i < (int)table->count; i++) {
-        const char *fallback = postgres_text(postgres, i, FALLBACK);
-        bool is_key = postgres_is_true(postgres, i, IS_KEY);
+static bool table_is_due(const struct postgres_table *table, int64_t now_ms)
+{
+    return table->is_used && (table->asked_ms == 0 || now_ms - table->asked_ms >= TABLE_AGE_MS);
+}
 
-        table->columns[i] = (struct postgres_column){
-            .name = mem_text(postgres_text(postgres, i, NAME)),
-            .type = mem_text(postgres_text(postgres, i, TYPE)),
-            .fallback = fallback[0] == '\0' ? NULL : mem_text(fallback),
-            .kind = postgres_value_kind(postgres_text(postgres, i, BASE)),
-            .is_key = is_key,
-            .is_made = postgres_is_true(postgres, i, IS_MADE) ||
-                       (postgres_is_true(postgres, i, MAY_BE_MADE) && !is_key),
-        };
+/* If the table is as before, its definition stays, with what the log has said of it. */
+static bool table_take(struct postgres_table *table, const char *json, struct err *err)
+{
+    if (table->def != NULL && strcmp(table->def->text, json) == 0) {
+        return true;
     }
-    return true;
+    table_def_free(table->def);
+    table->def = json[0] == '\0' ? NULL : table_def_new(json);
+    return json[0] == '\0' || table->def != NULL ||
+           err_set(err, ERR_DECISION, 0, "the catalog's answer about %s can't be read",
+                   table->asked);
+}
+
+/* One query asks for all that are in use, since to plan it takes longer than to run it. It reads few
+ * rows, however large the planner takes them to be. */
+static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
+                            struct err *err)
+{
+    struct json_writer names = {0};
+    int64_t now_ms = wait_now_ms();
+    int row = 0;
+    bool ok;
+
+    for (size_t i = 0; i < tables->count; i++) {
+        if (table_is_due(&tables->items[i], now_ms)) {
+            char *name = postgres_quote_text(tables->items[i].asked);
+
+            script_list(&names, ", ", "%s", name);
+            free(name);
+        }
+    }
+    ok = postgres_run(postgres, mem_print("SET LOCAL jit = off; " TABLES_SQL, names.at), err);
+    json_writer_deinit(&names);
+    for (size_t i = 0; ok && i < tables->count; i++) {
+        struct postgres_table *table = &tables->items[i];
+
+        if (table_is_due(table, now_ms)) {
+            ok = table_take(table, postgres_text(postgres, row++, 0), err);
+            table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
+            table->is_used = false;
+        }
+    }
+    return ok;
 }
 
 bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postgres,
-                          const char *name, const struct postgres_table **table_out,
-                          struct err *err)
+                          const char *name, struct table_def **def_out, struct err *err)
 {
     struct postgres_table *table;
     size_t at = 0;
@@ -94,48 +158,64 @@ bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postg
         tables->items[tables->count++] = (struct postgres_table){.asked = mem_text(name)};
     }
     table = &tables->items[at];
-    *table_out = table;
-    return (table->count > 0 && wait_now_ms() - table->asked_ms < TABLE_AGE_MS) ||
-           table_describe(table, postgres, err);
-}
-
-const struct postgres_column *postgres_table_column(const struct postgres_table *table,
-                                                    const char *name)
-{
-    for (size_t i = 0; i < table->count; i++) {
-        if (strcmp(table->columns[i].name, name) == 0) {
-            return &table->columns[i];
-        }
+    table->is_used = true;
+    if (table_is_due(table, wait_now_ms()) && !tables_describe(tables, postgres, err)) {
+        return false;
     }
-    return NULL;
+    table->is_used = table->def != NULL;
+    *def_out = table->def;
+    return true;
 }
 
-static bool table_refuse_column(const struct postgres_table *table, const char *name,
-                                struct err *err)
+bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
+                          const char *name, struct table_def **def_out, struct err *err)
+{
+    return postgres_tables_find(tables, postgres, name, def_out, err) &&
+           (*def_out != NULL ||
+            err_set(err, ERR_SETTINGS, 0,
+                    "the database %s has no table %s: create it, or mend its name",
+                    postgres_name(postgres), name));
+}
+
+/* ---- the user's SQL ---- */
+
+static bool table_refuse_column(const struct table_def *def, const char *name, struct err *err)
 {
     struct json_writer names = {0};
 
-    for (size_t i = 0; i < table->count; i++) {
-        json_put(&names, ", ", i > 0 ? 2 : 0);
-        json_put(&names, table->columns[i].name, strlen(table->columns[i].name));
+    for (size_t i = 0; i < def->count; i++) {
+        script_list(&names, ", ", "%s", def->columns[i].name);
     }
-    json_put(&names, "", 1);
     err_set(err, ERR_SETTINGS, 0,
             "the table %s of the database has no column \"%s\": add it, or mend the SQL. A name "
             "with capitals needs double quotes. The table has: %.*s",
-            table->name, name, err_fit(names.at, COLUMNS_SHOWN), names.at);
+            def->name, name, err_fit(script_text(&names), COLUMNS_SHOWN), script_text(&names));
     json_writer_deinit(&names);
     return false;
 }
 
-/* A table that follows a topic takes those columns that it has. */
-bool postgres_table_check(const struct postgres_table *table, const struct rows_table *rows,
+bool postgres_table_check(const struct table_def *def, const struct rows_table *rows,
                           struct err *err)
 {
-    for (size_t i = 0; !rows_follow_topic(rows) && i < rows->column_count; i++) {
-        if (postgres_table_column(table, rows->columns[i]) == NULL) {
-            return table_refuse_column(table, rows->columns[i], err);
+    const struct table_key *key = table_def_primary(def);
+    size_t count = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
+    size_t key_columns = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct column *column =
+            table_def_column(def, rows->columns[i], strlen(rows->columns[i]), i);
+
+        if (column == NULL) {
+            return table_refuse_column(def, rows->columns[i], err);
         }
+        key_columns += table_key_has(key, (size_t)(column - def->columns)) ? 1 : 0;
+    }
+    if (rows_follow_topic(rows) && (key == NULL || key_columns < key->count)) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "INSERT INTO db.%s has " ROWS_DELETES ", but no row could be found: %s",
+                       rows->name,
+                       key == NULL ? "give the table a primary key"
+                                   : "name all columns of the table's primary key in its list");
     }
     return true;
 }

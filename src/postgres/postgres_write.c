@@ -1,269 +1,290 @@
-/* New rows go straight into their table. Upserts, deletes and defaults need SQL, so these rows go
- * through a temporary table:
+/* New rows without defaults go by COPY. All others go by statements with arrays of values, in the
+ * steps of table/steps.h; these are sent one behind the other, without waiting for each.
  *
- *     rows ─ COPY ─► the table
- *     rows ─ COPY ─► oncesink_rows ─ DELETE, INSERT … ON CONFLICT ─► the table
+ * All rows are tried first. If PostgreSQL refuses that, parts of them are tried, in their order,
+ * each under a savepoint:
  *
- * Each arrow is tried with all rows first. If PostgreSQL refuses that, it is tried with parts of
- * them, in their order, each under a savepoint:
- *
- *     a part fails ─► its beginning is tried: up to the line that the error names, or half of it
+ *     a part fails ─► its beginning is tried: up to the row that the error names, or half of it
  *     ─► … ─► one row fails alone: it is refused ─► the next part begins behind it
  *
  * So a row is refused only by its own error, with the rows before it in the table. */
-#include "postgres/postgres_write.h"
+#include "postgres/postgres_writing.h"
 
-#include "base/mem.h"
+#include "base/text.h"
+#include "table/row.h"
 
-#include <stdarg.h>
-#include <stdlib.h>
-
-enum { CHUNK_BYTES = 64 << 10 };
-
-#define STAGE     "pg_temp.oncesink_rows"
-#define NEXT_PART "RELEASE part; SAVEPOINT part; "
-
-/* Lists for SQL, each grown by every column that it is about. */
-enum piece { NAMES, TYPES, VALUES, KEYS, SAME_KEYS, UPDATES, PIECES };
-
-struct writing {
-    struct postgres *postgres;
-    const struct postgres_table *table;
-    const struct postgres_rows *from;
-    const struct postgres_column **columns; /* of each value; NULL = it isn't written */
-    size_t written;                         /* the values from this one on aren't */
-    size_t looked_at;                       /* those between this one and that go as they are */
-    char *pieces[PIECES];
-    bool is_keyed, is_staged, has_deletes, has_index;
-
-    struct bytes *lines; /* all of them */
-    size_t *rows;        /* those that are written; a part is a range of these */
-    size_t count;
-    struct json_writer chunk;
+enum {
+    COPY_BYTES = 64 << 10,       /* are sent at once */
+    STATEMENT_BYTES = 256 << 10, /* PostgreSQL writes these while the next ones are made */
+    LOOKS_MAX = 100,             /* rows of a batch whose old values are looked at */
+    VALUE_SHOWN = 100,           /* bytes of it in a message */
 };
 
-/* ---- the statements ---- */
+/* One try of some rows. */
+struct part {
+    struct writing *writing;
+    size_t *sent; /* for each statement that was sent, its only step; else SIZE_MAX */
+    size_t sent_count;
+    /* After a failure. */
+    size_t named;      /* the step that seems to be the cause; SIZE_MAX = unknown */
+    bool may_be_value; /* postgres_may_be_value */
+};
 
-__attribute__((format(printf, 3, 4))) static void piece_add(char **piece, const char *between,
-                                                            const char *format, ...)
+bool postgres_write_begin(struct postgres *postgres, struct err *err)
 {
-    char *item = NULL;
-    char *longer;
-    va_list args;
-
-    va_start(args, format);
-    if (vasprintf(&item, format, args) < 0) {
-        abort(); /* as mem.h does */
-    }
-    va_end(args);
-    longer = mem_print("%s%s%s", *piece, **piece == '\0' ? "" : between, item);
-    free(item);
-    free(*piece);
-    *piece = longer;
+    return postgres_run(postgres, mem_text("SAVEPOINT rows; SAVEPOINT part"), err);
 }
 
-static bool writing_has(const struct writing *it, const char *name)
+bool postgres_write_anew(struct postgres *postgres, struct err *err)
 {
-    for (size_t c = 0; c < it->from->rows->column_count; c++) {
-        if (it->columns[c] != NULL && strcmp(it->columns[c]->name, name) == 0) {
-            return true;
+    return postgres_run(
+        postgres, mem_text("ROLLBACK TO rows; SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part"), err);
+}
+
+bool postgres_write_end(struct postgres *postgres, struct err *err)
+{
+    return postgres_run(postgres, mem_text("SET CONSTRAINTS ALL IMMEDIATE"), err);
+}
+
+/* After an error about content. `err` stays, unless this fails. */
+static bool writing_roll_back(struct writing *writing, struct err *err)
+{
+    struct err trouble;
+
+    if (!postgres_run(writing->postgres, mem_text("ROLLBACK TO part"), &trouble)) {
+        *err = trouble;
+        return false;
+    }
+    return true;
+}
+
+/* ---- a part by COPY ---- */
+
+static bool part_copy(struct part *part, size_t from, size_t until, struct err *err)
+{
+    struct writing *writing = part->writing;
+    struct json_writer text = {0};
+    char *copy = statement_copy(writing);
+    bool ok =
+        postgres_run(writing->postgres, mem_print("RELEASE part; SAVEPOINT part; %s", copy), err);
+
+    for (size_t at = from; ok && at < until; at++) {
+        writing_add_to_copy(writing, writing->lines[writing->steps[at].row], &text);
+        if (text.size >= COPY_BYTES || at + 1 == until) {
+            ok = postgres_copy_put(writing->postgres, text.at, text.size, err);
+            text.size = 0;
         }
     }
-    return false;
-}
-
-static bool writing_has_key(const struct writing *it)
-{
-    size_t keys = 0;
-
-    for (size_t i = 0; i < it->table->count; i++) {
-        const struct postgres_column *column = &it->table->columns[i];
-
-        if (column->is_key && !writing_has(it, column->name)) {
-            return false;
-        }
-        keys += column->is_key ? 1 : 0;
+    ok = ok && postgres_copy_end(writing->postgres, err);
+    if (!ok && postgres_refused_line(writing->postgres) > 0) {
+        part->named = from + postgres_refused_line(writing->postgres) - 1;
     }
-    return keys > 0;
+    json_writer_deinit(&text);
+    free(copy);
+    return ok;
 }
 
-/* In a table that follows a topic, a field that a record lacks becomes the column's default. */
-static void writing_add_column(struct writing *it, const struct postgres_column *column)
-{
-    char *name = postgres_quote_name(column->name);
-    bool is_key = it->is_keyed && column->is_key;
+/* ---- a part by statements ---- */
 
-    piece_add(&it->pieces[NAMES], ", ", "%s", name);
-    piece_add(&it->pieces[TYPES], ", ", "%s %s", name, column->type);
-    if (rows_follow_topic(it->from->rows) && column->fallback != NULL && !is_key) {
-        piece_add(&it->pieces[VALUES], ", ", "coalesce(s.%s, (%s)::%s)", name, column->fallback,
-                  column->type);
-        it->is_staged = true;
+static void part_note_sent(struct part *part, size_t step)
+{
+    if ((part->sent_count & (part->sent_count - 1)) == 0) { /* 0, or a power of two */
+        part->sent = mem_grow(part->sent, 2 * part->sent_count + 1, sizeof(*part->sent));
+    }
+    part->sent[part->sent_count++] = step;
+}
+
+static bool part_send_savepoint(struct part *part, struct err *err)
+{
+    part_note_sent(part, SIZE_MAX);
+    part_note_sent(part, SIZE_MAX);
+    return postgres_send(part->writing->postgres, "RELEASE part", NULL, 0, err) &&
+           postgres_send(part->writing->postgres, "SAVEPOINT part", NULL, 0, err);
+}
+
+/* `last`: the step that was added to the arrays last. */
+static bool part_send(struct part *part, enum statement statement, const struct step *last,
+                      struct err *err)
+{
+    struct writing *writing = part->writing;
+
+    part_note_sent(part, writing->arrays.rows == 1 ? (size_t)(last - writing->steps) : SIZE_MAX);
+    return writing_send(writing, statement, err);
+}
+
+/* A row that isn't just written or deleted. */
+static bool part_send_special(struct part *part, const struct step *step, enum rows_op op,
+                              struct err *err)
+{
+    struct writing *writing = part->writing;
+    struct bytes line = writing->lines[step->row];
+    struct json_writer text = {0};
+    struct bytes others;
+    bool ok;
+
+    if (op == ROWS_TRUNCATE) {
+        writing_add_to_arrays(writing, line, false);
+        return part_send(part, STATEMENT_TRUNCATE, step, err);
+    }
+    rows_others(line, &text);
+    others = (struct bytes){.at = text.at, .size = (int64_t)text.size};
+    if (op == ROWS_MOVE) {
+        writing_add_to_arrays(writing, line, false);
+        writing_add_to_arrays(writing, others, true);
+        ok = part_send(part, STATEMENT_MOVE, step, err);
     } else {
-        piece_add(&it->pieces[VALUES], ", ", "s.%s", name);
+        writing_add_to_arrays(writing, others, false);
+        ok = part_send(part, STATEMENT_DELETE, step, err);
     }
-    if (is_key) {
-        piece_add(&it->pieces[KEYS], ", ", "%s", name);
-        piece_add(&it->pieces[SAME_KEYS], " AND ", "t.%s = s.%s", name, name);
-    } else {
-        piece_add(&it->pieces[UPDATES], ", ", "%s = excluded.%s", name, name);
+    json_writer_deinit(&text);
+    if (ok) {
+        writing_add_to_arrays(writing, line, false);
     }
-    free(name);
+    return ok && part_send(part, op == ROWS_MOVE ? STATEMENT_DELETE : step->statement, step, err);
 }
 
-/* Which of two records of a key is newer can be told between batches, too, as in table_sql.c. */
-static void writing_keep_newest(struct writing *it)
+/* A row that is left out is still read: a value that its column can't take is refused either way. */
+static bool part_send_steps(struct part *part, struct step **plan, size_t count, struct err *err)
 {
-    if (rows_follow_topic(it->from->rows) && it->pieces[UPDATES][0] != '\0' &&
-        writing_has(it, "kafka_partition") && writing_has(it, "kafka_timestamp")) {
-        piece_add(&it->pieces[UPDATES], " ",
-                  "WHERE (excluded.kafka_timestamp >= t.kafka_timestamp) IS NOT FALSE OR "
-                  "(excluded.kafka_partition = t.kafka_partition%s)",
-                  writing_has(it, "kafka_topic") ? " AND excluded.kafka_topic = t.kafka_topic"
-                                                 : "");
-    }
-}
+    struct writing *writing = part->writing;
+    bool ok = true;
 
-static void writing_init(struct writing *it)
-{
-    const struct rows_table *rows = it->from->rows;
+    for (size_t i = 0; ok && i < count; i++) {
+        const struct step *step = plan[i];
+        const struct step *next = i + 1 < count ? plan[i + 1] : NULL;
+        enum rows_op op = rows_op(writing->from->rows, writing->lines[step->row]);
+        /* Rows of a table that refers to itself are checked at their statement's end. */
+        bool is_full = writing->arrays.size >= STATEMENT_BYTES && writing->def->order == ORDER_FREE;
 
-    it->columns = mem_array(rows->column_count, sizeof(*it->columns));
-    for (size_t c = 0; c < rows->column_count; c++) {
-        it->columns[c] = postgres_table_column(it->table, rows->columns[c]);
-    }
-    for (size_t i = 0; i < PIECES; i++) {
-        it->pieces[i] = mem_text("");
-    }
-    it->is_keyed = writing_has_key(it);
-    it->is_staged = it->is_keyed || !it->table->takes_copy;
-    for (size_t c = 0; c < rows->column_count; c++) {
-        if (it->columns[c] != NULL) {
-            writing_add_column(it, it->columns[c]);
-            if (it->written < c || postgres_value_may_change(it->columns[c]->kind)) {
-                it->looked_at = c + 1;
-            }
-            it->written = c + 1;
-        }
-    }
-    writing_keep_newest(it);
-    it->lines = rows_lines(rows);
-    it->rows = mem_grow(NULL, rows->count, sizeof(*it->rows));
-    for (size_t row = 0; row < rows->count; row++) {
-        bool deletes = rows_deletes(rows, it->lines[row]);
-
-        if ((it->from->left_out == NULL || !it->from->left_out[row]) &&
-            (it->is_keyed || !deletes)) {
-            it->rows[it->count++] = row;
-            it->has_deletes |= deletes;
-        }
-    }
-}
-
-static void writing_deinit(struct writing *it)
-{
-    for (size_t i = 0; i < PIECES; i++) {
-        free(it->pieces[i]);
-    }
-    free(it->columns);
-    free(it->lines);
-    free(it->rows);
-    json_writer_deinit(&it->chunk);
-}
-
-/* ---- a part: the rows [from, until) ---- */
-
-/* Most values stay as they are, so neighbours are put together, each with the tab behind it. */
-static void writing_put_line(struct writing *it, size_t at)
-{
-    const struct rows_table *rows = it->from->rows;
-    struct bytes rest = it->lines[it->rows[at]];
-    const char *unput;
-    const char *end;
-
-    if (it->is_staged) {
-        json_put_uint(&it->chunk, at);
-        json_put(&it->chunk, it->has_deletes && rows_deletes(rows, rest) ? "\tt\t" : "\tf\t", 3);
-    }
-    (void)rows_take_value(&rest); /* where it comes from */
-    rows_drop_values(&rest, rows->column_count - it->written);
-    unput = rest.at;
-    end = rest.at + rest.size + 1;
-    for (size_t c = 0; c < it->looked_at; c++) {
-        const struct postgres_column *column = it->columns[c];
-        struct bytes value = rows_take_value(&rest);
-
-        if (column != NULL && postgres_value_stays(column->kind, value)) {
+        if (op != ROWS_WRITE && op != ROWS_DELETE) {
+            ok = part_send_special(part, step, op, err);
             continue;
         }
-        json_put(&it->chunk, unput, (size_t)(value.at - unput));
-        unput = rest.size < 0 ? end : rest.at;
-        if (column != NULL) {
-            postgres_value_put(&it->chunk, column->kind, value);
-            json_put(&it->chunk, "\t", 1);
+        writing_add_to_arrays(writing, writing->lines[step->row], false);
+        if (next == NULL || next->round != step->round || next->statement != step->statement ||
+            is_full) {
+            ok = part_send(part, step->round == ROUND_LEFT_OUT ? STATEMENT_READ : step->statement,
+                           step, err);
         }
     }
-    json_put(&it->chunk, unput, (size_t)(end - unput));
-    it->chunk.at[it->chunk.size - 1] = '\n';
+    return ok;
 }
 
-static bool writing_copy(struct writing *it, size_t from, size_t until, struct err *err)
+/* A statement has given a row with the marks of one that it couldn't write, or with none. */
+static bool part_refuse_found(const struct writing *writing, struct err *err)
 {
-    bool ok = postgres_run(it->postgres,
-                           it->is_staged ? mem_text(NEXT_PART "COPY " STAGE " FROM STDIN")
-                                         : mem_print(NEXT_PART "COPY %s (%s) FROM STDIN",
-                                                     it->table->name, it->pieces[NAMES]),
-                           err);
+    const char *marks = postgres_text(writing->postgres, 0, 0);
+    const char *needed = strchr(marks, MARK_NEEDED);
 
-    postgres_hurry(it->postgres, it->is_staged);
-    for (size_t at = from; ok && at < until; at++) {
-        writing_put_line(it, at);
-        if (it->chunk.size >= CHUNK_BYTES || at + 1 == until) {
-            ok = postgres_copy_put(it->postgres, it->chunk.at, it->chunk.size, err);
-            json_writer_reset(&it->chunk);
-        }
+    if (needed == NULL) {
+        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
     }
-    return ok && postgres_copy_end(it->postgres, err);
+    return err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_OLD_VALUE,
+                   writing->from->rows->columns[needed - marks]);
 }
 
-/* A key that the part deletes and then has again becomes a new row. */
-static bool writing_insert(struct writing *it, size_t from, size_t until, struct err *err)
+static bool part_run(struct part *part, size_t from, size_t until, struct err *err)
 {
-    char *const *pieces = it->pieces;
-    char *part = until - from == it->count
-                     ? mem_text("true") /* the planner would expect few */
-                     : mem_print("oncesink_n >= %zu AND oncesink_n < %zu", from, until);
-    char *sql = mem_text("");
+    struct writing *writing = part->writing;
+    struct step **plan = steps_plan(writing->steps + from, until - from, writing->def->order);
+    bool ok;
 
-    if (!it->has_index && until - from < it->count) { /* no savepoint takes it back */
-        piece_add(&sql, "", "CREATE INDEX ON " STAGE " (oncesink_n); ");
-        it->has_index = true;
+    part->sent_count = 0;
+    ok = part_send_savepoint(part, err) && part_send_steps(part, plan, until - from, err) &&
+         postgres_finish(writing->postgres, err);
+    free(plan);
+    part->may_be_value = !ok && postgres_may_be_value(writing->postgres);
+    if (ok && postgres_row_count(writing->postgres) > 0) {
+        ok = part_refuse_found(writing, err);
     }
-    piece_add(&sql, "", NEXT_PART);
-    if (it->has_deletes || (it->count == 0 && it->is_keyed && rows_follow_topic(it->from->rows))) {
-        piece_add(&sql, "",
-                  "DELETE FROM %s t USING " STAGE " s WHERE s." ROWS_DELETES " AND %s AND %s; ",
-                  it->table->name, part, pieces[SAME_KEYS]);
+    if (!ok && postgres_refused_line(writing->postgres) > 0) {
+        part->named = part->sent[postgres_refused_line(writing->postgres) - 1];
     }
-    piece_add(&sql, "", "INSERT INTO %s AS t (%s) SELECT %s FROM ", it->table->name, pieces[NAMES],
-              pieces[VALUES]);
-    if (it->is_keyed) {
-        piece_add(&sql, "",
-                  "(SELECT DISTINCT ON (%s) * FROM " STAGE
-                  " WHERE %s ORDER BY %s, oncesink_n DESC) s "
-                  "WHERE NOT " ROWS_DELETES " ON CONFLICT (%s) DO %s%s",
-                  pieces[KEYS], part, pieces[KEYS], pieces[KEYS],
-                  pieces[UPDATES][0] == '\0' ? "NOTHING" : "UPDATE SET ", pieces[UPDATES]);
-    } else {
-        piece_add(&sql, "", STAGE " s WHERE %s ORDER BY oncesink_n", part);
+    return ok;
+}
+
+static bool part_try(struct part *part, size_t from, size_t until, struct err *err)
+{
+    const struct writing *writing = part->writing;
+
+    part->named = SIZE_MAX;
+    part->may_be_value = false; /* COPY names the column itself */
+    if (!writing->is_keyed && writing->only_writes && !writing->has_marks &&
+        writing->def->takes_copy && writing->def->order != ORDER_SINGLE) {
+        return part_copy(part, from, until, err);
     }
-    free(part);
-    return postgres_run(it->postgres, sql, err);
+    return part_run(part, from, until, err);
+}
+
+/* ---- a row that fails alone ---- */
+
+static bool writing_name_column(struct writing *writing, struct bytes line, size_t culprit,
+                                struct err *err)
+{
+    struct bytes value = {.size = -1};
+    char *shown;
+    char mark;
+
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i <= culprit; i++) {
+        value = writing_take_value(writing, &writing->slots[i], &line, &mark);
+    }
+    shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
+                      value.size < 0 ? "" : value.at);
+    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
+             " (column %s: \"%.*s\")", writing->slots[culprit].column->name,
+             err_fit(shown, VALUE_SHOWN), shown);
+    text_clean(err->text, sizeof(err->text));
+    err->kind = ERR_CONTENT;
+    free(shown);
+    return writing_roll_back(writing, err);
+}
+
+/* PostgreSQL doesn't tell which column can't take its value, and some types have the codes of other
+ * errors for that. So each value is tried alone. If one fails, `err` names it and is ERR_CONTENT.
+ * False: that couldn't be tried. */
+static bool writing_find_column(struct writing *writing, struct bytes line, struct err *err)
+{
+    struct json_writer array = {0};
+    struct bytes rest = line;
+    struct err why;
+    bool ok = true;
+
+    (void)rows_take_value(&rest);
+    for (size_t i = 0; ok && i < writing->width; i++) {
+        const struct slot *slot = &writing->slots[i];
+        bool is_there = slot->column != NULL;
+        char *statement = is_there ? statement_try_column(slot->column) : mem_text("");
+        char mark;
+
+        array_begin(&array);
+        array_add(&array, writing_take_value(writing, slot, &rest, &mark));
+        array_end(&array, 1);
+        ok = postgres_send(writing->postgres, statement, &array, is_there ? 1 : 0, &why);
+        free(statement);
+    }
+    json_writer_deinit(&array);
+    if (ok && postgres_finish(writing->postgres, &why)) {
+        return true;
+    }
+    *err = why;
+    return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
+           writing_name_column(writing, line, postgres_refused_line(writing->postgres) - 1, err);
+}
+
+static bool part_refuse(const struct part *part, const struct step *step, struct err *err)
+{
+    struct writing *writing = part->writing;
+    struct bytes line = writing->lines[step->row];
+
+    if (part->may_be_value && !writing_find_column(writing, line, err)) {
+        return false;
+    }
+    return err->kind == ERR_CONTENT &&
+           writing->from->refused(writing->from->arg, step->row, line, err);
 }
 
 /* ---- all rows ---- */
-
-typedef bool (*writing_step)(struct writing *it, size_t from, size_t until, struct err *err);
 
 struct search {
     size_t at;    /* the rows before it are written, or refused */
@@ -286,83 +307,110 @@ static size_t search_next_end(const struct search *search, size_t count)
     return at + (search->fails - at + 1) / 2;
 }
 
-/* The refused rows leave it->rows, but keep their places: SIZE_MAX. */
-static bool writing_search(struct writing *it, writing_step step, struct err *err)
+static bool writing_search(struct part *part, struct err *err)
 {
-    struct search search = {.size = it->count};
+    struct writing *writing = part->writing;
+    struct search search = {.size = writing->count};
 
-    do {
-        size_t until = search_next_end(&search, it->count);
-        struct err trouble;
-        size_t line;
+    while (search.at < writing->count) {
+        size_t until = search_next_end(&search, writing->count);
 
-        if (step(it, search.at, until, err)) {
+        if (part_try(part, search.at, until, err)) {
             search.size *= search.fails <= search.at ? 2 : 1;
             search.at = until;
             continue;
         }
-        line = postgres_refused_line(it->postgres);
-        if (err->kind != ERR_CONTENT || until == search.at) {
-            return false;
-        }
-        if (!postgres_run(it->postgres, mem_text("ROLLBACK TO part"), &trouble)) {
-            *err = trouble;
+        /* Whether another error is a row's fault shows when that row is alone. */
+        if ((err->kind != ERR_CONTENT && err->kind != ERR_DECISION) ||
+            !writing_roll_back(writing, err)) {
             return false;
         }
         if (until - search.at > 1) {
             search.fails = until;
-            search.named = line > 0 ? search.at + line - 1 : SIZE_MAX;
+            search.named = part->named;
             continue;
         }
-        if (it->rows[search.at] == SIZE_MAX || /* it fails without any row */
-            !it->from->refused(it->from->arg, it->rows[search.at], it->lines[it->rows[search.at]],
-                               err)) {
+        if (!part_refuse(part, &writing->steps[search.at], err)) {
             return false;
         }
-        it->rows[search.at] = SIZE_MAX;
         /* The next one is mostly as far away. */
         search = (struct search){.at = until, .size = until - search.after, .after = until};
-    } while (search.at < it->count);
+    }
     return true;
 }
 
-static bool writing_run(struct writing *it, struct err *err)
+/* Some field is missing in the line, and the log hasn't warned of its column. */
+static bool writing_may_reset(struct writing *writing, struct bytes line)
 {
-    if (it->pieces[NAMES][0] == '\0') {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "the table %s has none of the rows' columns, such as %s", it->table->name,
-                       it->from->rows->columns[0]);
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i < writing->width; i++) {
+        const struct column *column = writing->slots[i].column;
+        struct bytes value = rows_take_value(&line);
+
+        if (rows_take_mark(&value) == ROWS_MISSING && column != NULL &&
+            !was_warned(column->warned, WARN_OF_DEFAULT)) {
+            return true;
+        }
     }
-    postgres_hurry(it->postgres, true); /* but in the long step */
-    if (!it->is_staged) {
-        return postgres_run(it->postgres, mem_text("SAVEPOINT part"), err) &&
-               writing_search(it, writing_copy, err);
-    }
-    if (!postgres_run(it->postgres,
-                      mem_print("CREATE TABLE " STAGE " (oncesink_n int, " ROWS_DELETES
-                                " bool, %s); SAVEPOINT part",
-                                it->pieces[TYPES]),
-                      err) ||
-        !writing_search(it, writing_copy, err)) {
-        return false;
-    }
-    postgres_hurry(it->postgres, false);
-    return writing_search(it, writing_insert, err) &&
-           postgres_run(it->postgres, mem_text("RELEASE part; DROP TABLE " STAGE), err);
+    return false;
 }
 
-bool postgres_write(struct postgres *postgres, const struct postgres_table *table,
-                    const struct postgres_rows *rows, struct err *err)
+/* Warns where rows that are there lose values, as their records lack these fields. A key that
+ * PostgreSQL can't read is refused later. */
+static bool writing_look(struct part *part, struct err *err)
 {
-    struct writing it = {.postgres = postgres, .table = table, .from = rows};
-    bool ok;
+    struct writing *writing = part->writing;
+    struct postgres *postgres = writing->postgres;
 
-    if (!postgres_table_check(table, rows->rows, err)) {
+    for (size_t i = 0; writing->has_marks && i < writing->count && i < LOOKS_MAX; i++) {
+        if (writing_may_reset(writing, writing->lines[writing->steps[i].row])) {
+            writing_add_to_arrays(writing, writing->lines[writing->steps[i].row], false);
+        }
+    }
+    if (writing->arrays.rows == 0) {
+        return true;
+    }
+    if (!part_send_savepoint(part, err) || !writing_send(writing, STATEMENT_LOOK, err)) {
         return false;
     }
-    writing_init(&it);
-    ok = writing_run(&it, err);
-    postgres_hurry(postgres, false);
-    writing_deinit(&it);
+    if (!postgres_finish(postgres, err)) {
+        return (err->kind == ERR_CONTENT || err->kind == ERR_DECISION) &&
+               writing_roll_back(writing, err);
+    }
+    for (int row = 0; row < postgres_row_count(postgres); row++) {
+        for (size_t i = 0; i < writing->width; i++) {
+            if (postgres_text(postgres, row, 0)[i] == MARK_MISSING &&
+                postgres_text(postgres, row, 1)[i] == '1') {
+                row_warn_of_reset(writing->def, writing->slots[i].column);
+            }
+        }
+    }
+    return true;
+}
+
+/* The statements that most rows need, without any. */
+static bool writing_try_statements(struct writing *writing, struct err *err)
+{
+    bool deletes = writing->is_keyed && rows_follow_topic(writing->from->rows);
+
+    return writing_send(writing, writing->needs_merge ? STATEMENT_MERGE : STATEMENT_WRITE, err) &&
+           (!deletes || writing_send(writing, STATEMENT_DELETE, err)) &&
+           postgres_finish(writing->postgres, err);
+}
+
+bool postgres_write(struct postgres *postgres, struct table_def *def,
+                    const struct postgres_rows *rows, struct err *err)
+{
+    struct writing writing = {.postgres = postgres, .def = def, .from = rows};
+    struct part part = {.writing = &writing};
+    bool ok = writing_init(&writing, err);
+
+    if (ok && rows->rows->count == 0) {
+        ok = writing_try_statements(&writing, err);
+    } else if (ok) {
+        ok = writing_look(&part, err) && writing_search(&part, err);
+    }
+    writing_deinit(&writing);
+    free(part.sent);
     return ok;
 }

@@ -1,5 +1,9 @@
-/* Writes the rows of one INSERT of the user's into their table, inside a transaction, and finds
- * those that PostgreSQL refuses. Main thread. */
+/* Writes rows into their table, inside a transaction, and finds those that PostgreSQL refuses.
+ *
+ *     postgres_write_begin → postgres_write… → postgres_write_end
+ *                                                └ fails ─► postgres_write_anew → postgres_write…
+ *
+ * Main thread. */
 #ifndef POSTGRES_WRITE_H
 #define POSTGRES_WRITE_H
 
@@ -15,9 +19,18 @@ struct postgres_rows {
     void *arg;
 };
 
-/* Rows that have the whole primary key are upserts or deletes. Of each key, the last row counts.
- * All other rows become new rows. Without any row, the call only tries the statements. */
-MUST_CHECK bool postgres_write(struct postgres *postgres, const struct postgres_table *table,
+MUST_CHECK bool postgres_write_begin(struct postgres *postgres, struct err *err);
+
+/* The table ends as if the rows came one by one. Without any row, the call only tries the
+ * statements. ERR_SETTINGS: the table lacks a column that they can't do without. */
+MUST_CHECK bool postgres_write(struct postgres *postgres, struct table_def *def,
                                const struct postgres_rows *rows, struct err *err);
+
+/* Checks the deferred constraints. ERR_CONTENT: one is broken. */
+MUST_CHECK bool postgres_write_end(struct postgres *postgres, struct err *err);
+
+/* Takes all rows back. From now on no constraint is deferred, so that the row is found that breaks
+ * one. */
+MUST_CHECK bool postgres_write_anew(struct postgres *postgres, struct err *err);
 
 #endif

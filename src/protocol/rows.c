@@ -21,6 +21,7 @@ void rows_deinit(struct rows *rows)
         }
         free(table->columns);
         free(table->name);
+        free(table->roles);
         json_writer_deinit(&table->lines);
     }
     free(rows->tables);
@@ -184,10 +185,40 @@ void rows_put_null(struct rows_table *table)
     PUT(&table->lines, "\t\\N");
 }
 
+bool rows_looks_like_number(struct bytes text)
+{
+    int64_t first = text.size > 1 && text.at[0] == '-' ? 1 : 0;
+    bool has_point = false;
+
+    for (int64_t i = first; i < text.size; i++) {
+        if (text.at[i] == '.' && i > first && !has_point) {
+            has_point = true;
+        } else if (text.at[i] < '0' || text.at[i] > '9') {
+            return false;
+        }
+    }
+    return text.size > 0;
+}
+
 void rows_put_text(struct rows_table *table, struct bytes text)
 {
-    PUT(&table->lines, "\t");
+    if (rows_looks_like_number(text)) {
+        rows_put_mark(table, ROWS_TEXT);
+    } else {
+        PUT(&table->lines, "\t");
+    }
     rows_escape(&table->lines, text.at, (size_t)text.size);
+}
+
+void rows_put_number(struct rows_table *table, struct bytes digits)
+{
+    PUT(&table->lines, "\t");
+    json_put(&table->lines, digits.at, (size_t)digits.size);
+}
+
+void rows_put_mark(struct rows_table *table, enum rows_mark mark)
+{
+    json_put(&table->lines, (char[]){'\t', '\\', (char)mark}, 3);
 }
 
 void rows_put_integer(struct rows_table *table, int64_t number)
@@ -212,6 +243,15 @@ void rows_put_blob(struct rows_table *table, struct bytes blob)
 {
     PUT(&table->lines, "\t");
     rows_escape_blob(&table->lines, blob);
+}
+
+void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_table *others)
+{
+    PUT(&table->lines, "\t");
+    if (others != NULL) {
+        rows_escape(&table->lines, others->lines.at, others->lines.size);
+    }
+    json_put(&table->lines, (char[]){(char)op}, 1);
 }
 
 void rows_close(struct rows_table *table)
@@ -254,14 +294,6 @@ struct bytes rows_take_value(struct bytes *rest)
     return value;
 }
 
-void rows_drop_values(struct bytes *rest, size_t count)
-{
-    while (count > 0) {
-        assert(rest->size > 0);
-        count -= rest->at[--rest->size] == '\t' ? 1 : 0;
-    }
-}
-
 struct rows_origin rows_origin(struct bytes line)
 {
     struct rows_origin origin;
@@ -273,15 +305,23 @@ struct rows_origin rows_origin(struct bytes line)
     return origin;
 }
 
-bool rows_deletes(const struct rows_table *table, struct bytes line)
+enum rows_op rows_op(const struct rows_table *table, struct bytes line)
 {
-    return line.at[line.size - 1] == '1' && rows_follow_topic(table);
+    return rows_follow_topic(table) ? (enum rows_op)line.at[line.size - 1] : ROWS_WRITE;
+}
+
+void rows_others(struct bytes line, struct json_writer *out)
+{
+    const char *begin = (const char *)memrchr(line.at, '\t', (size_t)line.size) + 1;
+
+    rows_unescape(out, (struct bytes){.at = begin, .size = line.at + line.size - 1 - begin});
 }
 
 char *rows_json(const struct rows_table *table, struct bytes line, const char *input)
 {
     size_t count = table->column_count - (rows_follow_topic(table) ? 1 : 0);
-    const char *verb = rows_deletes(table, line) ? ",\"was\":{" : ",\"is\":{";
+    enum rows_op op = rows_op(table, line);
+    const char *verb = op == ROWS_WRITE || op == ROWS_REPLACE ? ",\"is\":{" : ",\"was\":{";
     char *name = mem_print("db.%s", table->name);
     struct json_writer out = {0};
     struct json_writer text = {0};
@@ -297,6 +337,7 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
     for (size_t c = 0; c < count; c++) {
         struct bytes value = rows_take_value(&line);
 
+        (void)rows_take_mark(&value);
         json_put(&out, ",", c > 0 ? 1 : 0);
         json_put_string(&out, table->columns[c], strlen(table->columns[c]));
         PUT(&out, ":");
@@ -316,6 +357,29 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
 
 /* ---- in the ledger ---- */
 
+/* No name begins so: a backslash in a name is written twice. */
+#define ROLES_MARK "\\R"
+
+static void rows_pack_roles(struct json_writer *out, const struct rows_table *table)
+{
+    PUT(out, "\t" ROLES_MARK);
+    json_put(out, table->is_retry ? "1" : "0", 1);
+    json_put(out, table->is_one_partition ? "1" : "0", 1);
+    json_put(out, table->roles, strlen(table->roles));
+}
+
+/* `rest`: behind the mark. */
+static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
+{
+    if (table->column_count == 0 || (size_t)rest.size != 2 + table->column_count - 1) {
+        return false;
+    }
+    table->is_retry = rest.at[0] == '1';
+    table->is_one_partition = rest.at[1] == '1';
+    table->roles = mem_print("%.*s", (int)rest.size - 2, rest.at + 2);
+    return strlen(table->roles) == table->column_count - 1;
+}
+
 void *rows_pack(const struct rows *rows, size_t *size_out)
 {
     struct json_writer out = {0};
@@ -331,6 +395,9 @@ void *rows_pack(const struct rows *rows, size_t *size_out)
         for (size_t c = 0; c < table->column_count; c++) {
             PUT(&out, "\t");
             rows_escape(&out, table->columns[c], strlen(table->columns[c]));
+        }
+        if (table->roles != NULL) {
+            rows_pack_roles(&out, table);
         }
         PUT(&out, "\n");
         json_put(&out, table->lines.at, table->lines.size);
@@ -367,8 +434,12 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
         struct bytes line = rows_take_until(&rest, '\n');
         struct rows_table *table = rows_add_table(rows, rows_take_name(&line));
 
-        while (line.size >= 0) {
+        while (line.size >= 0 && (line.size < 2 || memcmp(line.at, ROLES_MARK, 2) != 0)) {
             rows_add_column(table, rows_take_name(&line));
+        }
+        if (line.size >= 0 &&
+            !rows_unpack_roles((struct bytes){.at = line.at + 2, .size = line.size - 2}, table)) {
+            return false;
         }
         while (line = rows_take_until(&rest, '\n'), line.size > 0) {
             if (rows_count_values(line) != 1 + table->column_count) {

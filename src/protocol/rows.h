@@ -2,8 +2,8 @@
  * Plain data; main thread.
  *
  * A row is a line in the text format of PostgreSQL's COPY. Its first value says which record the
- * SQL had read last, and the others belong to the table's columns. The ledger keeps the rows in
- * one blob (schema/README.md has the layout). */
+ * SQL had read last, and the others belong to the table's columns. A value may have a mark, which
+ * COPY doesn't know. The ledger keeps the rows in one blob (schema/README.md has the layout). */
 #ifndef ROWS_H
 #define ROWS_H
 
@@ -12,14 +12,40 @@
 
 enum { STAMP_SIZE = 17 }; /* names one staging of a batch: 16 hex digits and a zero byte */
 
-/* A last column of this name says whether the row is deleted: the table follows a topic. */
+/* A last column of this name says what the row does: the table follows a topic. */
 #define ROWS_DELETES "oncesink_deletes"
 
-/* The rows of one INSERT. */
+/* The last letter of that column. table/row.h tells what they mean. */
+enum rows_op {
+    ROWS_WRITE = '0',
+    ROWS_DELETE = '1',
+    ROWS_TRUNCATE = 't',
+    ROWS_MOVE = 'm', /* before this letter, and the next one, stands a line with the other values */
+    ROWS_REPLACE = 'r',
+};
+
+/* Behind a backslash at the beginning of a value. table/cell.h tells what they mean. */
+enum rows_mark {
+    ROWS_UNMARKED = 0,
+    ROWS_DEFAULT = 'D',
+    ROWS_MISSING = 'M',
+    ROWS_KEPT = 'K',
+    ROWS_UNAVAILABLE = 'U',
+    ROWS_TEXT = 'T', /* a text follows that looks like a number */
+};
+
+enum rows_role { ROWS_VALUE = '-', ROWS_KEY = 'k', ROWS_VERSION = 'v' };
+
+/* The rows of one INSERT, or rows of output.table that have the same columns and the same key. */
 struct rows_table {
     char *name;     /* as PostgreSQL reads it: with quotes where it needs them */
     char **columns; /* as they are */
     size_t column_count;
+    /* A rows_role for each column but the last. NULL: the rows are SQL's, or e346a17 has made
+     * them. Then the primary key tells a row, and beside ROWS_DELETES a null is the default. */
+    char *roles;
+    bool is_retry;         /* their records may be older than those that the table has got since */
+    bool is_one_partition; /* … of the one that fills the table */
     struct json_writer lines;
     size_t count;
 };
@@ -27,7 +53,7 @@ struct rows_table {
 /* Zero at first. */
 struct rows {
     char stamp[STAMP_SIZE];    /* "" = the batch doesn't go to a database */
-    struct rows_table *tables; /* in the order of the SQL's text */
+    struct rows_table *tables; /* in the order in which they are written */
     size_t table_count;
 };
 
@@ -57,9 +83,13 @@ struct rows_origin {
 void rows_open(struct rows_table *table, const struct rows_origin *origin);
 void rows_put_null(struct rows_table *table);
 void rows_put_text(struct rows_table *table, struct bytes text);
+void rows_put_number(struct rows_table *table, struct bytes digits);
+void rows_put_mark(struct rows_table *table, enum rows_mark mark);
 void rows_put_integer(struct rows_table *table, int64_t number);
 void rows_put_real(struct rows_table *table, double number);
 void rows_put_blob(struct rows_table *table, struct bytes blob);
+/* `others`: the one row of another table with the same columns; NULL = the op has none. */
+void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_table *others);
 void rows_close(struct rows_table *table);
 
 /* ---- rows are read ---- */
@@ -70,13 +100,28 @@ struct bytes *rows_lines(const struct rows_table *table);
 /* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
 struct bytes rows_take_value(struct bytes *rest);
 
-/* Takes so many from its end. It has more than these. */
-void rows_drop_values(struct bytes *rest, size_t count);
+/* Takes the mark off such a value. Behind any mark but ROWS_TEXT, the value is null. */
+static inline enum rows_mark rows_take_mark(struct bytes *value)
+{
+    enum rows_mark mark;
+
+    if (value->size < 2 || value->at[0] != '\\' || value->at[1] < 'A' || value->at[1] > 'Z') {
+        return ROWS_UNMARKED;
+    }
+    mark = (enum rows_mark)value->at[1];
+    *value = (struct bytes){.at = value->at + 2, .size = mark == ROWS_TEXT ? value->size - 2 : -1};
+    return mark;
+}
 
 struct rows_origin rows_origin(struct bytes line);
 
-/* The row deletes the one with its key. */
-bool rows_deletes(const struct rows_table *table, struct bytes line);
+enum rows_op rows_op(const struct rows_table *table, struct bytes line);
+
+/* Of a ROWS_MOVE or a ROWS_REPLACE: appends the line with its other values to `out`. */
+void rows_others(struct bytes line, struct json_writer *out);
+
+/* The text is a sign, digits, and perhaps a fraction. */
+bool rows_looks_like_number(struct bytes text);
 
 /* These append to `out`: a value as a line has it, and the other way round. */
 void rows_escape(struct json_writer *out, const char *text, size_t size);

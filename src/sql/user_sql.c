@@ -9,6 +9,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "formats/framing.h"
+#include "sql/fill.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -25,12 +26,6 @@ enum {
 
 /* ---- messages ---- */
 
-/* Who wrote the line. */
-static const char *file_of(const struct user_sql *sql, const char *at)
-{
-    return sql->made_from > 0 && at >= sql->text + sql->made_from ? "output.table" : sql->file;
-}
-
 bool user_sql_refuse(const struct user_sql *sql, const char *at, struct err *err,
                      const char *format, ...)
 {
@@ -40,8 +35,7 @@ bool user_sql_refuse(const struct user_sql *sql, const char *at, struct err *err
     va_start(args, format);
     vsnprintf(words, sizeof(words), format, args);
     va_end(args);
-    return err_set(err, ERR_SETTINGS, 0, "%s:%d: %s", file_of(sql, at), sql_line_of(sql->text, at),
-                   words);
+    return err_set(err, ERR_SETTINGS, 0, "%s:%d: %s", sql->file, sql_line_of(sql->text, at), words);
 }
 
 /* What helps where SQLite's words don't. */
@@ -92,12 +86,17 @@ bool user_sql_error(const struct user_sql *sql, enum err_kind kind, struct sql_p
     sqlite3 *db = sql->ledger->db;
     const char *words = sql->refusal[0] != '\0' ? sql->refusal : sqlite3_errmsg(db);
     int offset = sqlite3_error_offset(db);
-    const char *hidden = kind == ERR_SETTINGS ? sql_hidden(statement) : NULL;
-    const char *hint = hidden != NULL ? hidden : hint_for(sql, words);
-    char *shown = sql_line(statement);
+    const char *hidden;
+    const char *hint;
+    char *shown;
 
-    err_set(err, kind, sqlite3_extended_errcode(db), "%s:%d: %s%s%s%s (%.*s%s)",
-            file_of(sql, statement.at),
+    if (statement.at == NULL) {
+        return err_set(err, kind, sqlite3_extended_errcode(db), "output.table: %s", words);
+    }
+    hidden = kind == ERR_SETTINGS ? sql_hidden(statement) : NULL;
+    hint = hidden != NULL ? hidden : hint_for(sql, words);
+    shown = sql_line(statement);
+    err_set(err, kind, sqlite3_extended_errcode(db), "%s:%d: %s%s%s%s (%.*s%s)", sql->file,
             sql_line_of(sql->text, statement.at + (offset > 0 ? offset : 0)), words,
             *hint == '\0' ? "" : "; ", hint,
             hidden != NULL ? " is among its blanks: write an ordinary space" : "",
@@ -350,11 +349,11 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
                    struct user_sql **sql_out, struct err *err)
 {
     struct user_sql *sql = mem_zero(sizeof(*sql));
+    bool ok;
 
     sql->ledger = ledger;
     sql->file = mem_text(text->file);
     sql->text = mem_text(text->text);
-    sql->made_from = text->made_from;
     sql->settings = text->settings;
     if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err) ||
         !ledger_begin(ledger, err)) {
@@ -363,7 +362,10 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     }
     sqlite3_set_authorizer(ledger->db, authorize, sql);
     sqlite3_progress_handler(ledger->db, LOOK_EVERY, look_at_clock, sql);
-    if (!ledger_finish(ledger, compile_text(sql, wall_ms, err), err)) {
+    ok = text->fills == NULL || fill_catalog_check_text(sql, err);
+    ok = ok && compile_text(sql, wall_ms, err);
+    ok = ok && (text->fills == NULL || fill_open(sql, text->fills, wall_ms, err));
+    if (!ledger_finish(ledger, ok, err)) {
         user_sql_close(sql);
         return false;
     }
@@ -388,6 +390,9 @@ const struct rows *user_sql_shape(const struct user_sql *sql)
 
 bool user_sql_is_for_database(const struct user_sql *sql)
 {
+    if (sql->fill != NULL) {
+        return sql->fill->targets->config->database != NULL;
+    }
     return sql->shape.table_count > 0 && !sql->sends && sql->filled.count == 0;
 }
 
@@ -399,15 +404,12 @@ void user_sql_close(struct user_sql *sql)
     for (size_t i = 0; i < sql->count; i++) {
         sqlite3_finalize(sql->statements[i].prepared);
     }
-    for (size_t i = 0; i < sql->follower_count; i++) {
-        follower_deinit(&sql->followers[i]);
-    }
+    fill_close(sql->fill);
     sqlite3_set_authorizer(sql->ledger->db, NULL, NULL);
     sqlite3_progress_handler(sql->ledger->db, 0, NULL, NULL);
     user_sql_json_free(sql->json);
     config_list_deinit(&sql->filled);
     free(sql->statements);
-    free(sql->followers);
     free(sql->file);
     free(sql->text);
     free(sql->compiled);
@@ -468,8 +470,8 @@ static void run_begin(struct user_sql *sql, struct user_sql_run *run)
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
 }
 
-static bool run_fail(struct user_sql *sql, const struct user_statement *statement, int code,
-                     struct err *err)
+bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *statement, int code,
+                        struct err *err)
 {
     const char *why = NULL;
 
@@ -503,8 +505,7 @@ static bool run_fail(struct user_sql *sql, const struct user_statement *statemen
     return user_sql_error(sql, ERR_DECISION, statement->text, err);
 }
 
-static bool run_statement(struct user_sql *sql, const struct user_statement *statement,
-                          struct err *err)
+bool user_sql_step(struct user_sql *sql, const struct user_statement *statement, struct err *err)
 {
     sqlite3 *db = sql->ledger->db;
     int code;
@@ -516,7 +517,7 @@ static bool run_statement(struct user_sql *sql, const struct user_statement *sta
     } while (code == SQLITE_ROW); /* of RETURNING, or a filter's count */
     sql->passed = 0;
     if (code != SQLITE_DONE) {
-        run_fail(sql, statement, code, err);
+        user_sql_step_fail(sql, statement, code, err);
         sqlite3_reset(statement->prepared);
         return false;
     }
@@ -542,13 +543,13 @@ bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *er
     for (size_t i = 0; ok && i < sql->count; i++) {
         size_t before = run->aside_count;
 
-        ok = run_statement(sql, &sql->statements[i], err);
+        ok = user_sql_step(sql, &sql->statements[i], err);
         /* A record leaves when the statement that set it aside has ended. */
         for (size_t aside = before; aside < run->aside_count; aside++) {
             run->records->items[run->asides[aside].record].place = RECORD_SET_ASIDE;
         }
     }
-    ok = ok && (sql->follower_count == 0 || user_sql_run_followers(sql, err));
+    ok = ok && (sql->fill == NULL || fill_run(sql, err));
     run->last = sql->last == NULL ? run->first : (size_t)(sql->last - run->records->items);
     user_sql_json_warn_of_zeros(sql->json, run);
     user_sql_json_forget(sql->json);

@@ -12,13 +12,18 @@
 #include "ledger/ledger.h"
 #include "protocol/outbox.h"
 
+struct config;
+struct target;
+struct targets;
 struct user_sql;
 
 struct user_sql_text {
     const char *file; /* for messages */
     const char *text;
-    size_t made_from;     /* what is from there on was made by user_sql_fill; 0 = nothing was */
     const char *settings; /* their path, for commands in messages; NULL = it isn't known */
+    /* Has output.table: each run fills those tables, and the text has CREATE statements only.
+     * Borrowed; NULL = the text does all. */
+    const struct config *fills;
 };
 
 /* Runs the CREATE statements, in a transaction of its own, and prepares the others. Tables that are
@@ -26,32 +31,6 @@ struct user_sql_text {
  * the text, with file and line; nothing has changed then. */
 MUST_CHECK bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text,
                               int64_t wall_ms, struct user_sql **sql_out, struct err *err);
-
-/* A table that gets each record (the setting output.table). */
-struct user_sql_target {
-    const char *table;
-    const char *topic; /* an input: only its records; NULL = all */
-    /* Of a table of the database, whose name is that of user_sql_database_name: as in a CREATE
-     * TABLE of SQLite, with the types TEXT, BLOB, and ANY for JSON. NULL = it is a table of the
-     * ledger. */
-    const char *columns;
-};
-
-/* As PostgreSQL reads it, and as struct rows_table has it; the caller frees it. `schema` may be
- * NULL. */
-char *user_sql_database_name(const char *schema, const char *table);
-
-/* The SQL that writes the records into tables of the ledger: `text`, which must have CREATE
- * statements only, and behind it what the tables' definitions lead to. These are in the text or in
- * the ledger's file (NULL = there is none yet); a table that isn't there is one of the record's own
- * parts. Changes nothing. The caller frees *text_out. ERR_SETTINGS: a mistake in the text. */
-MUST_CHECK bool user_sql_fill(struct ledger *ledger, const struct user_sql_text *text,
-                              const struct user_sql_target *targets, size_t count, char **text_out,
-                              struct err *err);
-
-/* Each run makes a row of each record for that table of the database. Only for `sql` without
- * statements. */
-void user_sql_follow(struct user_sql *sql, const struct user_sql_target *target);
 
 /* The text that it was opened with. */
 const char *user_sql_source(const struct user_sql *sql);
@@ -80,6 +59,8 @@ struct user_sql_run {
     const int64_t *lines;      /* of the sample from which each comes; NULL = they are Kafka's */
     size_t first, limit;       /* `batch` has those from `first` on, up to `limit` without it */
     const char *default_topic; /* where a row goes that names no topic; NULL = each must */
+    const int32_t *partitions; /* how many each input has; NULL = those of the ranges */
+    bool is_retry;             /* the records were set aside earlier */
     bool two_clusters;         /* an output may have an input's name */
     int64_t time_ms;           /* batch_time(), and the outputs' default timestamp */
     int64_t memory_max;        /* bytes that SQLite may have meanwhile; 0 = no limit */
@@ -109,7 +90,7 @@ struct user_sql_run {
 /* [txn] Runs the statements that aren't CREATE, in order. What an earlier run has left in `run` is
  * forgotten. ERR_CONTENT: one has failed, with file, line and SQLite's words. ERR_DECISION: it took
  * too long, or too much memory. ERR_STOPPED: `stopped` has ended it. Others are the ledger's. After
- * a failure the transaction must be rolled back. */
+ * a failure the transaction must be rolled back; then ask user_sql_lacks. */
 MUST_CHECK bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *err);
 
 /* Sets a record aside before the next run. */
@@ -118,14 +99,30 @@ void user_sql_force_aside(struct user_sql_run *run, size_t record, const char *r
 /* Frees the records set aside. */
 void user_sql_drop_asides(struct user_sql_run *run);
 
-/* After a run: do columns of a table that user_sql_fill is for stay empty, as the records `from`
- * to `until` have no fields of their names? *complaint_out says so, and is the caller's to free;
- * NULL = no. */
-MUST_CHECK bool user_sql_find_empty(struct ledger *ledger, const struct user_sql_run *run,
-                                    size_t from, size_t until, const struct user_sql_target *target,
-                                    char **complaint_out, struct err *err);
+/* ---- output.table ---- */
 
-/* The names of the fields that the record's value has, in a text that the caller frees. */
-char *user_sql_field_names(const struct input_record *record);
+/* Its tables; NULL without the setting. Those of the database must be defined before a run. */
+struct targets *user_sql_targets(const struct user_sql *sql);
+
+/* A table of the database is as this JSON says (table_def.h); NULL = it is missing. The ledger keeps
+ * that, in a transaction of its own. */
+MUST_CHECK bool user_sql_define(struct user_sql *sql, struct target *target, const char *json,
+                                int64_t wall_ms, struct err *err);
+
+/* The last run has failed, as tables are missing or lack columns: these targets are `is_lacking`.
+ * Have that created, and run it again. */
+bool user_sql_lacks(const struct user_sql *sql);
+
+/* Creates it in the ledger, in a transaction of its own. */
+MUST_CHECK bool user_sql_create_lacking(struct user_sql *sql, int64_t wall_ms, struct err *err);
+
+/* What a person needs to see of a record that doesn't fit its table, to stand behind the reason:
+ * "; it is 7.5". The caller frees it. */
+char *user_sql_explain(struct user_sql *sql, struct user_sql_run *run,
+                       const struct user_sql_aside *aside);
+
+/* The text, and SQL behind it that fills the ledger's tables much as the job does. The caller frees
+ * it, also after a failure. */
+MUST_CHECK bool user_sql_print_fill(struct user_sql *sql, char **text_out, struct err *err);
 
 #endif

@@ -1,209 +1,42 @@
 /* The table `batch_changes`: the records of `batch` as changes of rows, for tables that follow a
- * topic (output.table).
+ * topic.
  *
- * - They come in the order of time. Within a partition that is the order of the offsets.
- *   Partitions are merged by their timestamps, so that the newest record of a key comes last, even
- *   if the key has moved to another partition.
+ * - They come in the order of time (table/change_order.h).
  * - `key` and `value` are what the row is made of: without the schema that Kafka Connect writes,
- *   and of a change record (Debezium) the row after the change. NULL: the row was deleted.
+ *   and of a change event (Debezium) the row after the change. NULL: the row was deleted.
+ * - `typed_key` and `typed_value` are the same, with the value that each typed field means.
  *
  * The functions field() and key_field() give a JSON field as text, with all its digits. */
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "table/change.h"
+#include "table/change_order.h"
+#include "table/meaning.h"
+#include "table/steps.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
 
 /* Behind a record's topic, partition, offset and timestamp. */
-enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST };
-
-/* What a key or value says about the row. */
-struct content {
-    bool is_known;
-    struct bytes text;
-    char *made;
-};
+enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST, TYPED_KEY, TYPED_VALUE };
 
 struct changes_cursor {
     sqlite3_vtab_cursor base;
     struct user_sql *sql;
-    struct change *changes;
+    uint32_t *order;
+    bool *is_last; /* beside it: no later record of its topic has the same key; NULL = not asked */
     size_t count, at;
-    struct content key, value; /* of the change at `at` */
+
+    /* Of the record at `at`. */
+    bool is_read;
+    struct change change;
+    struct change_schemas schemas;
+    struct json_writer texts[TYPED_VALUE + 1]; /* of columns that had to be made, once they are */
 };
 
-/* ---- envelopes ---- */
-
-/* Debezium's, and Kafka Connect's `schema` and `payload`. */
-bool user_sql_is_envelope_name(const char *name, size_t size)
-{
-    static const char *const NAMES[] = {"before", "after", "source",  "op",     "ts_ms",
-                                        "ts_us",  "ts_ns", "payload", "schema", "transaction"};
-
-    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
-        if (size > 0 && NAMES[i][0] == name[0] && strlen(NAMES[i]) == size &&
-            memcmp(NAMES[i], name, size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Faster than strspn where there is no blank, as mostly. */
-const char *user_sql_skip_blanks(const char *at)
-{
-    while (*at == ' ' || *at == '\t' || *at == '\r' || *at == '\n') {
-        at++;
-    }
-    return at;
-}
-
-/* A glance at the first name tells of most records that they have no envelope. */
-static bool may_be_envelope(const struct bytes *bytes)
-{
-    const char *at = user_sql_skip_blanks(bytes->size < 0 ? "" : bytes->at);
-    const char *end;
-
-    if (*at != '{') {
-        return false;
-    }
-    at = user_sql_skip_blanks(at + 1);
-    if (*at++ != '"') {
-        return false;
-    }
-    for (end = at; *end >= '_' && *end <= 'z';) {
-        end++;
-    }
-    return *end == '"' && user_sql_is_envelope_name(at, (size_t)(end - at));
-}
-
-static bool is_change_record(yyjson_val *value)
-{
-    yyjson_obj_iter names = yyjson_obj_iter_with(value);
-    yyjson_val *op = yyjson_obj_get(value, "op");
-
-    if (!yyjson_is_str(op) || yyjson_get_len(op) != 1 ||
-        strchr("crud", yyjson_get_str(op)[0]) == NULL ||
-        (yyjson_obj_get(value, "after") == NULL && yyjson_obj_get(value, "before") == NULL)) {
-        return false;
-    }
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (!user_sql_is_envelope_name(yyjson_get_str(name), yyjson_get_len(name))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* The text of a value, as a column or a key has it; NULL = null. The caller frees it. */
-static char *field_text(yyjson_val *value)
-{
-    if (value == NULL || yyjson_is_null(value)) {
-        return NULL;
-    }
-    return yyjson_is_str(value) ? mem_text(yyjson_get_str(value))
-                                : user_sql_json_write(value, NULL);
-}
-
-struct bytes user_sql_unwrap(const struct bytes *bytes, char **made_out)
-{
-    yyjson_doc *doc;
-    yyjson_val *inner;
-    struct bytes text = *bytes;
-
-    *made_out = NULL;
-    if (!may_be_envelope(bytes)) {
-        return text;
-    }
-    doc = user_sql_json_read(*bytes);
-    inner = yyjson_doc_get_root(doc);
-    if (yyjson_obj_size(inner) == 2 && yyjson_obj_get(inner, "schema") != NULL &&
-        yyjson_obj_get(inner, "payload") != NULL) {
-        inner = yyjson_obj_get(inner, "payload");
-    }
-    if (is_change_record(inner)) {
-        inner = yyjson_equals_str(yyjson_obj_get(inner, "op"), "d")
-                    ? NULL
-                    : yyjson_obj_get(inner, "after"); /* MongoDB's is a text with JSON in it */
-    }
-    if (inner != yyjson_doc_get_root(doc)) {
-        text.at = *made_out = field_text(inner);
-        text.size = text.at == NULL ? -1 : (int64_t)strlen(text.at);
-    }
-    yyjson_doc_free(doc);
-    return text;
-}
-
-/* ---- the order of time ---- */
-
-/* Where the changes from `at` on stop being in order. */
-static size_t changes_run_end(const struct change *changes, size_t at, size_t count)
-{
-    while (at + 1 < count && changes[at].time_ms <= changes[at + 1].time_ms) {
-        at++;
-    }
-    return at < count ? at + 1 : count;
-}
-
-/* Each partition's changes are in order already, so neighbours are merged until one is left.
- * Of equal times the earlier change stays first. Takes the array. */
-static struct change *changes_sort(struct change *changes, size_t count)
-{
-    while (changes_run_end(changes, 0, count) < count) {
-        struct change *merged = mem_grow(NULL, count, sizeof(*merged));
-
-        for (size_t to = 0; to < count;) {
-            size_t middle = changes_run_end(changes, to, count);
-            size_t end = changes_run_end(changes, middle, count);
-
-            for (size_t left = to, right = middle; to < end; to++) {
-                bool is_left = right == end ||
-                               (left < middle && changes[left].time_ms <= changes[right].time_ms);
-
-                merged[to] = changes[is_left ? left++ : right++];
-            }
-        }
-        free(changes);
-        changes = merged;
-    }
-    return changes;
-}
-
-struct change *user_sql_changes(const struct user_sql_run *run, size_t *count_out)
-{
-    struct change *changes = mem_grow(NULL, run->limit - run->first + 1, sizeof(*changes));
-    const struct input_record *before = NULL;
-    int64_t time_ms = 0;
-    size_t count = 0;
-
-    for (size_t i = run->first; i < run->limit; i++) {
-        const struct input_record *record = &run->records->items[i];
-
-        if (record->place >= RECORD_SET_ASIDE) {
-            continue;
-        }
-        if (before == NULL || before->range != record->range || time_ms < record->timestamp_ms) {
-            time_ms = record->timestamp_ms;
-        }
-        changes[count++] =
-            (struct change){.time_ms = time_ms, .record = (uint32_t)i, .is_last = true};
-        before = record;
-    }
-    *count_out = count;
-    return changes_sort(changes, count);
-}
-
-static uint64_t hash_key(const struct bytes *key)
-{
-    uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
-
-    for (int64_t i = 0; i < key->size; i++) {
-        hash = (hash ^ (unsigned char)key->at[i]) * UINT64_C(1099511628211);
-    }
-    return hash ^ (hash >> 32);
-}
+/* ---- the last record of each key ---- */
 
 static bool same_key(const struct user_sql_run *run, uint32_t a, uint32_t b)
 {
@@ -226,20 +59,21 @@ static void mark_last(struct changes_cursor *cursor)
         room *= 2;
     }
     seen = mem_array(room, sizeof(*seen));
+    cursor->is_last = mem_grow(cursor->is_last, cursor->count + 1, sizeof(*cursor->is_last));
     for (size_t i = cursor->count; i-- > 0;) {
-        struct change *change = &cursor->changes[i];
-        const struct bytes *key = &run->records->items[change->record].key;
-        size_t at;
+        uint32_t record = cursor->order[i];
+        uint64_t hash = steps_hash(STEPS_HASH_FIRST, run->records->items[record].key);
+        size_t at = (hash ^ hash >> 32) & (room - 1);
 
-        if (key->size < 0) {
+        cursor->is_last[i] = true;
+        if (run->records->items[record].key.size < 0) {
             continue; /* without a key, each is a change of its own */
         }
-        at = hash_key(key) & (room - 1);
-        while (seen[at] != 0 && !same_key(run, seen[at] - 1, change->record)) {
+        while (seen[at] != 0 && !same_key(run, seen[at] - 1, record)) {
             at = (at + 1) & (room - 1);
         }
-        change->is_last = seen[at] == 0;
-        seen[at] = seen[at] == 0 ? change->record + 1 : seen[at];
+        cursor->is_last[i] = seen[at] == 0;
+        seen[at] = seen[at] == 0 ? record + 1 : seen[at];
     }
     free(seen);
 }
@@ -265,16 +99,24 @@ static int changes_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
 static void changes_go_to(struct changes_cursor *cursor, size_t at)
 {
     cursor->at = at;
-    cursor->key.is_known = cursor->value.is_known = false;
+    cursor->is_read = false;
+    change_deinit(&cursor->change);
+    for (size_t i = 0; i <= TYPED_VALUE; i++) {
+        cursor->texts[i].size = 0;
+    }
 }
 
 static int changes_close(sqlite3_vtab_cursor *base)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
 
-    free(cursor->key.made);
-    free(cursor->value.made);
-    free(cursor->changes);
+    change_deinit(&cursor->change);
+    change_schemas_deinit(&cursor->schemas);
+    for (size_t i = 0; i <= TYPED_VALUE; i++) {
+        json_writer_deinit(&cursor->texts[i]);
+    }
+    free(cursor->order);
+    free(cursor->is_last);
     free(cursor);
     return SQLITE_OK;
 }
@@ -283,12 +125,13 @@ static int changes_filter(sqlite3_vtab_cursor *base, int needs_last, const char 
                           sqlite3_value **argv)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
+    const struct user_sql_run *run = cursor->sql->run;
 
     (void)name;
     (void)argc;
     (void)argv;
-    free(cursor->changes);
-    cursor->changes = user_sql_changes(cursor->sql->run, &cursor->count);
+    free(cursor->order);
+    cursor->order = change_order(run->records, run->first, run->limit, &cursor->count);
     if (needs_last != 0) {
         mark_last(cursor);
     }
@@ -311,31 +154,57 @@ static int changes_eof(sqlite3_vtab_cursor *base)
     return cursor->at >= cursor->count;
 }
 
+/* Gives `key`, `value`, or one of their typed forms. */
+static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *context, int column)
+{
+    const struct user_sql_run *run = cursor->sql->run;
+    struct input_record *record = &run->records->items[cursor->order[cursor->at]];
+    bool is_key = column == KEY || column == TYPED_KEY;
+    struct json_writer *text = &cursor->texts[column];
+    struct conversion conversion = {.kind = COLUMN_JSON};
+    struct change_part part;
+
+    if (!cursor->is_read) {
+        change_read(&cursor->change, &cursor->schemas, run->batch, run->records,
+                    cursor->order[cursor->at]);
+        cursor->is_read = true;
+    }
+    part = is_key ? cursor->change.key : cursor->change.row;
+    if (!is_key && cursor->change.op == CHANGE_TRUNCATE) { /* it deletes no key's row */
+        part.json = cursor->change.event;
+    }
+    if (column < TYPED_KEY || part.json == NULL || !meaning_may_differ(part.type)) {
+        part.type = NULL;
+    }
+    if (part.type == NULL && part.text.at == (is_key ? record->key.at : record->value.at)) {
+        user_table_give(context, cursor->sql, record, is_key ? BATCH_KEY : BATCH_VALUE);
+    } else if (part.type == NULL && part.text.size >= 0) {
+        sqlite3_result_text64(context, part.text.at, (sqlite3_uint64)part.text.size,
+                              SQLITE_TRANSIENT, SQLITE_UTF8);
+    } else if (part.json == NULL) {
+        sqlite3_result_null(context);
+    } else if (text->size > 0 || meaning_put_json(&conversion, part.type, part.json, text)) {
+        sqlite3_result_text64(context, text->at, text->size, SQLITE_TRANSIENT, SQLITE_UTF8);
+    } else {
+        sqlite3_result_error(context, conversion.fault, -1);
+    }
+}
+
 static int changes_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
-    const struct change *change = &cursor->changes[cursor->at];
-    struct input_record *record = &cursor->sql->run->records->items[change->record];
-    struct content *content = column == KEY     ? &cursor->key
-                              : column == VALUE ? &cursor->value
-                                                : NULL;
-    const struct bytes *own = column == KEY ? &record->key : &record->value;
+    struct input_record *record = &cursor->sql->run->records->items[cursor->order[cursor->at]];
 
     cursor->sql->last = record;
-    if (content != NULL && !content->is_known) {
-        free(content->made);
-        content->text = user_sql_unwrap(own, &content->made);
-        content->is_known = true;
-    }
-    if (content != NULL && content->text.at != own->at) {
-        sqlite3_result_text(context, content->made, -1, SQLITE_TRANSIENT);
-    } else if (column == IS_LAST) {
-        sqlite3_result_int(context, change->is_last);
-    } else {
+    if (column < KEY) {
+        user_table_give(context, cursor->sql, record, (enum batch_column)column);
+    } else if (column == KAFKA_KEY || column == KAFKA_VALUE) {
         user_table_give(context, cursor->sql, record,
-                        column == KAFKA_KEY     ? BATCH_KEY
-                        : column == KAFKA_VALUE ? BATCH_VALUE
-                                                : (enum batch_column)column);
+                        column == KAFKA_KEY ? BATCH_KEY : BATCH_VALUE);
+    } else if (column == IS_LAST) {
+        sqlite3_result_int(context, cursor->is_last[cursor->at]);
+    } else {
+        changes_give_part(cursor, context, column);
     }
     return SQLITE_OK;
 }
@@ -367,7 +236,7 @@ static void give_field(sqlite3_context *context, yyjson_val *object, sqlite3_val
                               yyjson_get_len(value), SQLITE_TRANSIENT, SQLITE_UTF8);
         return;
     }
-    text = user_sql_json_write(value, &size);
+    text = change_json_write(value, &size);
     sqlite3_result_text64(context, text, size, free, SQLITE_UTF8);
 }
 
@@ -380,7 +249,7 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
     yyjson_doc *odd;
 
     (void)argc;
-    if (text == NULL || *user_sql_skip_blanks(text) != '{') {
+    if (text == NULL || text[strspn(text, " \t\r\n")] != '{') {
         return; /* a plain key: the text parsed last is needed again */
     }
     object = user_sql_json_root(sql->json, argv[0]);
@@ -388,7 +257,7 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
         give_field(context, object, argv[1]);
         return;
     }
-    odd = user_sql_json_read((struct bytes){.at = text, .size = sqlite3_value_bytes(argv[0])});
+    odd = change_json_read((struct bytes){.at = text, .size = sqlite3_value_bytes(argv[0])});
     give_field(context, yyjson_doc_get_root(odd), argv[1]);
     yyjson_doc_free(odd);
 }

@@ -6,6 +6,7 @@
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "table/target.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -99,7 +100,7 @@ static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqli
         database_put_value(rows, argv[i]);
     }
     if (values < argc) {
-        rows_put_integer(rows, sqlite3_value_int(argv[values]) != 0);
+        rows_put_op(rows, sqlite3_value_int(argv[values]) != 0 ? ROWS_DELETE : ROWS_WRITE, NULL);
     }
     rows_close(rows);
     *row_out = (sqlite3_int64)rows->count;
@@ -110,7 +111,9 @@ static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqli
 
 /* ---- the text ---- */
 
-char *user_sql_name(struct sql_piece token)
+/* A name as PostgreSQL takes it, which the caller frees: without quotes it is in small letters.
+ * NULL: the token is none. */
+static char *database_name(struct sql_piece token)
 {
     size_t size = (size_t)(token.end - token.at);
     bool is_quoted = size > 2 && strchr("\"`[", token.at[0]) != NULL;
@@ -129,35 +132,18 @@ char *user_sql_name(struct sql_piece token)
     return name;
 }
 
-char *user_sql_database_name(const char *schema, const char *table)
-{
-    const char *const parts[] = {schema, table};
-    sqlite3_str *text = sqlite3_str_new(NULL);
-    char *name;
-
-    for (size_t i = schema == NULL ? 1 : 0; i < 2; i++) {
-        bool is_plain = !isdigit((unsigned char)parts[i][0]) &&
-                        parts[i][strspn(parts[i], "abcdefghijklmnopqrstuvwxyz_0123456789")] == '\0';
-
-        sqlite3_str_appendf(text, is_plain ? "%s%s" : "\"%w\"%s", parts[i], i == 0 ? "." : "");
-    }
-    name = mem_print("%s", sqlite3_str_value(text));
-    sqlite3_free(sqlite3_str_finish(text));
-    return name;
-}
-
 /* Behind "db.": TABLE or SCHEMA.TABLE. *at moves behind it. NULL: there is none. */
 static char *database_read_table(const char **at)
 {
-    char *first = user_sql_name(sql_token(at));
+    char *first = database_name(sql_token(at));
     const char *behind = *at;
     char *second = NULL;
     char *name = NULL;
 
     if (!sql_is(sql_token(&behind), ".")) {
-        name = first == NULL ? NULL : user_sql_database_name(NULL, first);
-    } else if (first != NULL && (second = user_sql_name(sql_token(&behind))) != NULL) {
-        name = user_sql_database_name(first, second);
+        name = first == NULL ? NULL : target_name_in_database(NULL, first);
+    } else if (first != NULL && (second = database_name(sql_token(&behind))) != NULL) {
+        name = target_name_in_database(first, second);
         *at = behind;
     }
     free(first);
@@ -173,7 +159,7 @@ static bool database_read_columns(const char **at, struct rows_table *table)
         return false;
     }
     do {
-        char *name = user_sql_name(sql_token(at));
+        char *name = database_name(sql_token(at));
 
         if (name == NULL) {
             return false;

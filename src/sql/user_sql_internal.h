@@ -8,7 +8,7 @@
 
 struct user_statement {
     sqlite3_stmt *prepared;
-    struct sql_piece text; /* in the user's text */
+    struct sql_piece text; /* in the user's text; zero = it is one of output.table */
     bool changes_tables;   /* of the user's: its changes are counted */
     unsigned passed; /* a filter's columns, a bit for each batch_column; 0 = it is no filter */
 };
@@ -30,11 +30,9 @@ struct user_sql {
     char *compiled;       /* the same for SQLite (user_sql_database.c) */
     struct rows shape;    /* the tables of the database that it inserts into, without rows */
     const char *settings; /* their path, for commands in messages; may be NULL */
-    size_t made_from;     /* in the text: the rest isn't the file's */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
-    struct follower *followers; /* in place of statements; beside the tables of `shape` */
-    size_t follower_count;
+    struct fill *fill; /* of output.table, in place of statements; NULL = none */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */
@@ -91,36 +89,13 @@ void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statem
 
 /* ---- user_sql_changes.c ---- */
 
-struct change {
-    int64_t time_ms; /* the latest timestamp of its partition so far */
-    uint32_t record; /* its index */
-    bool is_last;    /* no later one of its topic has the same key */
-};
-
-/* The records that are in the batch, in the order of time. The caller frees the array. */
-struct change *user_sql_changes(const struct user_sql_run *run, size_t *count_out);
-
 /* Adds the table `batch_changes` and the function field(). False: SQLite had no memory. */
 MUST_CHECK bool user_sql_changes_add(struct user_sql *sql);
-
-/* What `batch_changes` has as `key` or `value`: the bytes themselves, null, or *made_out, which the
- * caller frees. */
-struct bytes user_sql_unwrap(const struct bytes *bytes, char **made_out);
-
-/* Behind the blanks that JSON may have there. */
-const char *user_sql_skip_blanks(const char *at);
-
-/* A field of the envelopes that `batch_changes` takes off. */
-bool user_sql_is_envelope_name(const char *name, size_t size);
 
 /* ---- user_sql_database.c ---- */
 
 /* Fills `compiled` and `shape`, and adds a table for each INSERT INTO db.TABLE. */
 MUST_CHECK bool user_sql_database_add(struct user_sql *sql, struct err *err);
-
-/* A name as PostgreSQL takes it, which the caller frees: without quotes it is in small letters.
- * NULL: the token is none. */
-char *user_sql_name(struct sql_piece token);
 
 /* The table stands for one of the database. */
 bool user_sql_is_stand_in(const struct user_sql *sql, const char *table);
@@ -130,80 +105,6 @@ static inline const char *user_sql_compiled(const struct user_sql *sql, struct s
 {
     return sql->compiled + (piece.at - sql->text);
 }
-
-/* ---- table_follow.c ---- */
-
-enum column_source {
-    FROM_TOPIC, /* these six are parts of the record itself */
-    FROM_PARTITION,
-    FROM_OFFSET,
-    FROM_TIMESTAMP,
-    FROM_KEY,
-    FROM_VALUE,
-    FROM_VALUE_FIELD,
-    FROM_KEY_FIELD,    /* a primary key of several columns */
-    FROM_KEY_OR_FIELD, /* one of a single column: the whole key, if that has no such field */
-};
-
-struct follower_column {
-    char *name;
-    size_t name_size;
-    enum column_source source;
-    bool stays_json, is_blob, has_default;
-    bool in_key;
-    bool is_envelope_name; /* if the row has no such field, it gets the envelope's */
-};
-
-/* A table of the database that follows a topic. */
-struct follower {
-    char *topic; /* NULL = all */
-    struct follower_column *columns;
-    size_t count;
-    bool is_keyed; /* a record's key tells its row */
-    bool has_key_fields, has_value_fields;
-};
-
-void follower_init(struct follower *follower, const struct user_sql_target *target);
-void follower_deinit(struct follower *follower);
-
-/* During user_sql_run: makes the rows. */
-MUST_CHECK bool user_sql_run_followers(struct user_sql *sql, struct err *err);
-
-/* ---- table_sql.c ---- */
-
-/* The columns of a table that get a part of the record itself. */
-#define KAFKA_COLUMNS                                                                              \
-    "('kafka_topic', 'kafka_partition', 'kafka_offset', 'kafka_timestamp', 'kafka_key', "          \
-    "'kafka_value')"
-
-/* What the SQL of output.table must know of a table besides its columns. */
-struct table_facts {
-    bool is_unique;             /* other values than the key are UNIQUE, too, or may be */
-    bool has_whole_keys;        /* its only key column has JSON objects */
-    bool has_origin, has_topic; /* columns that say which record a row comes from */
-};
-
-/* `defined` has the table as it is defined. `ledger`: NULL = there is none yet. */
-void table_facts_read(struct ledger *ledger, const char *text, sqlite3 *defined, const char *table,
-                      struct table_facts *facts_out);
-
-/* The SQL for a column's value. `plain`: as if each record were a JSON object, or a part of the
- * record; it is freed. The result is for sqlite3_free. */
-char *table_source(const struct table_facts *facts, const char *name, const char *type,
-                   bool is_field, char *plain);
-
-struct table_insert {
-    const char *table;
-    const char *names, *values; /* lists for SQL */
-    const char *key_names, *key_values;
-    size_t keys;
-    const char *updates; /* NULL = it has only its key */
-    const char *where;   /* which records are the table's; "" = all */
-};
-
-/* The statement that writes rows with a primary key. */
-void table_add_insert(sqlite3_str *sql, const struct table_facts *facts,
-                      const struct table_insert *insert);
 
 /* ---- user_sql_headers.c ---- */
 
@@ -220,16 +121,7 @@ MUST_CHECK bool user_sql_headers_read(struct bytes *headers, char **made_out);
 /* ---- user_sql_json.c ---- */
 
 struct user_sql_json;
-struct yyjson_doc;
 struct yyjson_val;
-
-/* Reads all that SQLite takes for JSON, so that one odd string doesn't cost a record its other
- * fields. Bytes that aren't UTF-8 stay, and half a UTF-16 pair becomes such bytes. Numbers keep
- * their digits. NULL: it isn't JSON. */
-struct yyjson_doc *user_sql_json_read(struct bytes text);
-
-/* A part of that as JSON; the caller frees it. `size_out` may be NULL. */
-char *user_sql_json_write(struct yyjson_val *value, size_t *size_out);
 
 /* The value parsed; it holds until the next call. NULL: it isn't plain JSON. */
 struct yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value);
@@ -256,6 +148,13 @@ void user_sql_json_free(struct user_sql_json *json);
 MUST_CHECK bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t wall_ms,
                                 struct err *err);
 
+/* ERR_SETTINGS: output.table can't fill a table of that name. `is_new`: it isn't there yet. */
+MUST_CHECK bool user_sql_check_name(const char *table, bool is_new, struct err *err);
+
+/* [txn] Runs that CREATE TABLE for output.table. `tell`: warn if the job has read records before. */
+MUST_CHECK bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement,
+                                    bool tell, int64_t wall_ms, struct err *err);
+
 /* *type_out and *text_out: NULL = nothing has that name; else the caller's to free. */
 MUST_CHECK bool user_sql_find(struct ledger *ledger, const char *name, char **type_out,
                               char **text_out, struct err *err);
@@ -272,6 +171,14 @@ const char *user_sql_hint(const char *words);
 /* As user_sql_refuse, for what SQLite said of a statement last. */
 bool user_sql_error(const struct user_sql *sql, enum err_kind kind, struct sql_piece statement,
                     struct err *err);
+
+/* During a run: runs a statement to its end. Errors are those of user_sql_run. */
+MUST_CHECK bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,
+                              struct err *err);
+
+/* Fills `err` for a statement that has failed with that code. Returns false. */
+bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *statement, int code,
+                        struct err *err);
 
 /* Adds a record to those set aside, and copies the reason. */
 void user_sql_add_aside(struct user_sql_run *run, size_t record, const char *reason);

@@ -59,6 +59,12 @@ static bool create_execute(struct user_sql *sql, struct sql_piece statement, str
 
 /* ---- what may be made ---- */
 
+static bool name_is_taken(const char *name)
+{
+    return strcasecmp(name, "batch") == 0 || strcasecmp(name, "output") == 0 ||
+           strcasecmp(name, "set_aside") == 0 || user_sql_is_ours(name);
+}
+
 static bool create_check(const struct user_sql *sql, struct sql_piece statement,
                          const struct sql_create *create, struct err *err)
 {
@@ -82,8 +88,7 @@ static bool create_check(const struct user_sql *sql, struct sql_piece statement,
         return user_sql_refuse(sql, statement.at, err,
                                "a temporary table is empty after each start: leave out TEMP");
     }
-    if (strcasecmp(create->name, "batch") == 0 || strcasecmp(create->name, "output") == 0 ||
-        strcasecmp(create->name, "set_aside") == 0 || user_sql_is_ours(create->name)) {
+    if (name_is_taken(create->name)) {
         return user_sql_refuse(sql, statement.at, err,
                                "'%s' is taken: batch, output, set_aside and names with oncesink_ "
                                "are the program's",
@@ -161,17 +166,6 @@ static bool check_columns(const struct user_sql *sql, const struct sql_create *c
     }
     free(columns.items);
     return ok;
-}
-
-/* Only of a new table: the name was free in 66d87b3. A table that has it hides the program's. */
-static bool check_new_name(const struct user_sql *sql, struct sql_piece statement,
-                           const struct sql_create *create, struct err *err)
-{
-    return strcasecmp(create->name, "batch_changes") != 0 ||
-           user_sql_refuse(sql, statement.at, err,
-                           "'%s' is taken: the program has a table of that name; give yours "
-                           "another one",
-                           create->name);
 }
 
 /* ---- what is there ---- */
@@ -409,8 +403,8 @@ bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t w
     if (ok && type != NULL) {
         ok = create_compare(sql, statement, &create, there, wall_ms, err);
     } else if (ok && sql_is(create.kind, "TABLE")) {
-        ok = check_new_name(sql, statement, &create, err) && check_columns(sql, &create, err) &&
-             create_execute(sql, statement, err) && tell_new_table(sql, create.name, wall_ms, err);
+        ok = check_columns(sql, &create, err) && create_execute(sql, statement, err) &&
+             tell_new_table(sql, create.name, wall_ms, err);
     } else if (ok) {
         ok = create_execute(sql, statement, err);
     }
@@ -418,4 +412,39 @@ bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t w
     free(there);
     free(create.name);
     return ok;
+}
+
+/* ---- tables of output.table ---- */
+
+bool user_sql_check_name(const char *table, bool is_new, struct err *err)
+{
+    return !(name_is_taken(table) || (is_new && strcasecmp(table, "batch_changes") == 0)) ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "output.table: '%s' is taken: batch, batch_changes, output, set_aside and names "
+                   "with oncesink_ are the program's",
+                   table);
+}
+
+bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement, bool tell,
+                         int64_t wall_ms, struct err *err)
+{
+    char *type = NULL;
+    char *there = NULL;
+    bool ok = user_sql_check_name(table, true, err) &&
+              user_sql_find(sql->ledger, table, &type, &there, err);
+
+    if (ok && type != NULL && strcmp(type, "view") == 0 && is_short_view(table)) {
+        ok = give_way(sql, table, wall_ms, err);
+    } else if (ok && type != NULL) {
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "output.table: the ledger has a %s with the name %s: take another name", type,
+                     table);
+    }
+    if (ok && sqlite3_exec(sql->ledger->db, statement, NULL, NULL, NULL) != SQLITE_OK) {
+        ok = err_set(err, ERR_SETTINGS, 0, "output.table: the table %s can't be made: %s", table,
+                     sqlite3_errmsg(sql->ledger->db));
+    }
+    free(type);
+    free(there);
+    return ok && (!tell || tell_new_table(sql, table, wall_ms, err));
 }

@@ -64,7 +64,8 @@ int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv
          "timestamp INTEGER, key TEXT, value TEXT, headers BLOB, " USER_SQL_PASS " HIDDEN)"},
         {"batch_changes", "CREATE TABLE batch_changes (topic TEXT, partition INTEGER, "
                           "offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, "
-                          "kafka_key TEXT, kafka_value TEXT, is_last INTEGER)"},
+                          "kafka_key TEXT, kafka_value TEXT, is_last INTEGER, "
+                          "typed_key TEXT HIDDEN, typed_value TEXT HIDDEN)"},
         {"output", "CREATE TABLE output (topic, partition, key, value, headers, timestamp)"},
         {"set_aside", "CREATE TABLE set_aside (topic, partition, offset, reason)"},
     };

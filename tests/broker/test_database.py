@@ -209,7 +209,7 @@ def test_what_is_wrong_is_said_before_a_batch_is_staged(new_table, database):
     assert database.rows("SELECT * FROM t") == [(1,)]
 
 
-@pytest.mark.parametrize("odd", ["n int GENERATED ALWAYS AS IDENTITY", "oncesink_deletes int", "oncesink_n int"])
+@pytest.mark.parametrize("odd", ["n int GENERATED ALWAYS AS IDENTITY", "oncesink_deletes int"])
 def test_a_table_that_can_take_no_row_can_be_mended(new_table, database, odd):
     case = new_table(odd)
     case.feed((None, {"a": 1, "A": 2}))
@@ -220,10 +220,11 @@ def test_a_table_that_can_take_no_row_can_be_mended(new_table, database, odd):
 
 
 def test_only_what_is_wrong_with_a_row_sets_it_aside(new_table, database):
-    database.run("CREATE DOMAIN needed AS text NOT NULL DEFAULT 'none'; CREATE SEQUENCE numbers MAXVALUE 2")
+    database.run("CREATE DOMAIN needed AS text NOT NULL DEFAULT 'none'; CREATE SEQUENCE numbers MAXVALUE 100")
     case = new_table("id int PRIMARY KEY, name needed, words tsquery, n int DEFAULT nextval('numbers')", **SET_ASIDE)
     case.feed(("1", {}), ("2", {"words": "a & & b"}), ("3", {}), ("4", None))
     case.until_end()
+    database.run("SELECT setval('numbers', 100)")
     case.feed(("5", {}))
     case.until_end(77)
     assert "reached maximum value" in case.service.log()

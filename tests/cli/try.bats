@@ -448,17 +448,18 @@ FORMATS
     done
 }
 
-@test "a table named batch_changes goes on, and a new one is refused" {
+@test "a table named batch_changes goes on, and output.table makes no new one" {
     echo 'CREATE TABLE IF NOT EXISTS batch_changes (n); INSERT INTO batch_changes SELECT count(*) FROM batch' >p.sql
-    echo '{"payload":""}' >sample
-    run_it --try
-    [[ $status -eq 78 && $complaints == *"p.sql:1: 'batch_changes' is taken"* ]]
-    make_ledger orders.db 12
-    sqlite3 orders.db 'CREATE TABLE batch_changes (n)'
+    echo '{"payload":"{\"n\":7}"}' >sample
     run_it --try
     [ "$output" = '{"table":"batch_changes","is":{"n":1}}' ]
-    run_it --init
-    [ "$status" -eq 0 ]
+    : >p.sql
+    run_it --try -X output.table=batch_changes
+    [[ $status -eq 78 && $complaints == *"'batch_changes' is taken"* ]]
+    make_ledger orders.db 12
+    sqlite3 orders.db 'CREATE TABLE batch_changes (n)'
+    run_it --try -X output.table=batch_changes
+    [ "$output" = '{"table":"batch_changes","is":{"n":7}}' ]
 }
 
 @test "serial is refused as a column's type, and not as its default or a constraint's name" {

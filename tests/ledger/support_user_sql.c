@@ -1,6 +1,8 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
+#include "table/target.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -101,38 +103,47 @@ static void tell_run(const struct user_sql_run *run, char *answer)
 }
 
 static const char *run_all(struct ledger *ledger, const struct user_sql_text *source,
-                           const struct user_sql_target *targets, size_t target_count,
-                           const struct sql_input *inputs, size_t count, int64_t time_ms)
+                           const struct sql_filling *filling, const struct sql_input *inputs,
+                           size_t count, int64_t time_ms)
 {
     static char answer[ANSWER_SIZE];
+    static const int32_t PARTITIONS[] = {2, 1}, ONE_PARTITION[] = {1, 1};
     struct records records = {0};
     struct outbox outbox = {0};
+    struct batch batch = BATCH;
     struct user_sql_run run = {
-        .batch = &BATCH,
+        .batch = &batch,
         .records = &records,
         .limit = count,
         .default_topic = "out",
         .time_ms = time_ms,
         .memory_max = 32 * 1024 * 1024,
         .outbox = &outbox,
+        .is_retry = filling->is_retry,
+        .partitions = filling->is_one_partition ? ONE_PARTITION : PARTITIONS,
     };
     struct user_sql *user_sql = NULL;
     struct err err = {0};
 
     answer[0] = '\0';
+    batch.definition.input_count = filling->is_one_partition ? 1 : 2;
     fill(&records, inputs, count);
     if (!user_sql_open(ledger, source, SQL_TIME_MS, &user_sql, &err)) {
         say(answer, "%s", err.text);
     } else {
-        for (size_t i = 0; i < target_count; i++) {
-            user_sql_follow(user_sql, &targets[i]);
+        bool ok;
+
+        for (size_t i = 0; i < 2 && filling->defs[i] != NULL; i++) {
+            must(user_sql_define(user_sql, user_sql_targets(user_sql)->items[i], filling->defs[i],
+                                 0, &err));
         }
-        must(ledger_begin(ledger, &err));
-        if (user_sql_run(user_sql, &run, &err)) {
-            must(ledger_commit(ledger, &err));
+        do {
+            must(ledger_begin(ledger, &err));
+            ok = ledger_finish(ledger, user_sql_run(user_sql, &run, &err), &err);
+        } while (!ok && user_sql_lacks(user_sql) && user_sql_create_lacking(user_sql, 0, &err));
+        if (ok) {
             tell_run(&run, answer);
         } else {
-            ledger_rollback(ledger);
             say(answer, "%s", err.text);
         }
     }
@@ -152,14 +163,46 @@ const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
 const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
                        const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
-    return run_all(ledger, source, NULL, 0, inputs, count, time_ms);
+    return run_all(ledger, source, &(struct sql_filling){0}, inputs, count, time_ms);
 }
 
-const char *run_following(struct ledger *ledger, const struct user_sql_target *targets,
-                          size_t target_count, const struct sql_input *inputs, size_t count)
+static struct user_sql_text filling_source(const struct sql_filling *filling, struct config *config)
 {
-    return run_all(ledger, &(struct user_sql_text){.file = "", .text = ""}, targets, target_count,
-                   inputs, count, SQL_TIME_MS);
+    static char *TOPICS[] = {(char *)"orders", (char *)"refunds"};
+
+    *config = (struct config){
+        .input_topics = {.items = TOPICS, .count = filling->is_one_partition ? 1 : 2},
+        .output_table = (char *)(filling->table != NULL ? filling->table : "t"),
+        .table = filling->settings,
+        .database = filling->defs[0] != NULL ? (char *)"postgresql://" : NULL,
+    };
+    return (struct user_sql_text){
+        .file = "p.sql", .text = filling->own != NULL ? filling->own : "", .fills = config};
+}
+
+const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
+                        const struct sql_input *inputs, size_t count)
+{
+    struct config config;
+    struct user_sql_text source = filling_source(filling, &config);
+
+    return run_all(ledger, &source, filling, inputs, count, SQL_TIME_MS);
+}
+
+char *print_filling(struct ledger *ledger, const struct sql_filling *filling)
+{
+    struct config config;
+    struct user_sql_text source = filling_source(filling, &config);
+    struct user_sql *sql = NULL;
+    struct err err = {0};
+    char *text = NULL;
+
+    if (!user_sql_open(ledger, &source, SQL_TIME_MS, &sql, &err)) {
+        return strdup(err.text);
+    }
+    must(user_sql_print_fill(sql, &text, &err));
+    user_sql_close(sql);
+    return text;
 }
 
 void assert_says(const char *answer, const char *words)

@@ -2,6 +2,7 @@
 #ifndef SUPPORT_USER_SQL_H
 #define SUPPORT_USER_SQL_H
 
+#include "config/config.h"
 #include "sql/user_sql.h"
 
 #define SQL_TIME_MS INT64_C(1700000000000)
@@ -31,10 +32,23 @@ const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
 const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
                        const struct sql_input *inputs, size_t count, int64_t time_ms);
 
-/* The same for tables of a database that follow a topic. Each row is a line, as rows_json has
- * it. */
-const char *run_following(struct ledger *ledger, const struct user_sql_target *targets,
-                          size_t target_count, const struct sql_input *inputs, size_t count);
+/* A job with output.table, whose inputs are `orders` and `refunds`. */
+struct sql_filling {
+    const char *own;   /* the text of pipeline.sql; NULL = none */
+    const char *table; /* output.table; NULL = t */
+    struct table_settings settings;
+    bool is_retry;
+    bool is_one_partition; /* of `orders`, which is the only input */
+    /* With output.database: each table as its catalog tells it, by the order of the inputs. */
+    const char *defs[2];
+};
+
+/* As run_sql. What tables lack is created. Each row for a database is a line, as rows_json has it. */
+const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
+                        const struct sql_input *inputs, size_t count);
+
+/* The SQL that --check prints for such a job, or its complaint. The caller frees it. */
+char *print_filling(struct ledger *ledger, const struct sql_filling *filling);
 
 /* Fails the test if the answer hasn't these words. */
 void assert_says(const char *answer, const char *words);

@@ -144,7 +144,6 @@ static void what_can_t_work_with_a_pattern_is_refused(void **state)
         {"a\ninput.topics.exclude = b", "input.topics has none"},
         {"^a\ninput.topics.exclude = ^[", "input.topics.exclude = ^["},
         {"^a\ngroup.share = true\ndelivery.mode = transactional", "Name the topics"},
-        {"^a\noutput.table = {topic}", "one table for all"},
         {"^a\noutput.topic = {topic}", "would read what it writes"},
         {"^a\nerror.topic = {topic}", "would read what it writes"},
         {"^a\ntopics.refresh.interval.ms = 10", "topics.refresh.interval.ms"},

@@ -77,7 +77,7 @@ static bool find_tables(struct restarting *it, struct err *err)
         return true;
     }
     ok = ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, err) &&
-         (text = pipeline_text(config, scratch, &source, err)) != NULL &&
+         (text = pipeline_text(config, &source, err)) != NULL &&
          filled_tables_find(it->survey->ledger, scratch, &source, &it->tables, err);
     free(text);
     ledger_close(scratch);

@@ -97,38 +97,57 @@ static bool database_connect(struct database *database, struct err *err)
     return ok;
 }
 
-static bool database_meet(struct database *database, struct err *err)
+static bool database_reach(struct database *database, struct err *err)
 {
-    struct job *job = database->job;
-    struct runtime *runtime = &job->runtime;
-
-    return (postgres_is_connected(database->postgres) || database_connect(database, err)) &&
-           database_columns_meet(runtime->config, runtime->ledger, database->postgres,
-                                 &database->tables, clock_wall_ms(&runtime->clock), &job->sql, err);
+    return postgres_is_connected(database->postgres) || database_connect(database, err);
 }
 
-/* The first failure may come from a connection that has ended long ago, or from a table that has
- * changed within the last second: that try doesn't count. */
+static struct database_columns database_columns(struct database *database)
+{
+    return (struct database_columns){.postgres = database->postgres,
+                                     .tables = &database->tables,
+                                     .sql = database->job->sql,
+                                     .wall_ms = clock_wall_ms(&database->job->runtime.clock)};
+}
+
+/* True: try again. `is_stale`: the attempt has used a connection that may have ended long ago, and
+ * what it knew of the tables a second ago. */
+static bool database_may_go_on(bool is_stale, struct wait *wait, struct err *err)
+{
+    if (err->kind == ERR_CONTENT) {
+        err->kind = ERR_DECISION; /* no row is why */
+    }
+    if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
+        return true;
+    }
+    return err->kind == ERR_TEMPORARY && wait_pause(wait, PAUSE_MS, err);
+}
+
 static bool database_persist(struct database *database,
                              bool (*attempt)(struct database *database, struct err *err),
                              const struct patience *patience, struct err *err)
 {
-    bool counts = !postgres_is_connected(database->postgres);
+    bool is_stale = postgres_is_connected(database->postgres);
     struct wait wait;
 
     wait_init(&wait, patience);
-    for (; !attempt(database, err); counts = true) {
+    for (; !attempt(database, err); is_stale = false) {
         postgres_disconnect(database->postgres);
-        postgres_tables_deinit(&database->tables);
-        err->kind = err->kind == ERR_CONTENT ? ERR_DECISION : err->kind; /* no row is why */
-        counts |= database->job->sql == NULL; /* it couldn't be compiled anew */
-        if (err->kind == ERR_TEMPORARY ? counts && !wait_pause(&wait, PAUSE_MS, err)
-                                       : counts || err->kind != ERR_DECISION) {
+        postgres_tables_doubt(&database->tables);
+        if (!database_may_go_on(is_stale, &wait, err)) {
             return false;
         }
     }
     wait_succeeded(&wait, "the database");
     return true;
+}
+
+static bool database_meet(struct database *database, struct err *err)
+{
+    const struct database_columns columns = database_columns(database);
+
+    return database_reach(database, err) &&
+           database_columns_meet(&columns, &database->job->active.plan, err);
 }
 
 bool database_prepare(struct database *database, struct err *err)
@@ -139,6 +158,21 @@ bool database_prepare(struct database *database, struct err *err)
     return database_persist(database, database_meet, &patience, err);
 }
 
+static bool database_create(struct database *database, struct err *err)
+{
+    const struct database_columns columns = database_columns(database);
+
+    return database_reach(database, err) && database_columns_create(&columns, err);
+}
+
+bool database_create_lacking(struct database *database, struct err *err)
+{
+    struct patience patience = staging_patience(database->job);
+
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    return database_persist(database, database_create, &patience, err);
+}
+
 /* ---- a batch ---- */
 
 /* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
@@ -146,12 +180,11 @@ bool database_prepare(struct database *database, struct err *err)
 static bool database_write_table(struct database *database, const struct postgres_rows *part,
                                  struct database_refused *refused, struct err *err)
 {
-    const struct postgres_table *table;
+    struct table_def *def;
 
-    if (postgres_tables_find(&database->tables, database->postgres, part->rows->name, &table,
-                             err) &&
-        postgres_table_check(table, part->rows, err)) {
-        return postgres_write(database->postgres, table, part, err);
+    if (postgres_tables_need(&database->tables, database->postgres, part->rows->name, &def, err) &&
+        postgres_write(database->postgres, def, part, err)) {
+        return true;
     }
     return err->kind == ERR_SETTINGS && database_refused_add_table(refused, part->left_out, err);
 }
@@ -202,6 +235,27 @@ static int database_read_next(void *job)
     return sql_read_next(job);
 }
 
+/* Deferred constraints are checked behind the last row. If one is broken, nobody knows by which row:
+ * so the batch is written once more, and then they are checked at once. */
+static bool database_write_rows(struct database *database, struct database_refused *refused,
+                                struct err *err)
+{
+    struct postgres *postgres = database->postgres;
+
+    if (!postgres_write_begin(postgres, err) || !database_write_tables(database, refused, err)) {
+        return false;
+    }
+    if (postgres_write_end(postgres, err)) {
+        return true;
+    }
+    if (err->kind != ERR_CONTENT) {
+        return false;
+    }
+    database_refused_deinit(refused);
+    *refused = (struct database_refused){.job = database->job};
+    return postgres_write_anew(postgres, err) && database_write_tables(database, refused, err);
+}
+
 /* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
  * has them (delivery_await_disk). The next batch is read while PostgreSQL is at work. */
 static bool database_write(struct database *database, struct err *err)
@@ -215,7 +269,7 @@ static bool database_write(struct database *database, struct err *err)
     bool ok;
 
     postgres_wait_with(postgres, patience, database_read_next, job);
-    if (!database_meet(database, err) ||
+    if (!database_reach(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, &found, err) ||
         !database_compare(database, &found, &is_there, err)) {
         return false;
@@ -223,7 +277,7 @@ static bool database_write(struct database *database, struct err *err)
     if (is_there) {
         return postgres_run(postgres, mem_text("ROLLBACK"), err);
     }
-    ok = database_write_tables(database, &refused, err) && failpoint("database-after-rows", err) &&
+    ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
          database_commit(database, err);
     database_refused_deinit(&refused);

@@ -2,8 +2,9 @@
  * the database gets them before Kafka gets the outbox. Main thread.
  *
  *     database_prepare → the SQL runs, and the batch is staged → database_deliver → Kafka
+ *                          └ database_create_lacking ─► it runs again
  *
- * Both wait for a database that is away. ERR_DECISION: it has other batches than the ledger says
+ * All wait for a database that is away. ERR_DECISION: it has other batches than the ledger says
  * (D3), or a permission is missing. ERR_SETTINGS: log-in, tables or columns aren't as the job needs
  * them. */
 #ifndef DATABASE_H
@@ -22,6 +23,9 @@ void database_free(struct database *database); /* accepts NULL */
  * is staged which it can't take. output.table goes on with the columns that its tables have
  * now. */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
+
+/* After user_sql_lacks: creates the tables and columns that the records ask for. */
+MUST_CHECK bool database_create_lacking(struct database *database, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,
  * and the outbox has a record for each that it refuses. */

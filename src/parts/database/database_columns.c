@@ -1,159 +1,200 @@
 #include "parts/database/database_columns.h"
 
 #include "base/log.h"
-#include "base/mem.h"
-#include "parts/sql/pipeline.h"
-
-#include <stdlib.h>
+#include "table/target.h"
 
 enum { ANSWER_MS = 10000 };
 
-#define KEPT_AS "postgresql" /* among the answers of schema registries */
+/* ---- the tables as they are ---- */
 
-bool database_columns_load(struct ledger *ledger, const char *table, char **columns_out,
+static bool columns_meet_target(const struct database_columns *columns, struct target *target,
+                                struct err *err)
+{
+    struct table_def *def;
+
+    if (!postgres_tables_find(columns->tables, columns->postgres, target->name, &def, err)) {
+        return false;
+    }
+    if (def != NULL && target->def != NULL && !target->is_lacking &&
+        strcmp(def->text, target->def->text) != 0) {
+        log_notice("the columns of the table %s have changed: the job goes on with them",
+                   def->name);
+    }
+    return user_sql_define(columns->sql, target, def == NULL ? NULL : def->text, columns->wall_ms,
+                           err) &&
+           target_check(user_sql_targets(columns->sql), target, err);
+}
+
+static bool columns_meet_targets(const struct database_columns *columns, const struct batch *batch,
+                                 struct err *err)
+{
+    struct targets *targets = user_sql_targets(columns->sql);
+    bool has_ranges = batch != NULL && batch->range_count > 0;
+    bool ok = true;
+
+    for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
+        (void)targets_find(targets, batch->definition.inputs[i].topic);
+    }
+    for (size_t i = 0; ok && !has_ranges && i < targets->count; i++) {
+        ok = columns_meet_target(columns, targets->items[i], err);
+    }
+    for (size_t i = 0; ok && has_ranges && i < batch->range_count; i++) {
+        uint32_t input = batch->ranges[i].input;
+
+        if (i == 0 || input != batch->ranges[i - 1].input) {
+            ok = columns_meet_target(
+                columns, targets_find(targets, batch->definition.inputs[input].topic), err);
+        }
+    }
+    return ok;
+}
+
+bool database_columns_meet(const struct database_columns *columns, const struct batch *batch,
                            struct err *err)
 {
-    return ledger_answer_find(ledger, KEPT_AS, table, columns_out, err);
-}
-
-static void columns_put(struct json_writer *text, const char *before, const char *name,
-                        const char *behind)
-{
-    char *quoted = postgres_quote_name(name);
-
-    json_put(text, before, strlen(before));
-    json_put(text, quoted, strlen(quoted));
-    json_put(text, behind, strlen(behind));
-    free(quoted);
-}
-
-/* A key that PostgreSQL makes is none that a record could tell. */
-static char *columns_describe(const struct postgres_table *table)
-{
-    struct json_writer text = {0};
-    bool has_key = true;
-    size_t keys = 0;
-
-    for (size_t i = 0; i < table->count; i++) {
-        const struct postgres_column *column = &table->columns[i];
-        bool is_part = strncmp(column->name, "kafka_", strlen("kafka_")) == 0;
-
-        has_key &= !(column->is_key && column->is_made);
-        if (!column->is_made) {
-            columns_put(&text, text.size == 0 ? "" : ", ", column->name,
-                        column->kind == POSTGRES_JSON               ? " ANY"
-                        : column->kind == POSTGRES_BYTES && is_part ? " BLOB"
-                                                                    : " TEXT");
-            json_put(&text, " DEFAULT NULL",
-                     column->fallback != NULL ? strlen(" DEFAULT NULL") : 0);
-        }
-    }
-    for (size_t i = 0; has_key && i < table->count; i++) {
-        if (table->columns[i].is_key) {
-            columns_put(&text, keys++ == 0 ? ", PRIMARY KEY (" : ", ", table->columns[i].name, "");
-        }
-    }
-    json_put(&text, ")", keys > 0 ? 1 : 0);
-    json_put(&text, "", 1);
-    return text.at;
-}
-
-static bool columns_store(struct ledger *ledger, const struct postgres_table *table,
-                          const char *columns, int64_t wall_ms, struct err *err)
-{
-    bool ok = ledger_begin(ledger, err) &&
-              ledger_answer_put(ledger, KEPT_AS, table->asked, columns, wall_ms, err);
-
-    return ledger_finish(ledger, ok, err);
-}
-
-/* No batch may be staged whose rows can never be written. */
-static bool columns_check(const struct postgres_table *table, const char *columns, struct err *err)
-{
-    for (size_t i = 0; i < table->count; i++) {
-        const char *name = table->columns[i].name;
-
-        if (strcmp(name, ROWS_DELETES) == 0 || strcmp(name, "oncesink_n") == 0) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "output.table: the job needs the name %s for itself: rename that "
-                           "column of the table %s",
-                           name, table->name);
-        }
-    }
-    return columns[0] != '\0' ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "output.table: the table %s has no column that a record could fill",
-                   table->name);
-}
-
-static bool columns_keep(struct ledger *ledger, const struct postgres_table *table, int64_t wall_ms,
-                         bool *changed, struct err *err)
-{
-    char *now = columns_describe(table);
-    char *before = NULL;
-    bool ok = database_columns_load(ledger, table->asked, &before, err);
-
-    if (ok && (before == NULL || strcmp(before, now) != 0)) {
-        ok = columns_check(table, now, err) && columns_store(ledger, table, now, wall_ms, err);
-        *changed |= ok;
-        if (ok && before != NULL) {
-            log_notice("the columns of the table %s have changed: the job goes on with them",
-                       table->name);
-        }
-    }
-    free(before);
-    free(now);
-    return ok;
-}
-
-/* What the ledger has got counts, whatever fails after it. */
-bool database_columns_meet(const struct config *config, struct ledger *ledger,
-                           struct postgres *postgres, struct postgres_tables *tables,
-                           int64_t wall_ms, struct user_sql **sql, struct err *err)
-{
-    const struct rows *shape = user_sql_shape(*sql);
-    bool changed = false;
-    bool ok = true;
+    const struct rows *shape = user_sql_shape(columns->sql);
+    bool ok = user_sql_targets(columns->sql) == NULL || columns_meet_targets(columns, batch, err);
 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
-        const struct postgres_table *table;
+        struct table_def *def;
 
-        ok = postgres_tables_find(tables, postgres, shape->tables[i].name, &table, err) &&
-             (config->output_table == NULL ? postgres_table_check(table, &shape->tables[i], err)
-                                           : columns_keep(ledger, table, wall_ms, &changed, err));
-    }
-    if (changed) {
-        user_sql_close(*sql);
-        *sql = NULL;
-        ok = pipeline_open(config, ledger, wall_ms, sql, err) && ok;
+        ok = postgres_tables_need(columns->tables, columns->postgres, shape->tables[i].name, &def,
+                                  err) &&
+             postgres_table_check(def, &shape->tables[i], err);
     }
     return ok;
 }
 
-bool database_columns_learn(const struct config *config, struct ledger *ledger,
-                            struct user_sql **sql, struct err *err)
+/* ---- what they lack ---- */
+
+bool database_columns_refuse(const struct targets *targets, const struct target *target,
+                             struct err *err)
 {
-    const struct rows *shape = user_sql_shape(*sql);
+    char *statement = lack_has_columns(&target->lack) ? target_statement(targets, target) : NULL;
+
+    err_set(err, ERR_SETTINGS, 0,
+            "the database has no table %s: create it, set output.create.tables = true, or mend its "
+            "name%s%s",
+            target->name,
+            statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);
+    /* A statement that has lost its end is of no use. */
+    if (statement != NULL && strlen(err->text) + 1 >= sizeof(err->text)) {
+        log_notice("the records of the missing table ask for: %s", statement);
+        *strstr(err->text, ". The records") = '\0';
+    }
+    free(statement);
+    return false;
+}
+
+/* CREATE SCHEMA needs its permission even if the schema is there. Two jobs may create the same thing
+ * at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
+bool database_columns_run(struct postgres *postgres, const struct target *target,
+                          const char *statement, struct err *err)
+{
+    char *schema = target->def == NULL ? target->schema : NULL;
+    bool ok = postgres_run(postgres,
+                           mem_text("SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"), err);
+
+    if (ok && schema != NULL) {
+        char *name = postgres_quote_text(schema);
+
+        ok = postgres_run(postgres, mem_print("SELECT to_regnamespace(%s) IS NULL", name), err) &&
+             (!postgres_is_true(postgres, 0, 0) ||
+              postgres_run(postgres, mem_print("CREATE SCHEMA %s", schema), err));
+        free(name);
+    }
+    return ok && postgres_run(postgres, mem_text(statement), err);
+}
+
+static bool columns_create_for(const struct database_columns *columns, struct target *target,
+                               struct err *err)
+{
+    const struct targets *targets = user_sql_targets(columns->sql);
+    const char *setting = target->def == NULL ? "output.create.tables" : "output.create.columns";
+    char *statement;
+    bool ok;
+
+    if (target->def == NULL && !targets->config->table.create_tables) {
+        return database_columns_refuse(targets, target, err);
+    }
+    statement = target_statement(targets, target);
+    ok = postgres_run(columns->postgres, mem_text("BEGIN"), err) &&
+         database_columns_run(columns->postgres, target, statement, err) &&
+         postgres_run(columns->postgres, mem_text("COMMIT"), err);
+    if (ok) {
+        log_notice("%s: %s", setting, statement);
+        target_warn_of_guesses(target);
+    } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
+        const struct err why = *err;
+
+        err_set(err, ERR_DECISION, 0, "%s: %s. Let somebody who may do it: %s", setting, why.text,
+                statement);
+    }
+    free(statement);
+    postgres_tables_doubt(columns->tables);
+    return ok && columns_meet_target(columns, target, err) && target_check_created(target, err);
+}
+
+bool database_columns_create(const struct database_columns *columns, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(columns->sql);
+
+    for (size_t i = 0; i < targets->count; i++) {
+        if (targets->items[i]->is_lacking && !columns_create_for(columns, targets->items[i], err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- for --try ---- */
+
+bool database_columns_learn(const struct config *config, struct user_sql *sql, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(sql);
     struct postgres_tables tables = {0};
-    struct postgres *postgres;
+    struct database_columns columns = {.tables = &tables, .sql = sql};
     bool are_known = true;
+    bool ok;
+
+    for (size_t i = 0; config->database != NULL && targets != NULL && i < targets->count; i++) {
+        are_known &= targets->items[i]->def != NULL;
+    }
+    if (are_known) {
+        return true;
+    }
+    columns.postgres = postgres_new(config);
+    postgres_wait_with(columns.postgres, (struct patience){.timeout_ms = ANSWER_MS}, NULL, NULL);
+    ok = postgres_connect(columns.postgres, err) && database_columns_meet(&columns, NULL, err);
+    postgres_tables_deinit(&tables);
+    postgres_free(columns.postgres);
+    return ok;
+}
+
+bool database_columns_imagine(struct user_sql *sql, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(sql);
     bool ok = true;
 
-    for (size_t i = 0; ok && config->output_table != NULL && i < shape->table_count; i++) {
-        char *columns = NULL;
+    for (size_t i = 0; ok && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+        char *text;
 
-        ok = database_columns_load(ledger, shape->tables[i].name, &columns, err);
-        are_known &= columns != NULL;
-        free(columns);
+        if (!target->is_lacking) {
+            continue;
+        }
+        if (target->def == NULL && !targets->config->table.create_tables) {
+            return database_columns_refuse(targets, target, err);
+        }
+        text = target_statement(targets, target);
+        log_notice("the job would run: %s", text);
+        target_warn_of_guesses(target);
+        free(text);
+        text = lack_imagine(&target->lack, target->def,
+                            target->def != NULL ? target->def->name : target->sql_name);
+        ok = user_sql_define(sql, target, text, 0, err) && target_check_created(target, err) &&
+             target_check(targets, target, err);
+        free(text);
     }
-    if (!ok || are_known) {
-        return ok;
-    }
-    postgres = postgres_new(config);
-    postgres_wait_with(postgres, (struct patience){.timeout_ms = ANSWER_MS}, NULL, NULL);
-    ok = postgres_connect(postgres, err) &&
-         database_columns_meet(config, ledger, postgres, &tables, 0, sql, err);
-    postgres_tables_deinit(&tables);
-    postgres_free(postgres);
     return ok;
 }

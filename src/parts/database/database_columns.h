@@ -1,27 +1,42 @@
-/* The columns of the database's tables, beside those that the SQL gives. Main thread.
- *
- * output.table makes its rows for them. The ledger keeps them, so that a start gets ready,
- * and --check and --try work, without the database. */
+/* The database's tables, beside those that the SQL or output.table needs. Main thread. */
 #ifndef DATABASE_COLUMNS_H
 #define DATABASE_COLUMNS_H
 
-#include "sql/user_sql.h"
 #include "postgres/postgres_table.h"
+#include "sql/user_sql.h"
 
-/* What the ledger keeps of that table, for user_sql_target.columns; the caller frees it. NULL: the
- * database wasn't asked yet. */
-MUST_CHECK bool database_columns_load(struct ledger *ledger, const char *table, char **columns_out,
-                                      struct err *err);
+struct database_columns {
+    struct postgres *postgres; /* is connected */
+    struct postgres_tables *tables;
+    struct user_sql *sql;
+    int64_t wall_ms;
+};
 
-/* ERR_SETTINGS: the SQL names a table or a column that isn't there. With output.table: if the
- * columns are others than the ledger's, it gets them, and *sql is compiled anew. */
-MUST_CHECK bool database_columns_meet(const struct config *config, struct ledger *ledger,
-                                      struct postgres *postgres, struct postgres_tables *tables,
-                                      int64_t wall_ms, struct user_sql **sql, struct err *err);
+/* ERR_SETTINGS: the SQL names a table or a column that isn't there. With output.table: defines the
+ * targets of the batch's ranges as their tables are now, or all targets if it has none. `batch` may
+ * be NULL. A table that is missing is no error yet: its records tell how it can be created. */
+MUST_CHECK bool database_columns_meet(const struct database_columns *columns,
+                                      const struct batch *batch, struct err *err);
 
-/* The same for somebody who waits for the answer, on a connection of its own. Does nothing if the
- * SQL needs no columns that the ledger lacks. */
-MUST_CHECK bool database_columns_learn(const struct config *config, struct ledger *ledger,
-                                       struct user_sql **sql, struct err *err);
+/* After user_sql_lacks: creates what is lacking, and commits that. ERR_SETTINGS: a table is missing,
+ * and output.create.tables isn't set. */
+MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
+
+/* Inside a transaction: runs the statement that gives the target what it lacks. A missing schema is
+ * created before. */
+MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct target *target,
+                                     const char *statement, struct err *err);
+
+/* ERR_SETTINGS for a target whose table is missing, with the statement that would create it. */
+bool database_columns_refuse(const struct targets *targets, const struct target *target,
+                             struct err *err);
+
+/* For --try, on a connection of its own: asks for the tables of output.table, if the ledger doesn't
+ * know all of them. */
+MUST_CHECK bool database_columns_learn(const struct config *config, struct user_sql *sql,
+                                       struct err *err);
+
+/* For --try, after user_sql_lacks: goes on as if that was created, and logs the statements. */
+MUST_CHECK bool database_columns_imagine(struct user_sql *sql, struct err *err);
 
 #endif

@@ -56,17 +56,16 @@ static bool runs_over_batches(const char *text)
     return false;
 }
 
-char *pipeline_text(const struct config *config, struct ledger *ledger,
-                    struct user_sql_text *source_out, struct err *err)
+char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err)
 {
     char *text = config->pipeline_sql == NULL ? mem_text("") : read_file(config->pipeline_sql, err);
 
     *source_out = (struct user_sql_text){
-        .file = config->pipeline_sql, .text = text, .settings = config_path(config)};
-    if (text != NULL && !output_table_add(config, ledger, source_out, &text, err)) {
-        free(text);
-        return NULL;
-    }
+        .file = config->pipeline_sql != NULL ? config->pipeline_sql : "output.table",
+        .text = text,
+        .settings = config_path(config),
+        .fills = config->output_table != NULL ? config : NULL,
+    };
     return text;
 }
 
@@ -79,7 +78,7 @@ static bool pipeline_check_database(const struct config *config, const char *fil
         return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
                        shape->tables[0].name);
     }
-    return shape->table_count > 0 || config->database == NULL ||
+    return shape->table_count > 0 || config->database == NULL || config->output_table != NULL ||
            err_set(err, ERR_SETTINGS, 0,
                    "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
                    "(COLUMN, …), or leave the setting out",
@@ -90,18 +89,17 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
                    struct user_sql **sql_out, struct err *err)
 {
     struct user_sql_text source;
-    char *text = pipeline_text(config, ledger, &source, err);
+    char *text = pipeline_text(config, &source, err);
     bool ok = text != NULL;
 
-    if (ok && !output_table_follows(config) && !runs_over_batches(text)) {
+    if (ok && config->output_table == NULL && !runs_over_batches(text)) {
         ok = err_set(err, ERR_SETTINGS, 0,
                      "%s: no statement runs over a batch, so its records would vanish: INSERT INTO "
                      "output what is to be sent",
                      source.file);
     }
     ok = ok && user_sql_open(ledger, &source, wall_ms, sql_out, err);
-    if (ok && !(output_table_follow(config, ledger, *sql_out, err) &&
-                pipeline_check_database(config, source.file, *sql_out, err))) {
+    if (ok && !pipeline_check_database(config, source.file, *sql_out, err)) {
         user_sql_close(*sql_out);
         *sql_out = NULL;
         ok = false;
@@ -196,7 +194,7 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct use
                   struct user_sql_run *run, struct err *err)
 {
     if (!bad_records_leave_unreadable(config, ledger, run, err) || !user_sql_run(sql, run, err) ||
-        !output_table_check(config, ledger, run, err)) {
+        !output_table_check(config, ledger, sql, run, err)) {
         return false;
     }
     warn_of_framing(run);

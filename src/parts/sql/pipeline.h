@@ -6,10 +6,9 @@
 #include "config/config.h"
 #include "sql/user_sql.h"
 
-/* The text of pipeline.sql, and what output.table adds to it. `ledger` knows the tables that are
- * there. *source_out refers to the text, which the caller frees. NULL: ERR_SETTINGS. */
-char *pipeline_text(const struct config *config, struct ledger *ledger,
-                    struct user_sql_text *source_out, struct err *err);
+/* The text of pipeline.sql, or "". *source_out refers to the text, which the caller frees, and to
+ * the settings. NULL: ERR_SETTINGS. */
+char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err);
 
 /* Compiles it (user_sql_open). */
 MUST_CHECK bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,

@@ -4,6 +4,7 @@
  *     plan, the records set aside, the outbox, the inputs' next offsets → staged
  *          ├ a row names a topic that isn't known: rolled back, the brokers are asked, again
  *          ├ a row needs a schema that isn't known: the same with the schema registry
+ *          ├ output.table lacks a table or a column: rolled back, that is created, again
  *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
  *          │ aside and the SQL runs again, or the job stops (on.bad.record)
  *          └ somebody asks the job to stop while the SQL runs: rolled back
@@ -247,6 +248,22 @@ static bool staging_store(struct staging *staging, struct err *err)
     return ok && failpoint("stage-before-commit", err);
 }
 
+static void staging_count_partitions(struct staging *staging)
+{
+    const struct definition *definition = &staging->run.batch->definition;
+    const struct topic_sides *metadata = &staging->job->topics.metadata;
+
+    staging->partitions =
+        mem_grow(staging->partitions, definition->input_count + 1, sizeof(*staging->partitions));
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
+
+        staging->partitions[i] = info == NULL ? 0 : info->partitions;
+    }
+    staging->run.partitions = staging->partitions;
+}
+
 /* Runs the SQL over the records, finds the outputs, and packs the outbox. */
 static bool staging_run(struct staging *staging, struct err *err)
 {
@@ -259,6 +276,8 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
+    staging->run.is_retry = staging->retry != NULL;
+    staging_count_partitions(staging);
     staging->has_sql = staging->is_idle || staging->run.limit > 0;
     if (staging->has_sql &&
         !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {
@@ -314,6 +333,7 @@ static void staging_free(struct staging *staging)
     retry_free(staging->retry);
     config_list_deinit(&staging->unknown);
     free(staging->default_topic);
+    free(staging->partitions);
     free(staging->inputs);
     free(staging->input_records);
     free(staging->epochs);
@@ -334,9 +354,17 @@ static bool staging_mend(struct staging *staging, struct err *err)
     if (translator_lacks(job->translator)) {
         return translator_learn(job->translator, &patience, err);
     }
-    return err->kind == ERR_CONTENT &&
-           bad_records_set_aside(job->runtime.config, job->runtime.ledger, job->sql, &staging->run,
-                                 err);
+    if (err->kind == ERR_CONTENT && bad_records_set_aside(job->runtime.config, job->runtime.ledger,
+                                                          job->sql, &staging->run, err)) {
+        return true;
+    }
+    if (!user_sql_lacks(job->sql)) {
+        return false;
+    }
+    if (job->database != NULL) {
+        return database_create_lacking(job->database, err);
+    }
+    return user_sql_create_lacking(job->sql, clock_wall_ms(&job->runtime.clock), err);
 }
 
 /* Until the transaction is committed. */

@@ -14,6 +14,7 @@ struct staging {
     struct user_sql_run run;
     struct config_list unknown; /* output topics that rows name and the job doesn't know */
     char *default_topic;
+    int32_t *partitions; /* of each input */
     uint32_t turn;       /* of the next row without a key; another one in each batch */
     struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
 

@@ -9,7 +9,6 @@
 #include "sql/record_json.h"
 #include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
-#include "parts/sql/output_table.h"
 #include "parts/sql/pipeline.h"
 #include "parts/sql/translator.h"
 
@@ -77,7 +76,7 @@ static bool trial_open(struct trial *trial, bool whole, struct err *err)
 
     return ledger_scratch_open(config->ledger_path, config->job_name, whole, &trial->ledger, err) &&
            pipeline_open(config, trial->ledger, 0, &trial->sql, err) &&
-           (!whole || database_columns_learn(config, trial->ledger, &trial->sql, err)) &&
+           (!whole || database_columns_learn(config, trial->sql, err)) &&
            translator_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL,
                            &trial->translator, err);
 }
@@ -100,16 +99,16 @@ static void trial_close(struct trial *trial)
 /* The SQL that output.table stands for, for whoever wants to go on from there. */
 static bool print_text(const struct trial *trial, FILE *out, struct err *err)
 {
-    struct user_sql_text source;
-    char *text = pipeline_text(trial->config, trial->ledger, &source, err);
-    char *rest = text;
+    char *text = NULL;
+    bool ok = user_sql_print_fill(trial->sql, &text, err);
+    char *rest = ok ? text : NULL;
     const char *line;
 
     while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
         fprintf(out, "#| %s\n", line);
     }
     free(text);
-    return text != NULL;
+    return ok;
 }
 
 bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *sends_rows_out,
@@ -118,7 +117,7 @@ bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *se
     struct trial trial = {.config = config};
     bool ok = trial_open(&trial, false, err) &&
               ledger_scratch_print_events(trial.ledger, out, err) &&
-              (config->output_table == NULL || output_table_follows(config) || !show_sql ||
+              (config->output_table == NULL || config->database != NULL || !show_sql ||
                print_text(&trial, out, err));
 
     *sends_rows_out = ok && user_sql_sends(trial.sql);
@@ -211,8 +210,12 @@ static bool add_record(struct trial *trial, const struct record_line *line, stru
     records_add(&trial->records, &record);
     trial->lines = mem_grow(trial->lines, trial->records.count, sizeof(*trial->lines));
     trial->lines[trial->records.count - 1] = trial->line_number;
-    return line->is_json || translator_read(trial->translator, &trial->records,
-                                            trial->records.count - 1, &PATIENCE, err);
+    if (line->is_json) {
+        translator_give_types(trial->translator, &trial->records, trial->records.count - 1);
+        return true;
+    }
+    return translator_read(trial->translator, &trial->records, trial->records.count - 1, &PATIENCE,
+                           err);
 }
 
 /* The lines as records_sort puts the records. */
@@ -315,6 +318,23 @@ static void print_database_rows(struct trial *trial)
     trial->rows_changed += (int64_t)rows_count(rows);
 }
 
+/* The run was rolled back. True: its cause is gone, so run it again. */
+static bool trial_mend(struct trial *trial, struct err *err)
+{
+    if (translator_lacks(trial->translator)) {
+        return translator_learn(trial->translator, &PATIENCE, err);
+    }
+    if (err->kind == ERR_CONTENT &&
+        bad_records_set_aside(trial->config, trial->ledger, trial->sql, &trial->run, err)) {
+        return true;
+    }
+    if (!user_sql_lacks(trial->sql)) {
+        return false;
+    }
+    return trial->config->database != NULL ? database_columns_imagine(trial->sql, err)
+                                           : user_sql_create_lacking(trial->sql, 0, err);
+}
+
 static bool run_batch(struct trial *trial, struct err *err)
 {
     trial->run.limit = trial->records.count;
@@ -323,11 +343,7 @@ static bool run_batch(struct trial *trial, struct err *err)
     user_sql_drop_asides(&trial->run);
     translator_join(trial->translator, &trial->run);
     while (!run_once(trial, err)) {
-        if (!(translator_lacks(trial->translator)
-                  ? translator_learn(trial->translator, &PATIENCE, err)
-                  : err->kind == ERR_CONTENT &&
-                        bad_records_set_aside(trial->config, trial->ledger, trial->sql, &trial->run,
-                                              err))) {
+        if (!trial_mend(trial, err)) {
             return false;
         }
     }

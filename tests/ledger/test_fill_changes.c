@@ -41,15 +41,8 @@ static int teardown(void **state)
 static void assert_fills(const char *own, const struct sql_input *inputs, size_t count,
                          const char *answer)
 {
-    const struct user_sql_target target = {.table = "t"};
-    struct user_sql_text text = {.file = "p.sql", .text = own};
-    struct err err = {0};
-    char *whole = NULL;
-
-    must(user_sql_fill(ledger, &text, &target, 1, &whole, &err));
-    text = (struct user_sql_text){.file = "p.sql", .text = whole, .made_from = strlen(own)};
-    assert_string_equal(run_sql(ledger, &text, inputs, count), answer);
-    free(whole);
+    assert_string_equal(run_filling(ledger, &(struct sql_filling){.own = own}, inputs, count),
+                        answer);
 }
 
 static void assert_rows(const char *query, const char *expected)
@@ -87,27 +80,6 @@ static void rows_change_in_the_records_order(void **state)
         assert_fills(USERS[i], SECOND, COUNT(SECOND), "");
         assert_rows("SELECT id || mail AS row FROM t", "1b; 2a; 5c");
         tell(&place, "DROP TABLE t");
-    }
-}
-
-/* While the first process runs, the ledger didn't have it when the SQL was made. */
-static void a_new_unique_index_counts_at_once(void **state)
-{
-    static const char *const INDEXES[] = {"INDEX", "UNIQUE INDEX"};
-    const struct user_sql_target target = {.table = "t"};
-
-    (void)state;
-    for (size_t i = 0; i < COUNT(INDEXES); i++) {
-        char own[100];
-        struct user_sql_text text = {.file = "p.sql", .text = own};
-        struct err err = {0};
-        char *whole = NULL;
-
-        snprintf(own, sizeof(own), "CREATE TABLE t (id INT PRIMARY KEY, a); CREATE %s i ON t (a)",
-                 INDEXES[i]);
-        must(user_sql_fill(ledger, &text, &target, 1, &whole, &err));
-        assert_int_equal(strstr(whole, "is_last") != NULL, i == 0);
-        free(whole);
     }
 }
 
@@ -262,7 +234,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rows_change_in_the_records_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_new_unique_index_counts_at_once, setup, teardown),
         cmocka_unit_test_setup_teardown(
             the_newest_record_of_a_key_wins_in_whichever_partition_it_is, setup, teardown),
         cmocka_unit_test_setup_teardown(within_a_partition_only_the_offset_counts, setup, teardown),

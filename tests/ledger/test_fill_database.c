@@ -2,6 +2,8 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
+#include "table/script.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,34 +34,59 @@ static int teardown(void **state)
     return 0;
 }
 
+/* A catalog's answer about a table whose columns, with blanks between them, are of the type text.
+ * Those that begin with a * are its primary key, and a : begins another type. It holds until the next
+ * call but one. */
+static const char *def_of(const char *name, const char *columns)
+{
+    static char texts[2][1024];
+    static unsigned turn;
+    struct json_writer list = {0};
+    struct json_writer key = {0};
+    char *all = strdup(columns);
+    char *text = texts[turn++ % 2];
+
+    for (char *rest = all, *column; (column = strsep(&rest, " ")) != NULL;) {
+        const char *own = strsep(&column, ":");
+
+        if (own[0] == '*') {
+            script_list(&key, ",", "\"%s\"", ++own);
+        }
+        script_list(&list, ",", "{\"name\":\"%s\",\"type\":\"%s\"}", own,
+                    column == NULL ? "text" : column);
+    }
+    snprintf(text, sizeof(texts[0]),
+             "{\"name\":\"%s\",\"database\":true,\"columns\":[%s],\"keys\":[%s%s%s]}", name,
+             list.at, key.size == 0 ? "" : "{\"primary\":true,\"columns\":[", script_text(&key),
+             key.size == 0 ? "" : "]}");
+    json_writer_deinit(&list);
+    json_writer_deinit(&key);
+    free(all);
+    return text;
+}
+
 static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
 {
-    return run_following(ledger, &(struct user_sql_target){.table = "t", .columns = columns}, 1,
-                         inputs, count);
+    return run_filling(ledger, &(struct sql_filling){.defs = {def_of("t", columns)}}, inputs,
+                       count);
 }
 
 /* ---- beside a table of the ledger ---- */
 
 struct table {
     const char *columns;
-    const char *row; /* arguments for json_object */
+    const char *row;         /* arguments for json_object */
+    const char *in_database; /* for def_of */
 };
 
-/* What the record leaves in an empty table of the ledger, in the words of run_following. */
+/* What the record leaves in an empty table of the ledger, in the words of run_filling. */
 static void fill_ledger(const struct table *table, const struct sql_input *input, char *answer,
                         size_t size)
 {
-    struct user_sql_text text = {.file = "p.sql"};
-    struct err err = {0};
     char sql[512];
-    char *whole = NULL;
 
     snprintf(sql, sizeof(sql), "CREATE TABLE t (%s)", table->columns);
-    text.text = sql;
-    must(user_sql_fill(ledger, &text, &(struct user_sql_target){.table = "t"}, 1, &whole, &err));
-    text.text = whole;
-    snprintf(answer, size, "%s", run_sql(ledger, &text, input, 1));
-    free(whole);
+    snprintf(answer, size, "%s", run_filling(ledger, &(struct sql_filling){.own = sql}, input, 1));
     if (answer[0] == '\0') {
         snprintf(sql, sizeof(sql),
                  "SELECT ifnull((SELECT json_object('table', 'db.t', 'is', json_object(%s)) || "
@@ -73,14 +100,16 @@ static void fill_ledger(const struct table *table, const struct sql_input *input
 static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(void **state)
 {
     static const struct table TABLES[] = {
-        {"a TEXT, op TEXT, kafka_key TEXT", "'a', a, 'op', op, 'kafka_key', kafka_key"},
+        {"a TEXT, op TEXT, kafka_key TEXT", "'a', a, 'op', op, 'kafka_key', kafka_key",
+         "a op kafka_key"},
         {"kafka_topic TEXT, kafka_value TEXT",
-         "'kafka_topic', kafka_topic, 'kafka_value', kafka_value"},
-        {"id TEXT, a TEXT, PRIMARY KEY (id)", "'id', id, 'a', a"},
-        {"id TEXT, n TEXT, a TEXT, PRIMARY KEY (n, id)", "'id', id, 'n', n, 'a', a"},
-        {"kafka_key TEXT, a TEXT, PRIMARY KEY (kafka_key)", "'kafka_key', kafka_key, 'a', a"},
+         "'kafka_topic', kafka_topic, 'kafka_value', kafka_value", "kafka_topic kafka_value"},
+        {"id TEXT, a TEXT, PRIMARY KEY (id)", "'id', id, 'a', a", "*id a"},
+        {"id TEXT, n TEXT, a TEXT, PRIMARY KEY (n, id)", "'id', id, 'n', n, 'a', a", "*id *n a"},
+        {"kafka_key TEXT, a TEXT, PRIMARY KEY (kafka_key)", "'kafka_key', kafka_key, 'a', a",
+         "*kafka_key a"},
         {"kafka_partition TEXT, id TEXT, PRIMARY KEY (kafka_partition, id)",
-         "'kafka_partition', kafka_partition, 'id', id"},
+         "'kafka_partition', kafka_partition, 'id', id", "*kafka_partition *id"},
     };
     static const char *const KEYS[] = {NULL,
                                        "7",
@@ -115,8 +144,9 @@ static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(
             const char *found;
 
             fill_ledger(&TABLES[t], &input, wanted, sizeof(wanted));
-            found = follow(TABLES[t].columns, &input, 1);
-            if (strcmp(strstr(found, "\"was\":") != NULL ? "deleted" : found, wanted) != 0) {
+            found = follow(TABLES[t].in_database, &input, 1);
+            if (strcmp(found[0] == '\0' || strstr(found, "\"was\":") != NULL ? "deleted" : found,
+                       wanted) != 0) {
                 fail_msg("(%s), %s = %s: %s instead of %s", TABLES[t].columns, input.key,
                          input.value, found, wanted);
             }
@@ -135,10 +165,10 @@ static void one_odd_string_costs_no_other_field(void **state)
     char answer[512];
 
     (void)state;
-    assert_string_equal(follow("a TEXT", INPUTS, COUNT(INPUTS)),
+    assert_string_equal(follow("a", INPUTS, COUNT(INPUTS)),
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"😀 \\\\ud83d\"}}\n"
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"1\"}}\n");
-    fill_ledger(&(struct table){"b TEXT", "'b', hex(b)"}, INPUTS, answer, sizeof(answer));
+    fill_ledger(&(struct table){"b TEXT", "'b', hex(b)", "b"}, INPUTS, answer, sizeof(answer));
     assert_says(answer, "\"6772FC6E20EDB880\"");
 }
 
@@ -149,7 +179,7 @@ static void json_stays_json_and_bytes_stay_bytes(void **state)
     static const struct sql_input INPUTS[] = {{.key = "k", .value = "{\"a\":\"x\",\"A\":null}"}};
 
     (void)state;
-    assert_string_equal(follow("\"a\" ANY, \"A\" ANY DEFAULT NULL, kafka_key BLOB", INPUTS, 1),
+    assert_string_equal(follow("a:jsonb A:jsonb kafka_key:bytea", INPUTS, 1),
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"\\\"x\\\"\",\"A\":null,"
                         "\"kafka_key\":\"\\\\x6b\"}}\n");
 }
@@ -157,30 +187,26 @@ static void json_stays_json_and_bytes_stay_bytes(void **state)
 static void with_the_offset_in_its_primary_key_no_row_deletes(void **state)
 {
     (void)state;
-    assert_string_equal(follow("kafka_offset TEXT, a TEXT, PRIMARY KEY (a, kafka_offset)",
-                               &(struct sql_input){0}, 1),
+    assert_string_equal(follow("*kafka_offset *a", &(struct sql_input){0}, 1),
                         "{\"table\":\"db.t\",\"is\":{\"kafka_offset\":\"10\",\"a\":null}}\n");
 }
 
 static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void **state)
 {
-    static const struct user_sql_target TARGETS[] = {
-        {.table = "r", .topic = "refunds", .columns = "kafka_key TEXT"},
-        {.table = "o", .topic = "orders", .columns = "kafka_key TEXT"},
-    };
+    const struct sql_filling filling = {
+        .table = "{topic}",
+        .defs = {def_of("orders", "kafka_key"), def_of("refunds", "kafka_key")}};
     static const struct sql_input INPUTS[] = {{.key = "1", .range = ORDERS_1},
                                               {.key = "2", .range = REFUNDS_0},
                                               {.key = "3", .range = ORDERS_0},
                                               {.key = "4", .range = ORDERS_1}};
 
     (void)state;
-    assert_string_equal(run_following(ledger, TARGETS, 2, INPUTS, COUNT(INPUTS)),
-                        "{\"table\":\"db.r\",\"is\":{\"kafka_key\":\"2\"}}\n"
-                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"1\"}}\n"
-                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"3\"}}\n"
-                        "{\"table\":\"db.o\",\"is\":{\"kafka_key\":\"4\"}}\n");
-    assert_says(run_following(ledger, TARGETS, 1, INPUTS, COUNT(INPUTS)),
-                "no table for the topic 'orders'");
+    assert_string_equal(run_filling(ledger, &filling, INPUTS, COUNT(INPUTS)),
+                        "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"1\"}}\n"
+                        "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"3\"}}\n"
+                        "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"4\"}}\n"
+                        "{\"table\":\"db.refunds\",\"is\":{\"kafka_key\":\"2\"}}\n");
 }
 
 static void a_record_that_is_set_aside_makes_no_other_one_newer(void **state)
@@ -192,7 +218,7 @@ static void a_record_that_is_set_aside_makes_no_other_one_newer(void **state)
     };
 
     (void)state;
-    assert_string_equal(follow("a TEXT", INPUTS, COUNT(INPUTS)),
+    assert_string_equal(follow("a", INPUTS, COUNT(INPUTS)),
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"old\"}}\n"
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"new\"}}\n"
                         "-bad value: not JSON\n");

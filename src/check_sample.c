@@ -1,0 +1,108 @@
+/* A part of check_brokers: a look at an input's newest records. */
+#include "check_internal.h"
+
+#include "kafka/client.h"
+#include "parts/sql/batch_load.h"
+#include "table/target.h"
+
+enum { SAMPLE_MS = 5000, POLL_MS = 100, TABLE_RECORDS = 100 };
+
+void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
+                       bool (*take)(void *arg, rd_kafka_message_t *message), void *arg)
+{
+    const struct client_options options = {.purpose = CLIENT_INPUT, .partitions = 1};
+    int64_t until_ms = wait_now_ms() + SAMPLE_MS;
+    rd_kafka_topic_partition_list_t *list;
+    rd_kafka_t *consumer;
+    struct err err;
+    bool more;
+
+    if (!client_new(check->config, &options, &consumer, &err)) {
+        return;
+    }
+    list = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(list, end->topic, end->partition)->offset =
+        end->offset - count;
+    more = rd_kafka_assign(consumer, list) == RD_KAFKA_RESP_ERR_NO_ERROR;
+    while (more && wait_now_ms() < until_ms) {
+        rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, POLL_MS);
+
+        if (message != NULL && message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            rd_kafka_message_destroy(message);
+            more = false;
+        } else if (message != NULL) {
+            more = take(arg, message);
+        }
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    client_free(consumer, "ending the consumer that has read a sample");
+}
+
+/* ---- for a table that is missing ---- */
+
+struct table_sample {
+    const struct check *check;
+    struct translator *translator;
+    struct records records;
+};
+
+static bool table_sample_take(void *arg, rd_kafka_message_t *message)
+{
+    struct table_sample *sample = arg;
+    struct err err;
+
+    return batch_load_add(&sample->records, 0, &message, 1, sample->translator,
+                          &sample->check->patience, &err) &&
+           sample->records.count < TABLE_RECORDS;
+}
+
+/* The end of a partition of the topic that has records, and how many offsets; 0 = none has. */
+static int64_t table_sample_find(const struct check *check, const char *topic,
+                                 struct listed_offset *end_out)
+{
+    const struct topic_info *info = topic_sides_find(&check->metadata, SIDE_INPUTS, topic);
+    rd_kafka_t *admin = check->admin[SIDE_INPUTS];
+    struct err err;
+
+    for (int32_t partition = 0; info != NULL && partition < info->partitions; partition++) {
+        struct listed_offset start = {.topic = topic, .partition = partition};
+
+        *end_out = start;
+        if (!list_offsets_get(admin, OFFSET_LOG_START, &start, 1, &check->patience, &err) ||
+            !list_offsets_get(admin, OFFSET_LAST_STABLE, end_out, 1, &check->patience, &err)) {
+            break;
+        }
+        if (end_out->offset > start.offset) {
+            return end_out->offset - start.offset;
+        }
+    }
+    return 0;
+}
+
+void check_sample_table(const struct check *check, struct ledger *ledger, struct target *target)
+{
+    struct definition_input input = {.topic =
+                                         target->topics.count > 0 ? target->topics.items[0] : NULL};
+    struct range range = {0};
+    const struct batch batch = {
+        .definition = {.inputs = &input, .input_count = 1}, .ranges = &range, .range_count = 1};
+    struct table_sample sample = {.check = check};
+    struct listed_offset end;
+    int64_t offsets = input.topic == NULL ? 0 : table_sample_find(check, input.topic, &end);
+    struct err err;
+
+    if (offsets > 0 &&
+        translator_open(check->config, ledger, NULL, NULL, &sample.translator, &err)) {
+        check_read_newest(check, &end, offsets < TABLE_RECORDS ? offsets : TABLE_RECORDS,
+                          table_sample_take, &sample);
+    }
+    for (size_t i = 0; i < sample.records.count; i++) {
+        struct change change;
+
+        change_read(&change, target_schemas(target), &batch, &sample.records, i);
+        lack_add_change(&target->lack, true, &check->config->table, &change);
+        change_deinit(&change);
+    }
+    records_deinit(&sample.records);
+    translator_close(sample.translator);
+}

@@ -1,0 +1,294 @@
+/* Rows come as parameters: an array of texts for each column, and before these one with the rows'
+ * marks. So the job needs no table of its own for them, and leaves nothing in the session:
+ *
+ *     INSERT INTO orders AS t (id, cents) SELECT s.id, s.cents
+ *     FROM (SELECT m AS oncesink_marks, c1::bigint AS id, c2::integer AS cents
+ *           FROM (SELECT unnest($1::text[]) AS m, unnest($2::text[]) AS c1, …) u) s
+ *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
+#include "postgres/postgres_writing.h"
+
+#include "table/script.h"
+
+#define MARKS "oncesink_marks"
+
+/* Lists for SQL, each grown by every column that it is about. */
+struct lists {
+    struct json_writer names, values, keys, same_key, new_key, has_new_key;
+    struct json_writer excluded, updates, equal, deleted, filled;
+    bool overrides; /* an identity gets values */
+};
+
+/* The rows of the arrays from $first on. */
+static void add_source(struct json_writer *text, const struct writing *writing, size_t first)
+{
+    struct json_writer arrays = {0};
+    size_t parameter = first;
+
+    script_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
+    script_add(text, "(SELECT m AS " MARKS);
+    for (size_t i = 0; i < writing->width; i++) {
+        const struct column *column = writing->slots[i].column;
+
+        if (column != NULL) {
+            script_add(&arrays, ", unnest($%zu::text[]) AS c%zu", parameter++, i + 1);
+            script_add(text, ", c%zu::%s AS %s", i + 1, column->cast, column->sql_name);
+        }
+    }
+    script_add(text, " FROM (SELECT %s) u)", arrays.at);
+    json_writer_deinit(&arrays);
+}
+
+/* Some types have no equality, and some take different values for equal. */
+static void lists_add_equal(struct lists *lists, const struct column *column, size_t at)
+{
+    bool is_exact = !column->is_list && (column->kind == COLUMN_INTEGER || column->is_literal);
+    const char *cast = is_exact ? "" : "::text";
+
+    script_list(&lists->equal, " AND ",
+                "(substr(" MARKS ", %zu, 1) = '%c' OR t.%s%s IS NOT DISTINCT FROM s.%s%s)", at,
+                MARK_KEPT, column->sql_name, cast, column->sql_name, cast);
+}
+
+/* `at`: its place among the marks, from 1 on. */
+static void lists_add_value(struct lists *lists, const struct slot *slot, size_t at)
+{
+    const struct column *column = slot->column;
+    const char *name = column->sql_name;
+    char *value;
+
+    if ((slot->has_defaults || slot->is_kept) && column->fallback != NULL) {
+        value = mem_print("CASE WHEN substr(" MARKS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
+                          at, MARK_VALUE, name, column->fallback, column->cast);
+    } else {
+        value = mem_print("s.%s", name);
+    }
+    script_list(&lists->values, ", ", "%s", value);
+    if (column->maker != MADE_ALWAYS) { /* it can't be updated */
+        script_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
+        if (slot->is_kept) {
+            script_list(&lists->updates, ", ",
+                        "%s = CASE WHEN substr(" MARKS
+                        ", %zu, 1) IN ('%c', '%c') THEN t.%s ELSE %s END",
+                        name, at, MARK_KEPT, MARK_NEEDED, name, value);
+        } else {
+            script_list(&lists->updates, ", ", "%s = %s", name, value);
+        }
+    }
+    if (column->source == FROM_FIELD) {
+        lists_add_equal(lists, column, at);
+    } else if (column->source != FROM_KEY && column->source != FROM_VALUE) {
+        script_list(&lists->deleted, ", ", "%s = s.%s", name, name);
+    }
+    free(value);
+}
+
+static void lists_init(struct lists *lists, const struct writing *writing)
+{
+    *lists = (struct lists){0};
+    for (size_t i = 0; i < writing->width; i++) {
+        const struct slot *slot = &writing->slots[i];
+        const char *name = slot->column == NULL ? NULL : slot->column->sql_name;
+
+        if (name == NULL) {
+            script_list(&lists->filled, ", ", "'0'");
+            continue;
+        }
+        script_list(&lists->filled, ", ", "(t.%s IS NOT NULL)::int::text", name);
+        script_list(&lists->names, ", ", "%s", name);
+        lists->overrides |= slot->column->maker == MADE_ALWAYS;
+        if (!slot->is_key) {
+            lists_add_value(lists, slot, i + 1);
+            continue;
+        }
+        script_list(&lists->values, ", ", "s.%s", name);
+        script_list(&lists->keys, ", ", "%s", name);
+        script_list(&lists->same_key, " AND ", "t.%s = s.%s", name, name);
+        script_list(&lists->new_key, ", ", "%s = n.%s", name, name);
+        script_list(&lists->has_new_key, " AND ", "o.%s = n.%s", name, name);
+    }
+}
+
+static void lists_deinit(struct lists *lists)
+{
+    struct json_writer *all[] = {&lists->names,    &lists->values,  &lists->keys,
+                                 &lists->same_key, &lists->new_key, &lists->has_new_key,
+                                 &lists->excluded, &lists->updates, &lists->equal,
+                                 &lists->deleted,  &lists->filled};
+
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        json_writer_deinit(all[i]);
+    }
+}
+
+/* Takes the condition, which may be NULL. */
+static void add_condition(struct json_writer *text, const char *before, char *condition)
+{
+    if (condition != NULL) {
+        script_add(text, " %s %s", before, condition);
+    }
+    free(condition);
+}
+
+static void add_insert(struct json_writer *text, const struct writing *writing,
+                       const struct lists *lists)
+{
+    script_add(text, "INSERT INTO %s AS t (%s)%s SELECT %s FROM ", writing->def->name,
+               lists->names.at, lists->overrides ? " OVERRIDING SYSTEM VALUE" : "",
+               lists->values.at);
+}
+
+static void add_write(struct json_writer *text, const struct writing *writing,
+                      const struct lists *lists)
+{
+    add_insert(text, writing, lists);
+    add_source(text, writing, 1);
+    script_add(text, " s");
+    if (writing->is_keyed && lists->excluded.size == 0) {
+        script_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
+    } else if (writing->is_keyed) {
+        script_add(text, " ON CONFLICT (%s) DO UPDATE SET %s", lists->keys.at, lists->excluded.at);
+        add_condition(text, "WHERE", newest_for_write(&writing->newest, "excluded"));
+    }
+}
+
+/* ON CONFLICT checks the new row before it looks for an old one, and takes no key that is
+ * deferrable. This gives a row if a new row lacks a value that only an old one could have. */
+static void add_merge(struct json_writer *text, const struct writing *writing,
+                      const struct lists *lists)
+{
+    const char *table = writing->def->name;
+
+    script_add(text, "WITH oncesink_rows AS ");
+    add_source(text, writing, 1);
+    if (lists->updates.size > 0) {
+        script_add(text, ", oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_rows s WHERE %s",
+                   table, lists->updates.at, lists->same_key.at);
+        add_condition(text, "AND", newest_for_write(&writing->newest, "s"));
+        script_add(text, ")");
+    }
+    script_add(text,
+               ", oncesink_new AS (SELECT * FROM oncesink_rows s WHERE NOT EXISTS "
+               "(SELECT FROM %s t WHERE %s)), oncesink_inserted AS (",
+               table, lists->same_key.at);
+    add_insert(text, writing, lists);
+    script_add(text,
+               "oncesink_new s WHERE strpos(coalesce(" MARKS ", ''), '%c') = 0) "
+               "SELECT " MARKS " FROM oncesink_new WHERE strpos(" MARKS ", '%c') > 0 LIMIT 1",
+               MARK_NEEDED, MARK_NEEDED);
+}
+
+/* With the column kafka_deleted, rows stay. `which`: a condition for t and s. */
+static void add_deletion(struct json_writer *text, const struct writing *writing,
+                         const struct lists *lists, const char *which)
+{
+    const struct column *deleted = writing->newest.parts[FROM_DELETED];
+
+    if (deleted != NULL) {
+        script_add(text, "UPDATE %s t SET %s FROM ", writing->def->name, lists->deleted.at);
+    } else {
+        script_add(text, "DELETE FROM %s t USING ", writing->def->name);
+    }
+    add_source(text, writing, 1);
+    script_add(text, " s WHERE %s", which);
+    if (deleted != NULL) {
+        script_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
+    }
+    add_condition(text, "AND", newest_for_delete(&writing->newest, "s"));
+}
+
+/* Of one row without a key. It gives a row if the table has no equal one. */
+static void add_deletion_of_equal(struct json_writer *text, const struct writing *writing,
+                                  const struct lists *lists)
+{
+    const struct column *deleted = writing->newest.parts[FROM_DELETED];
+
+    script_add(text, "WITH oncesink_found AS (SELECT t.tableoid, t.ctid FROM %s t, ",
+               writing->def->name);
+    add_source(text, writing, 1);
+    script_add(text, " s WHERE %s", lists->equal.size > 0 ? lists->equal.at : "false");
+    if (deleted != NULL) {
+        script_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
+    }
+    script_add(text, " LIMIT 1), oncesink_deleted AS (");
+    add_deletion(text, writing, lists,
+                 "t.ctid = (SELECT f.ctid FROM oncesink_found f) AND "
+                 "t.tableoid = (SELECT f.tableoid FROM oncesink_found f)");
+    script_add(text, ") SELECT '' WHERE NOT EXISTS (SELECT FROM oncesink_found)");
+}
+
+static void add_move(struct json_writer *text, const struct writing *writing,
+                     const struct lists *lists)
+{
+    script_add(text, "UPDATE %s t SET %s FROM ", writing->def->name, lists->new_key.at);
+    add_source(text, writing, 1);
+    script_add(text, " s, ");
+    add_source(text, writing, 1 + writing_array_count(writing));
+    script_add(text, " n WHERE %s AND NOT EXISTS (SELECT FROM %s o WHERE %s)", lists->same_key.at,
+               writing->def->name, lists->has_new_key.at);
+    add_condition(text, "AND", newest_for_delete(&writing->newest, "s"));
+}
+
+char *statement_text(const struct writing *writing, enum statement statement)
+{
+    struct json_writer text = {0};
+    struct lists lists;
+
+    lists_init(&lists, writing);
+    switch (statement) {
+    case STATEMENT_READ:
+        script_add(&text, "SELECT '' FROM ");
+        add_source(&text, writing, 1);
+        script_add(&text, " s HAVING count(s.*) < 0");
+        break;
+    case STATEMENT_DELETE:
+        if (writing->is_keyed) {
+            add_deletion(&text, writing, &lists, lists.same_key.at);
+        } else {
+            add_deletion_of_equal(&text, writing, &lists);
+        }
+        break;
+    case STATEMENT_WRITE:
+        add_write(&text, writing, &lists);
+        break;
+    case STATEMENT_MERGE:
+        add_merge(&text, writing, &lists);
+        break;
+    case STATEMENT_MOVE:
+        add_move(&text, writing, &lists);
+        break;
+    case STATEMENT_TRUNCATE: /* TRUNCATE needs a permission of its own, and locks readers out */
+        add_deletion(&text, writing, &lists, "true");
+        break;
+    case STATEMENT_LOOK:
+    case STATEMENTS:
+        script_add(&text, "SELECT " MARKS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
+                   lists.filled.at, writing->def->name);
+        add_source(&text, writing, 1);
+        script_add(&text, " s WHERE %s", lists.same_key.at);
+        break;
+    }
+    lists_deinit(&lists);
+    return script_take(&text);
+}
+
+char *statement_copy(const struct writing *writing)
+{
+    struct lists lists;
+    char *text;
+
+    lists_init(&lists, writing);
+    text = mem_print("COPY %s (%s) FROM STDIN", writing->def->name, lists.names.at);
+    lists_deinit(&lists);
+    return text;
+}
+
+/* A cast would cut a text that is too long. json_to_record reads it as COPY does. */
+char *statement_try_column(const struct column *column)
+{
+    if (!column->is_list && (column->kind == COLUMN_TEXT || column->kind == COLUMN_BITS)) {
+        return mem_print("SELECT '' FROM json_to_record(json_build_object('c', ($1::text[])[1])) "
+                         "AS r (c %s) HAVING count(c) < 0",
+                         column->type);
+    }
+    return mem_print("SELECT '' HAVING count(($1::text[])[1]::%s) < 0", column->cast);
+}

@@ -1,0 +1,249 @@
+/* A field becomes a cell in three steps: its type gives it its meaning (meaning.h), the JSON gives
+ * the rest its text, and a column of SQLite checks its type. PostgreSQL checks for itself. */
+#include "table/cell.h"
+
+#include "base/log.h"
+#include "table/meaning.h"
+#include "table/released.h"
+
+#include <errno.h>
+#include <math.h>
+#include <yyjson.h>
+
+/* The placeholder as bytes, and the UUID that Java makes of them. */
+#define PLACEHOLDER_BASE64 "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="
+#define PLACEHOLDER_UUID   "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+#define PLACEHOLDER_HSTORE "{\"" CELL_PLACEHOLDER "\":\"" CELL_PLACEHOLDER "\"}"
+
+#define IS_TEXT(json, literal) yyjson_equals_strn(json, literal, sizeof(literal) - 1)
+
+/* ---- Debezium's placeholder ---- */
+
+/* An array of numbers has a number for each of its letters. */
+static bool is_placeholder_in_numbers(yyjson_val *list)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(list);
+
+    if (items.max != strlen(CELL_PLACEHOLDER)) {
+        return false;
+    }
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        if (!yyjson_is_raw(item) ||
+            strtod(yyjson_get_raw(item), NULL) != CELL_PLACEHOLDER[items.idx - 1]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_placeholder(yyjson_val *json)
+{
+    yyjson_val *only = yyjson_arr_size(json) == 1 ? yyjson_arr_get_first(json) : json;
+
+    if (yyjson_is_str(only)) {
+        return IS_TEXT(only, CELL_PLACEHOLDER) || IS_TEXT(only, PLACEHOLDER_BASE64) ||
+               IS_TEXT(only, PLACEHOLDER_HSTORE) ||
+               (only != json && IS_TEXT(only, PLACEHOLDER_UUID));
+    }
+    if (yyjson_obj_size(json) == 1) {
+        return IS_TEXT(yyjson_obj_get(json, CELL_PLACEHOLDER), CELL_PLACEHOLDER);
+    }
+    return is_placeholder_in_numbers(json);
+}
+
+/* ---- SQLite's types ---- */
+
+/* strtod takes more than SQLite does: hex digits, "nan", "inf". */
+static bool read_real(struct bytes text, double *number_out)
+{
+    char *end;
+
+    if (text.size <= 0 || strspn(text.at, "0123456789+-.eE \t\r\n") != (size_t)text.size) {
+        return false;
+    }
+    *number_out = strtod(text.at, &end);
+    return end != text.at && end[strspn(end, " \t\r\n")] == '\0';
+}
+
+bool cell_read_integer(struct bytes text, int64_t *number_out)
+{
+    const double exact_max = 9007199254740992.0; /* 2^53 */
+    char *end;
+    double real;
+
+    errno = 0;
+    *number_out = text.size > 0 ? strtoll(text.at, &end, 10) : 0;
+    if (text.size > 0 && errno == 0 && end == text.at + text.size) {
+        return true;
+    }
+    if (!read_real(text, &real) || real != floor(real) || fabs(real) > exact_max) {
+        return false;
+    }
+    *number_out = (int64_t)real;
+    return true;
+}
+
+/* Rows are found by the key, so that is checked also where the table isn't STRICT. */
+static const char *cell_check(struct cell *cell, const struct table_def *def,
+                              const struct column *column, bool in_key)
+{
+    bool is_strict = !def->in_database && (column->is_strict || in_key);
+    int64_t integer;
+    double real;
+
+    if (!is_strict || cell->kind == CELL_BOOLEAN) {
+        return NULL;
+    }
+    if (column->kind == COLUMN_INTEGER &&
+        (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0)) {
+        if (!cell_read_integer(cell->text, &integer)) {
+            return "no integer";
+        }
+        cell_fill_integer(cell, integer);
+    } else if (column->kind == COLUMN_REAL && !read_real(cell->text, &real)) {
+        return "no number";
+    } else if (column->kind == COLUMN_BYTES) {
+        cell->kind = CELL_BYTES;
+    }
+    return NULL;
+}
+
+/* ---- values that look as if they had lost their type ---- */
+
+static void warn_of_form(const struct cell_rules *rules, struct column *column, yyjson_val *json)
+{
+    const char *text = yyjson_get_str(json);
+    size_t size = yyjson_get_len(json);
+
+    if (text == NULL || was_warned(column->warned, WARN_OF_FORM)) {
+        return;
+    }
+    if (column->kind == COLUMN_JSON && size >= 2 && strchr("{[", text[0]) != NULL &&
+        text[size - 1] == text[0] + 2 && warn_once(&column->warned, WARN_OF_FORM)) {
+        log_warning("%s: the column %s gets a text with JSON in it, which stays one JSON string. "
+                    "To store the document, set output.table.types = debezium, or write SQL with "
+                    "json(value ->> 'FIELD')",
+                    rules->def->name, column->name);
+    }
+    if (column->kind == COLUMN_DECIMAL && rules->change->is_debezium &&
+        rules->change->row.type == NULL && size % 4 == 0 && strchr(text, '.') == NULL &&
+        warn_once(&column->warned, WARN_OF_FORM)) {
+        log_warning("%s: the column %s gets \"%.40s\" as it is, but that may be a decimal in "
+                    "base64, as Debezium writes it by default. If so, set output.table.types = "
+                    "debezium",
+                    rules->def->name, column->name, text);
+    }
+}
+
+/* ---- a field ---- */
+
+/* The cell's text is in its room, with a zero byte behind it. */
+static void cell_take_room(struct cell *cell, enum cell_kind kind)
+{
+    *json_room(&cell->room, 1) = '\0';
+    cell->kind = kind;
+    cell->text = (struct bytes){.at = cell->room.at, .size = (int64_t)cell->room.size};
+}
+
+void cell_fill_integer(struct cell *cell, int64_t number)
+{
+    cell->room.size = 0;
+    json_put_int(&cell->room, number);
+    cell_take_room(cell, CELL_NUMBER);
+}
+
+const char *cell_fill_text(struct cell *cell, const struct table_def *def,
+                           const struct column *column, bool in_key, struct bytes text)
+{
+    cell->kind = CELL_TEXT;
+    cell->text = text;
+    return cell_check(cell, def, column, in_key);
+}
+
+static void cell_take_scalar(struct cell *cell, yyjson_val *json)
+{
+    if (yyjson_is_bool(json)) {
+        const char *word = yyjson_is_true(json) ? "true" : "false";
+
+        cell->kind = CELL_BOOLEAN;
+        cell->text = (struct bytes){.at = word, .size = (int64_t)strlen(word)};
+        return;
+    }
+    cell->kind = yyjson_is_raw(json) ? CELL_NUMBER : CELL_TEXT;
+    cell->text = (struct bytes){
+        .at = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json),
+        .size = (int64_t)yyjson_get_len(json),
+    };
+}
+
+/* The schema's type counts. output.table.types stands in for it where it doesn't tell. */
+static const struct field_type *type_for(const struct cell_rules *rules,
+                                         const struct column *column, struct field field,
+                                         struct field_type *room)
+{
+    const struct field_type *type = field.type;
+    const struct field_type *item = column->is_list ? field_type_item(type) : type;
+    bool is_from_mysql;
+
+    /* MariaDB's JSON is a text with a check, and Debezium calls it a text. */
+    if (column->kind == COLUMN_JSON && type != NULL && type->kind == FIELD_TEXT &&
+        change_connector(rules->change) == CONNECTOR_MARIADB) {
+        *room = (struct field_type){.kind = FIELD_JSON};
+        return room;
+    }
+    if (rules->settings->types != TABLE_TYPES_DEBEZIUM || meaning_may_differ(type)) {
+        return type;
+    }
+    /* decimal.handling.mode = string: the text is the number. */
+    if (item != NULL && item->kind == FIELD_TEXT && column->kind == COLUMN_DECIMAL) {
+        return type;
+    }
+    is_from_mysql =
+        column->kind == COLUMN_TIME && change_connector(rules->change) != CONNECTOR_OTHER;
+    return meaning_by_column(column, field.json, is_from_mysql, room) ? room : type;
+}
+
+const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
+                      bool in_key, struct field field)
+{
+    static const enum cell_kind KINDS[] = {[MEANING_TEXT] = CELL_TEXT,
+                                           [MEANING_NUMBER] = CELL_NUMBER,
+                                           [MEANING_DOCUMENT] = CELL_TEXT,
+                                           [MEANING_BYTES] = CELL_BYTES};
+    struct conversion conversion = {.kind = column->kind,
+                                    .keeps_times = released_keeps_times(rules->def)};
+    struct field_type by_column;
+    const struct field_type *type = type_for(rules, column, field, &by_column);
+    bool is_json = column->kind == COLUMN_JSON || (column->is_list && yyjson_is_arr(field.json));
+    enum meaning meaning = MEANING_SAME;
+
+    if (!in_key && is_placeholder(field.json)) {
+        cell->kind = CELL_UNAVAILABLE;
+        return NULL;
+    }
+    if (!released_takes_types(rules->def, column, in_key)) {
+        type = NULL;
+    }
+    if (type == NULL || type->kind == FIELD_TEXT) {
+        warn_of_form(rules, column, field.json);
+    }
+    cell->room.size = 0;
+    if (!is_json) {
+        meaning = meaning_put(&conversion, type, field.json, &cell->room);
+    }
+    if (meaning == MEANING_SAME && (is_json || yyjson_is_ctn(field.json))) {
+        /* Inside a list or an object that goes into one text, each value is JSON. */
+        conversion.kind = is_json ? column->kind : COLUMN_JSON;
+        meaning = meaning_put_json(&conversion, type, field.json, &cell->room) ? MEANING_DOCUMENT
+                                                                               : MEANING_NONE;
+    }
+    if (meaning == MEANING_NONE) {
+        return conversion.fault;
+    }
+    if (meaning == MEANING_SAME) {
+        cell_take_scalar(cell, field.json);
+    } else {
+        cell_take_room(cell, KINDS[meaning]);
+    }
+    return cell_check(cell, rules->def, column, in_key);
+}

@@ -1,0 +1,388 @@
+#include "table/change.h"
+
+#include "protocol/packed_headers.h"
+
+#include <assert.h>
+#include <string.h>
+#include <yyjson.h>
+
+#define SCHEMA_BEGIN  "{\"schema\":"
+#define SCHEMA_END    ",\"payload\":"
+#define HEADER_PREFIX "__debezium."
+
+enum { SCHEMAS_MAX = 64 };
+
+static const struct change_part NULL_PART = {.text.size = -1};
+
+/* ---- parsing ---- */
+
+static yyjson_val *change_keep(struct change *change, yyjson_doc *doc)
+{
+    if (doc != NULL) {
+        assert(change->doc_count < CHANGE_DOCS_MAX);
+        change->docs[change->doc_count++] = doc;
+    }
+    return yyjson_doc_get_root(doc);
+}
+
+static const char *skip_blanks(const char *at)
+{
+    while (*at == ' ' || *at == '\t' || *at == '\r' || *at == '\n') {
+        at++;
+    }
+    return at;
+}
+
+/* Only an object is parsed: most keys are plain texts, and only objects have fields. */
+static struct change_part part_of_text(struct change *change, struct bytes text)
+{
+    struct change_part part = {.text = text};
+
+    if (text.size > 0 && *skip_blanks(text.at) == '{') {
+        part.json = change_keep(change, change_json_read(text));
+    }
+    return part;
+}
+
+/* What was inside an envelope. A text may have JSON in it, as MongoDB's rows do. */
+static struct change_part part_inside(struct change *change, yyjson_val *json,
+                                      const struct field_type *type)
+{
+    struct change_part part = {.json = json, .text.size = -1, .type = type};
+
+    if (json == NULL || yyjson_is_null(json)) {
+        part.json = NULL;
+    } else if (yyjson_is_str(json)) {
+        part = part_of_text(change, (struct bytes){.at = yyjson_get_str(json),
+                                                   .size = (int64_t)yyjson_get_len(json)});
+        part.type = part.json == NULL ? type : NULL;
+        part.is_string = true;
+    }
+    return part;
+}
+
+/* The JSON value at the beginning of `text`; NULL: there is none. */
+static yyjson_doc *read_first_value(const char *text, size_t size)
+{
+    return yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_STOP_WHEN_DONE);
+}
+
+/* ---- Kafka Connect's envelope ---- */
+
+struct known_schema {
+    struct field_type type;
+    size_t size;
+    char head[]; /* of the records: up to their payload */
+};
+
+static void known_schema_free(struct known_schema *schema)
+{
+    field_type_deinit(&schema->type);
+    free(schema);
+}
+
+void change_schemas_deinit(struct change_schemas *schemas)
+{
+    for (size_t i = 0; i < schemas->count; i++) {
+        known_schema_free(schemas->items[i]);
+    }
+    free(schemas->items);
+    *schemas = (struct change_schemas){0};
+}
+
+/* The text begins with SCHEMA_BEGIN. NULL: it doesn't go on as Connect writes it. */
+static struct known_schema *known_schema_new(struct bytes text)
+{
+    size_t begin = strlen(SCHEMA_BEGIN);
+    yyjson_doc *doc = read_first_value(text.at + begin, (size_t)text.size - begin);
+    size_t end = begin + yyjson_doc_get_read_size(doc);
+    struct known_schema *schema = NULL;
+
+    if (yyjson_is_obj(yyjson_doc_get_root(doc)) &&
+        strncmp(text.at + end, SCHEMA_END, strlen(SCHEMA_END)) == 0) {
+        size_t size = end + strlen(SCHEMA_END);
+
+        schema = mem_zero(sizeof(*schema) + size);
+        schema->size = size;
+        memcpy(schema->head, text.at, size);
+        field_type_read_connect(&schema->type, yyjson_doc_get_root(doc));
+    }
+    yyjson_doc_free(doc);
+    return schema;
+}
+
+static const struct known_schema *schemas_find(struct change_schemas *schemas, struct bytes text)
+{
+    struct known_schema *found = NULL;
+    size_t at = 0;
+
+    for (; found == NULL && at < schemas->count; at++) {
+        struct known_schema *schema = schemas->items[at];
+
+        if (schema->size < (size_t)text.size && memcmp(schema->head, text.at, schema->size) == 0) {
+            found = schema;
+        }
+    }
+    if (found == NULL) {
+        found = known_schema_new(text);
+        if (found == NULL) {
+            return NULL;
+        }
+        if (schemas->count == SCHEMAS_MAX) {
+            known_schema_free(schemas->items[--schemas->count]);
+        }
+        at = ++schemas->count;
+        schemas->items = mem_grow(schemas->items, at, sizeof(*schemas->items));
+    }
+    memmove(schemas->items + 1, schemas->items, (at - 1) * sizeof(*schemas->items));
+    schemas->items[0] = found;
+    return found;
+}
+
+/* False: the text isn't byte for byte as Connect's JsonConverter writes it. */
+static bool part_read_known(struct change *change, struct change_schemas *schemas,
+                            struct bytes text, struct change_part *part_out)
+{
+    const struct known_schema *schema;
+    yyjson_doc *doc;
+    size_t size;
+
+    if (text.size <= 0 || strncmp(text.at, SCHEMA_BEGIN "{", strlen(SCHEMA_BEGIN) + 1) != 0 ||
+        (schema = schemas_find(schemas, text)) == NULL) {
+        return false;
+    }
+    size = (size_t)text.size - schema->size;
+    doc = read_first_value(text.at + schema->size, size);
+    if (doc == NULL || yyjson_doc_get_read_size(doc) + 1 != size || text.at[text.size - 1] != '}') {
+        yyjson_doc_free(doc);
+        return false;
+    }
+    *part_out = part_inside(change, change_keep(change, doc), &schema->type);
+    return true;
+}
+
+/* A row may have just these two fields. It is told by a `schema` that is none, beside a `payload`
+ * that is no row. */
+static bool is_connect_envelope(yyjson_val *json, bool is_key)
+{
+    yyjson_val *schema = yyjson_obj_size(json) == 2 ? yyjson_obj_get(json, "schema") : NULL;
+    yyjson_val *payload = schema == NULL ? NULL : yyjson_obj_get(json, "payload");
+
+    if (payload == NULL) {
+        return false;
+    }
+    if (is_key || yyjson_is_obj(schema) || yyjson_is_null(schema)) {
+        return true;
+    }
+    return yyjson_is_obj(payload) || yyjson_is_null(payload) ||
+           (yyjson_is_str(payload) && *skip_blanks(yyjson_get_str(payload)) == '{');
+}
+
+/* `type`: of the format's schema. */
+static struct change_part part_read(struct change *change, struct change_schemas *schemas,
+                                    struct bytes text, const struct field_type *type, bool is_key)
+{
+    struct change_part part;
+    yyjson_val *schema;
+
+    if (schemas != NULL && part_read_known(change, schemas, text, &part)) {
+        return part;
+    }
+    part = part_of_text(change, text);
+    part.type = type;
+    if (schemas == NULL || !is_connect_envelope(part.json, is_key)) {
+        return part;
+    }
+    schema = yyjson_obj_get(part.json, "schema");
+    if (yyjson_is_obj(schema)) {
+        field_type_read_connect(&change->types[is_key], schema);
+    }
+    return part_inside(change, yyjson_obj_get(part.json, "payload"),
+                       yyjson_is_obj(schema) ? &change->types[is_key] : NULL);
+}
+
+/* ---- Debezium's events ---- */
+
+bool change_is_envelope_name(const char *name, size_t size)
+{
+    static const char *const NAMES[] = {"before", "after", "source",  "op",     "ts_ms",
+                                        "ts_us",  "ts_ns", "payload", "schema", "transaction"};
+
+    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
+        if (size > 0 && NAMES[i][0] == name[0] && strlen(NAMES[i]) == size &&
+            memcmp(NAMES[i], name, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The letter of its `op`; 0 = the value is no change event. */
+static char event_op(yyjson_val *value)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(value);
+    yyjson_val *op;
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (!change_is_envelope_name(yyjson_get_str(name), yyjson_get_len(name))) {
+            return 0;
+        }
+    }
+    op = yyjson_obj_get(value, "op");
+    if (!yyjson_is_str(op) || yyjson_get_len(op) != 1 ||
+        strchr("crudt", yyjson_get_str(op)[0]) == NULL) {
+        return 0;
+    }
+    if (yyjson_obj_get(value, "after") == NULL && yyjson_obj_get(value, "before") == NULL) {
+        return 0;
+    }
+    return yyjson_get_str(op)[0];
+}
+
+static void change_open_event(struct change *change, char op)
+{
+    const struct field_type *type = change->row.type;
+
+    change->event = change->row.json;
+    change->is_debezium = true;
+    change->before = part_inside(change, yyjson_obj_get(change->event, "before"),
+                                 field_type_member(type, "before"));
+    change->row = NULL_PART;
+    if (op == 't') {
+        change->op = CHANGE_TRUNCATE;
+        return;
+    }
+    if (op != 'd') {
+        change->row = part_inside(change, yyjson_obj_get(change->event, "after"),
+                                  field_type_member(type, "after"));
+    }
+    if (change_part_is_null(&change->row)) {
+        change->op = CHANGE_DELETE;
+    } else if (op == 'u') {
+        change->op = CHANGE_UPDATE;
+    }
+}
+
+/* Finds the header __debezium.NAME. With the name "" any of Debezium's will do. */
+static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
+{
+    const size_t prefix = strlen(HEADER_PREFIX);
+    const size_t size = strlen(name);
+    struct bytes found;
+
+    while (headers.size > 0 && packed_headers_take(&headers, &found, value_out)) {
+        if ((size_t)found.size >= prefix && memcmp(found.at, HEADER_PREFIX, prefix) == 0 &&
+            (size == 0 ||
+             ((size_t)found.size == prefix + size && memcmp(found.at + prefix, name, size) == 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct bytes change_old_key(const struct input_record *record)
+{
+    struct bytes value;
+
+    return find_header(record->headers, "oldkey", &value) ? value : (struct bytes){.size = -1};
+}
+
+/* The header is JSON, with or without Connect's envelope, whatever the key's format is. */
+static void change_read_new_key(struct change *change)
+{
+    struct bytes text;
+    yyjson_val *json;
+
+    if (!find_header(change->record->headers, "newkey", &text) || text.size <= 0) {
+        return;
+    }
+    json = change_keep(change, yyjson_read(text.at, (size_t)text.size, YYJSON_READ_NUMBER_AS_RAW));
+    if (is_connect_envelope(json, true)) {
+        json = yyjson_obj_get(json, "payload");
+    }
+    if (yyjson_is_obj(json)) {
+        change->new_key =
+            (struct change_part){.json = json, .text.size = -1, .type = change->key.type};
+    }
+}
+
+/* ---- a record ---- */
+
+void change_read(struct change *change, struct change_schemas *schemas, const struct batch *batch,
+                 const struct records *records, size_t index)
+{
+    const struct input_record *record = &records->items[index];
+    const struct range *range = &batch->ranges[record->range];
+    const struct own_bytes own = records_own(records, record);
+    struct bytes header;
+    char op;
+
+    *change = (struct change){.op = CHANGE_WRITE,
+                              .before = NULL_PART,
+                              .new_key = NULL_PART,
+                              .record = record,
+                              .topic = batch->definition.inputs[range->input].topic,
+                              .partition = range->partition};
+    change->key = part_read(change, schemas, record->key, own.key_type, true);
+    change->key.is_string |= own.key_is_unquoted;
+    change->has_lost_types = own.value_type != NULL && own.value_type->has_lost_meanings;
+    change->row = part_read(change, schemas, record->value, own.value_type, false);
+    if (change_part_is_null(&change->row)) {
+        change->op = CHANGE_TOMBSTONE;
+    }
+    if (schemas == NULL) {
+        return;
+    }
+    op = event_op(change->row.json);
+    if (op != 0) {
+        change_open_event(change, op);
+    } else {
+        change->is_debezium = find_header(record->headers, "", &header);
+    }
+    if (change->is_debezium && change->op != CHANGE_UPDATE) {
+        change_read_new_key(change);
+    }
+}
+
+void change_deinit(struct change *change)
+{
+    while (change->doc_count > 0) {
+        yyjson_doc_free(change->docs[--change->doc_count]);
+    }
+    for (size_t i = 0; i < sizeof(change->types) / sizeof(change->types[0]); i++) {
+        if (change->types[i].members != NULL) {
+            field_type_deinit(&change->types[i]);
+        }
+    }
+}
+
+yyjson_val *change_envelope_member(struct change *change, const char *name)
+{
+    yyjson_val *member = yyjson_obj_get(change->event, name);
+
+    if (member != NULL || (strcmp(name, "schema") != 0 && strcmp(name, "payload") != 0)) {
+        return member;
+    }
+    if (change->whole == NULL) {
+        change->whole = part_of_text(change, change->record->value).json;
+    }
+    return yyjson_obj_get(change->whole, name);
+}
+
+/* A flattened event tells it only in a header. */
+enum change_connector change_connector(const struct change *change)
+{
+    yyjson_val *member = yyjson_obj_get(yyjson_obj_get(change->event, "source"), "connector");
+    struct bytes name = {.at = yyjson_get_str(member), .size = (int64_t)yyjson_get_len(member)};
+
+    if (name.at == NULL && !find_header(change->record->headers, "context.connectorName", &name)) {
+        return CONNECTOR_OTHER;
+    }
+    if (name.size == (int64_t)strlen("mysql") && memcmp(name.at, "mysql", strlen("mysql")) == 0) {
+        return CONNECTOR_MYSQL;
+    }
+    return name.size == (int64_t)strlen("mariadb") &&
+                   memcmp(name.at, "mariadb", strlen("mariadb")) == 0
+               ? CONNECTOR_MARIADB
+               : CONNECTOR_OTHER;
+}

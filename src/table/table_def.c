@@ -1,0 +1,376 @@
+#include "table/table_def.h"
+
+#include "table/script.h"
+
+#include <ctype.h>
+#include <strings.h>
+#include <yyjson.h>
+
+#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
+
+/* ---- types ---- */
+
+struct type_name {
+    const char *name;
+    enum column_kind kind;
+};
+
+/* As format_type() writes them, without what stands in parentheses. */
+static const struct type_name POSTGRES_TYPES[] = {
+    {"text", COLUMN_TEXT},
+    {"character varying", COLUMN_TEXT},
+    {"character", COLUMN_TEXT},
+    {"bpchar", COLUMN_TEXT},
+    {"citext", COLUMN_TEXT},
+    {"boolean", COLUMN_BOOLEAN},
+    {"smallint", COLUMN_INTEGER},
+    {"integer", COLUMN_INTEGER},
+    {"bigint", COLUMN_INTEGER},
+    {"real", COLUMN_REAL},
+    {"double precision", COLUMN_REAL},
+    {"numeric", COLUMN_DECIMAL},
+    {"money", COLUMN_DECIMAL},
+    {"bytea", COLUMN_BYTES},
+    {"json", COLUMN_JSON},
+    {"jsonb", COLUMN_JSON},
+    {"hstore", COLUMN_HSTORE},
+    {"date", COLUMN_DATE},
+    {"time without time zone", COLUMN_TIME},
+    {"time with time zone", COLUMN_TIME},
+    {"timestamp without time zone", COLUMN_TIMESTAMP},
+    {"timestamp with time zone", COLUMN_INSTANT},
+    {"interval", COLUMN_INTERVAL},
+    {"bit", COLUMN_BITS},
+    {"\"bit\"", COLUMN_BITS},
+    {"bit varying", COLUMN_BITS},
+    {"point", COLUMN_POINT},
+    {"geometry", COLUMN_GEOMETRY},
+    {"geography", COLUMN_GEOMETRY},
+    {"uuid", COLUMN_UUID},
+};
+
+/* SQLite goes by a piece of the type's name, and the first that fits counts. Up to DOUB these are
+ * its rules of affinity. */
+static const struct type_name SQLITE_TYPES[] = {
+    {"INT", COLUMN_INTEGER}, {"CHAR", COLUMN_TEXT},          {"CLOB", COLUMN_TEXT},
+    {"TEXT", COLUMN_TEXT},   {"BLOB", COLUMN_BYTES},         {"REAL", COLUMN_REAL},
+    {"FLOA", COLUMN_REAL},   {"DOUB", COLUMN_REAL},          {"DEC", COLUMN_DECIMAL},
+    {"NUM", COLUMN_DECIMAL}, {"DATETIME", COLUMN_TIMESTAMP}, {"TIMESTAMP", COLUMN_TIMESTAMP},
+    {"DATE", COLUMN_DATE},   {"TIME", COLUMN_TIME},
+};
+
+static enum column_kind type_kind_in_sqlite(const char *type)
+{
+    for (size_t i = 0; i < COUNT(SQLITE_TYPES); i++) {
+        if (strcasestr(type, SQLITE_TYPES[i].name) != NULL) {
+            return SQLITE_TYPES[i].kind;
+        }
+    }
+    return COLUMN_ANY;
+}
+
+static enum column_kind type_kind_in_postgres(const char *type)
+{
+    char name[64];
+    size_t size = 0;
+    bool is_inside = false;
+
+    for (const char *at = type; *at != '\0' && *at != '[' && size + 1 < sizeof(name); at++) {
+        if (*at == '(' || *at == ')') {
+            is_inside = *at == '(';
+        } else if (*at == '.') {
+            size = 0; /* an extension's schema */
+        } else if (!is_inside) {
+            name[size++] = *at;
+        }
+    }
+    name[size] = '\0';
+    if (strncmp(name, "interval ", strlen("interval ")) == 0) { /* DAY TO SECOND */
+        return COLUMN_INTERVAL;
+    }
+    for (size_t i = 0; i < COUNT(POSTGRES_TYPES); i++) {
+        if (strcmp(name, POSTGRES_TYPES[i].name) == 0) {
+            return POSTGRES_TYPES[i].kind;
+        }
+    }
+    return COLUMN_OTHER;
+}
+
+static int type_size(const char *type, enum column_kind kind)
+{
+    const char *open = strchr(type, '(');
+    const char *comma = strchr(type, ',');
+
+    if (strncmp(type, "money", strlen("money")) == 0) {
+        return 2;
+    }
+    if (open == NULL || strncmp(type, "bit varying", strlen("bit varying")) == 0) {
+        return COLUMN_NO_SIZE;
+    }
+    if (kind == COLUMN_DECIMAL) {
+        return comma == NULL ? 0 : (int)strtol(comma + 1, NULL, 10);
+    }
+    return (int)strtol(open + 1, NULL, 10);
+}
+
+/* ---- reading ---- */
+
+static bool member_is_true(yyjson_val *object, const char *name)
+{
+    return yyjson_is_true(yyjson_obj_get(object, name));
+}
+
+static const char *member_text(yyjson_val *object, const char *name)
+{
+    return yyjson_get_str(yyjson_obj_get(object, name));
+}
+
+/* The index of the member's text among `words`; 0 if it is none of them. */
+static int member_word(yyjson_val *object, const char *name, const char *const *words, int count)
+{
+    for (int i = 1; i < count; i++) {
+        if (yyjson_equals_str(yyjson_obj_get(object, name), words[i])) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static enum column_source column_source_of(const char *name)
+{
+    static const char *const NAMES[COLUMN_SOURCES] = {
+        [FROM_TOPIC] = "kafka_topic",     [FROM_PARTITION] = "kafka_partition",
+        [FROM_OFFSET] = "kafka_offset",   [FROM_TIMESTAMP] = "kafka_timestamp",
+        [FROM_KEY] = "kafka_key",         [FROM_VALUE] = "kafka_value",
+        [FROM_DELETED] = "kafka_deleted",
+    };
+
+    for (enum column_source source = FROM_TOPIC; source < COLUMN_SOURCES; source++) {
+        if (strcasecmp(NAMES[source], name) == 0) {
+            return source;
+        }
+    }
+    return FROM_FIELD;
+}
+
+static bool column_read(struct column *column, yyjson_val *json, bool in_database)
+{
+    static const char *const MAKERS[] = {
+        [MADE_BY_DEFAULT] = "by default", [MADE_ALWAYS] = "always", [MADE_GENERATED] = "generated"};
+    const char *name = member_text(json, "name");
+    const char *type = member_text(json, "type");
+
+    if (name == NULL || type == NULL) {
+        return false;
+    }
+    *column = (struct column){
+        .name = name,
+        .name_size = strlen(name),
+        .sql_name = script_quote(name, '"'),
+        .type = type,
+        .cast = member_text(json, "cast") != NULL ? member_text(json, "cast") : type,
+        .fallback = member_text(json, "default"),
+        .kind = in_database ? type_kind_in_postgres(type) : type_kind_in_sqlite(type),
+        .is_list = in_database && strstr(type, "[]") != NULL,
+        .source = column_source_of(name),
+        .maker = (enum column_maker)member_word(json, "made", MAKERS, (int)COUNT(MAKERS)),
+        .is_required = member_is_true(json, "required"),
+        .is_strict = member_is_true(json, "strict"),
+        .is_literal = member_is_true(json, "literal"),
+    };
+    column->size = type_size(type, column->kind);
+    return true;
+}
+
+static bool key_read(struct table_key *key, yyjson_val *json, const struct table_def *def)
+{
+    yyjson_arr_iter names = yyjson_arr_iter_with(yyjson_obj_get(json, "columns"));
+
+    key->columns = mem_array(names.max, sizeof(*key->columns));
+    key->is_primary = member_is_true(json, "primary");
+    key->is_deferrable = member_is_true(json, "deferrable");
+    for (yyjson_val *name; (name = yyjson_arr_iter_next(&names)) != NULL;) {
+        const struct column *column =
+            yyjson_is_str(name)
+                ? table_def_column(def, yyjson_get_str(name), yyjson_get_len(name), 0)
+                : NULL;
+
+        if (column == NULL) {
+            return false;
+        }
+        key->columns[key->count++] = (size_t)(column - def->columns);
+    }
+    return key->count > 0;
+}
+
+static bool table_def_read(struct table_def *def, yyjson_val *root)
+{
+    static const char *const ORDERS[] = {[ORDER_KEPT] = "kept", [ORDER_SINGLE] = "single"};
+    yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
+    yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
+
+    def->name = member_text(root, "name");
+    def->in_database = member_is_true(root, "database");
+    def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
+    def->takes_copy = member_is_true(root, "copy");
+    def->has_checks = member_is_true(root, "checks");
+    def->is_utc = member_is_true(root, "utc");
+    def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
+    def->parents = yyjson_obj_get(root, "parents");
+    def->columns = mem_array(columns.max, sizeof(*def->columns));
+    def->keys = mem_array(keys.max, sizeof(*def->keys));
+    for (yyjson_val *json; (json = yyjson_arr_iter_next(&columns)) != NULL;) {
+        struct column *column = &def->columns[def->count++];
+
+        if (!column_read(column, json, def->in_database)) {
+            return false;
+        }
+        if (column->source != FROM_FIELD && column->maker != MADE_GENERATED) {
+            def->parts[column->source] = column;
+        }
+    }
+    for (yyjson_val *json; (json = yyjson_arr_iter_next(&keys)) != NULL;) {
+        if (!key_read(&def->keys[def->key_count++], json, def)) {
+            return false;
+        }
+    }
+    return def->name != NULL;
+}
+
+struct table_def *table_def_new(const char *json)
+{
+    struct table_def *def = mem_zero(sizeof(*def));
+
+    def->text = mem_text(json);
+    def->doc = yyjson_read(json, strlen(json), YYJSON_READ_ALLOW_INVALID_UNICODE);
+    if (!table_def_read(def, yyjson_doc_get_root(def->doc))) {
+        table_def_free(def);
+        return NULL;
+    }
+    return def;
+}
+
+void table_def_free(struct table_def *def)
+{
+    if (def == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < def->count; i++) {
+        free(def->columns[i].sql_name);
+    }
+    for (size_t i = 0; i < def->key_count; i++) {
+        free(def->keys[i].columns);
+    }
+    free(def->columns);
+    free(def->keys);
+    yyjson_doc_free(def->doc);
+    free(def->text);
+    free(def);
+}
+
+/* ---- questions ---- */
+
+size_t table_def_name_size(const char *name, size_t size)
+{
+    if (size <= POSTGRES_NAME_MAX) {
+        return size;
+    }
+    size = POSTGRES_NAME_MAX;
+    while (size > 0 && ((unsigned char)name[size] & 0xc0) == 0x80) { /* inside a letter */
+        size--;
+    }
+    return size;
+}
+
+struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
+                                size_t near)
+{
+    if (def->in_database) {
+        size = table_def_name_size(name, size);
+    }
+    for (size_t left = def->count, at = near; left > 0; left--, at++) {
+        if (at >= def->count) {
+            at = 0;
+        }
+        if (def->columns[at].name_size == size && memcmp(def->columns[at].name, name, size) == 0) {
+            return &def->columns[at];
+        }
+    }
+    return NULL;
+}
+
+const struct table_key *table_def_primary(const struct table_def *def)
+{
+    return def->key_count > 0 && def->keys[0].is_primary ? &def->keys[0] : NULL;
+}
+
+bool table_key_has(const struct table_key *key, size_t column)
+{
+    for (size_t i = 0; key != NULL && i < key->count; i++) {
+        if (key->columns[i] == column) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool table_def_refers_to(const struct table_def *def, const struct table_def *parent)
+{
+    yyjson_arr_iter ids = yyjson_arr_iter_with(def->parents);
+
+    for (yyjson_val *id; def->id != parent->id && (id = yyjson_arr_iter_next(&ids)) != NULL;) {
+        if (yyjson_get_sint(id) == parent->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Each letter is as `form` says: 9 a digit, x a small hex digit, else that very letter. */
+static bool text_has_form(struct bytes text, const char *form)
+{
+    if ((size_t)text.size != strlen(form)) {
+        return false;
+    }
+    for (int64_t i = 0; i < text.size; i++) {
+        char letter = text.at[i];
+        bool is_digit = isdigit((unsigned char)letter) != 0;
+        bool is_hex = is_digit || (letter >= 'a' && letter <= 'f');
+
+        if (!(form[i] == '9' && is_digit) && !(form[i] == 'x' && is_hex) &&
+            !(form[i] == '-' && letter == '-')) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool text_is_plain_integer(struct bytes text)
+{
+    int64_t first = text.size > 1 && text.at[0] == '-' ? 1 : 0;
+
+    for (int64_t i = first; i < text.size; i++) {
+        if (!isdigit((unsigned char)text.at[i])) {
+            return false;
+        }
+    }
+    return text.size == 1 || (text.size > 1 && text.at[first] != '0');
+}
+
+bool column_tells_apart(const struct column *column, struct bytes text)
+{
+    if (column->is_list || text.size < 0) {
+        return false;
+    }
+    if (column->kind == COLUMN_INTEGER || (column->kind == COLUMN_DECIMAL && column->size >= 0)) {
+        return text_is_plain_integer(text);
+    }
+    if (column->kind == COLUMN_UUID) {
+        return text_has_form(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx");
+    }
+    if (column->kind == COLUMN_DATE) {
+        return text_has_form(text, "9999-99-99");
+    }
+    /* varchar(n) drops the blanks that it has no room for. */
+    return column->is_literal && (text.size == 0 || text.at[text.size - 1] != ' ');
+}

@@ -1,0 +1,172 @@
+/* A table, as its catalog tells it: PostgreSQL's, or that of the ledger's SQLite. Both answer in
+ * the same JSON, which the ledger can keep:
+ *
+ *     {"name": "sales.orders",          for SQL
+ *      "database": true,                it is PostgreSQL's
+ *      "columns": [{"name": "id", "type": "numeric(12,2)", "default": "0", "required": true}, …],
+ *      "keys": [{"columns": ["id"], "primary": true}, …]}
+ *
+ * table_def.c reads the other members; what is missing is false. Main thread. */
+#ifndef TABLE_DEF_H
+#define TABLE_DEF_H
+
+#include "protocol/records.h"
+
+enum column_kind {
+    COLUMN_OTHER, /* takes a text in its own form */
+    COLUMN_ANY,   /* SQLite's: it keeps whatever it gets */
+    COLUMN_TEXT,
+    COLUMN_BOOLEAN,
+    COLUMN_INTEGER,
+    COLUMN_REAL,
+    COLUMN_DECIMAL,
+    COLUMN_BYTES,
+    COLUMN_JSON,
+    COLUMN_HSTORE,
+    COLUMN_DATE,
+    COLUMN_TIME,
+    COLUMN_TIMESTAMP,
+    COLUMN_INSTANT, /* timestamptz */
+    COLUMN_INTERVAL,
+    COLUMN_BITS,
+    COLUMN_POINT,
+    COLUMN_GEOMETRY,
+    COLUMN_UUID,
+};
+
+/* What a column gets of a record, by its name. */
+enum column_source {
+    FROM_FIELD,
+    FROM_TOPIC, /* kafka_topic, and so on */
+    FROM_PARTITION,
+    FROM_OFFSET,
+    FROM_TIMESTAMP,
+    FROM_KEY,
+    FROM_VALUE,
+    FROM_DELETED,
+    COLUMN_SOURCES,
+};
+
+/* The database makes the column's values. */
+enum column_maker {
+    MADE_NEVER,
+    MADE_BY_DEFAULT, /* an identity that takes other values, too; SQLite's INTEGER PRIMARY KEY */
+    MADE_ALWAYS,     /* an identity that takes them only with OVERRIDING SYSTEM VALUE */
+    MADE_GENERATED,  /* from other columns */
+};
+
+enum { COLUMN_NO_SIZE = -10000, POSTGRES_NAME_MAX = 63, SERIAL_KEYS_KEPT = 128 };
+
+struct column {
+    const char *name;
+    size_t name_size;
+    char *sql_name;       /* in quotes */
+    const char *type;     /* of a domain, what it is made of */
+    const char *cast;     /* PostgreSQL's: a type to cast a text to, which cuts nothing off */
+    const char *fallback; /* its default, as SQL; NULL = it has none */
+    enum column_kind kind;
+    bool is_list; /* an array, of items of that kind */
+    int size;     /* a decimal's scale, a time's digits of a second, a bit string's length */
+    enum column_source source;
+    enum column_maker maker;
+    bool is_required; /* NOT NULL */
+    bool is_strict;   /* SQLite's: it takes only its own type */
+    bool is_literal;  /* a text that equals only the very same text */
+
+    /* What the job has seen so far. */
+    bool has_field;  /* some record had one of its name */
+    unsigned warned; /* for warn_once */
+};
+
+/* The primary key, or a unique index. */
+struct table_key {
+    size_t *columns;
+    size_t count;
+    bool is_primary;
+    bool is_deferrable;
+};
+
+/* How rows may be written, so that the table ends as if they came one by one. */
+enum table_order {
+    ORDER_FREE,   /* rows of different keys have nothing to do with each other */
+    ORDER_KEPT,   /* they have: another unique index, or a foreign key to the table itself */
+    ORDER_SINGLE, /* a trigger looks at each: a statement for each row */
+};
+
+/* The last release that has filled the table before this program did (released.h). */
+enum table_release { RELEASE_NONE, RELEASE_E346A17, RELEASE_66D87B3 };
+
+struct table_def {
+    char *text; /* the JSON */
+    struct yyjson_doc *doc;
+    const char *name;
+    bool in_database;
+    struct column *columns;
+    size_t count;
+    struct column *parts[COLUMN_SOURCES]; /* the column of each source but FROM_FIELD, or NULL */
+    struct table_key *keys;               /* the primary key first, if there is one */
+    size_t key_count;
+
+    /* PostgreSQL's only. */
+    enum table_order order;
+    bool takes_copy; /* a view doesn't, nor a table with row security */
+    bool has_checks;
+    bool is_utc; /* the session's time zone */
+    int64_t id;
+    struct yyjson_val *parents; /* ids of the tables that its foreign keys point to */
+
+    enum table_release release;
+    bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
+    unsigned warned;     /* for warn_once */
+    uint64_t serial_keys[SERIAL_KEYS_KEPT]; /* some that were seen, each plus 1 */
+};
+
+/* What the log says once of a column, or of a table. */
+enum warning {
+    WARN_OF_DEFAULT,    /* a null or a missing field became the default */
+    WARN_OF_FORM,       /* the values may mean something else */
+    WARN_OF_ZONE,       /* a time's zone is dropped, or guessed */
+    WARN_OF_KEY,        /* the record's key may not be the row's */
+    WARN_OF_NEW_ROWS,   /* updates and deletes became new rows */
+    WARN_OF_TOMBSTONES, /* they are skipped */
+    WARN_OF_EMPTY,      /* columns get no field */
+};
+
+static inline bool was_warned(unsigned warned, enum warning warning)
+{
+    return (warned & 1U << warning) != 0;
+}
+
+/* True the first time: log it now. */
+static inline bool warn_once(unsigned *warned, enum warning warning)
+{
+    bool is_first = !was_warned(*warned, warning);
+
+    *warned |= 1U << warning;
+    return is_first;
+}
+
+/* NULL: the text is no such JSON. */
+struct table_def *table_def_new(const char *json);
+void table_def_free(struct table_def *def); /* accepts NULL */
+
+/* The column for a field of that name; NULL = there is none. The search begins at `near`, an index.
+ * PostgreSQL cuts long names, so the field's name is cut as well. */
+struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
+                                size_t near);
+
+/* So many bytes of a name are kept by PostgreSQL. */
+size_t table_def_name_size(const char *name, size_t size);
+
+/* NULL = it has none. */
+const struct table_key *table_def_primary(const struct table_def *def);
+
+bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL */
+
+/* A foreign key of `def` points to `parent`, which is another table. */
+bool table_def_refers_to(const struct table_def *def, const struct table_def *parent);
+
+/* No other text means the same value in this column. False also if that isn't certain: 07 is 7. */
+bool column_tells_apart(const struct column *column, struct bytes text);
+
+#endif

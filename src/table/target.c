@@ -1,0 +1,314 @@
+#include "table/target.h"
+
+#include "base/log.h"
+#include "config/config_list.h"
+#include "protocol/rows.h"
+#include "table/released.h"
+#include "table/script.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+enum { RANKS_MAX = 32 };
+
+/* ---- names ---- */
+
+static void name_add(struct json_writer *name, const char *part)
+{
+    char *cut = mem_print("%.*s", (int)table_def_name_size(part, strlen(part)), part);
+    bool is_plain = !isdigit((unsigned char)cut[0]) &&
+                    cut[strspn(cut, "abcdefghijklmnopqrstuvwxyz_0123456789")] == '\0';
+    char *quoted = script_quote(cut, '"');
+
+    script_list(name, ".", "%s", is_plain ? cut : quoted);
+    free(quoted);
+    free(cut);
+}
+
+char *target_name_in_database(const char *schema, const char *table)
+{
+    struct json_writer name = {0};
+
+    if (schema != NULL) {
+        name_add(&name, schema);
+    }
+    name_add(&name, table);
+    return script_take(&name);
+}
+
+/* A dot in the setting itself stands behind a schema. One in a topic's name doesn't. */
+static void target_name(struct target *target, const struct config *config, const char *topic)
+{
+    const char *pattern = config->output_table;
+    const char *dot = strchr(pattern, '.');
+    char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
+    char *schema = config_table_name(before, topic);
+    char *table = config_table_name(dot == NULL ? pattern : dot + 1, topic);
+    bool has_schema = schema[0] != '\0';
+    char *quoted;
+
+    if (config->database != NULL) {
+        target->name = target_name_in_database(has_schema ? schema : NULL, table);
+        target->schema = has_schema ? script_quote(schema, '"') : NULL;
+    } else if (has_schema || dot == pattern) {
+        target->name = mem_print("%s.%s", schema, table);
+    } else {
+        target->name = mem_text(table);
+    }
+    quoted = script_quote(config->database != NULL ? table : target->name, '"');
+    target->sql_name =
+        target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
+    free(quoted);
+    free(before);
+    free(schema);
+    free(table);
+}
+
+/* ---- all of them ---- */
+
+static void target_free(struct target *target)
+{
+    free(target->name);
+    free(target->sql_name);
+    free(target->schema);
+    config_list_deinit(&target->topics);
+    config_list_deinit(&target->watch.left_out);
+    table_def_free(target->def);
+    lack_deinit(&target->lack);
+    change_schemas_deinit(&target->schemas);
+    free(target);
+}
+
+static struct target *targets_add(struct targets *targets, const char *topic)
+{
+    struct target *target = mem_zero(sizeof(*target));
+    bool in_database = targets->config->database != NULL;
+
+    target_name(target, targets->config, topic);
+    for (size_t i = 0; i < targets->count; i++) {
+        const char *name = targets->items[i]->name;
+
+        if (in_database ? strcmp(name, target->name) == 0 : strcasecmp(name, target->name) == 0) {
+            target_free(target);
+            return targets->items[i];
+        }
+    }
+    target->index = targets->count;
+    targets->items = mem_grow(targets->items, targets->count + 1, sizeof(*targets->items));
+    targets->items[targets->count++] = target;
+    return target;
+}
+
+struct targets *targets_new(const struct config *config)
+{
+    struct targets *targets = mem_zero(sizeof(*targets));
+
+    targets->config = config;
+    /* A pattern may have found no topic yet. */
+    if (strchr(config->output_table, '{') == NULL) {
+        (void)targets_add(targets, "");
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        (void)targets_find(targets, config->input_topics.items[i]);
+    }
+    return targets;
+}
+
+void targets_free(struct targets *targets)
+{
+    if (targets == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        target_free(targets->items[i]);
+    }
+    free(targets->items);
+    free(targets->topics);
+    free(targets);
+}
+
+struct target *targets_find(struct targets *targets, const char *topic)
+{
+    struct target *target;
+    size_t low = 0;
+
+    for (size_t high = targets->topic_count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int order = strcmp(targets->topics[middle].topic, topic);
+
+        if (order == 0) {
+            return targets->topics[middle].target;
+        }
+        if (order < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    target = targets_add(targets, topic);
+    config_list_add(&target->topics, mem_text(topic));
+    targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
+    memmove(&targets->topics[low + 1], &targets->topics[low],
+            (targets->topic_count++ - low) * sizeof(*targets->topics));
+    targets->topics[low] = (struct topic_target){
+        .topic = target->topics.items[target->topics.count - 1], .target = target};
+    return target;
+}
+
+/* ---- definitions ---- */
+
+/* A child's rank is above those of its parents. In a circle of foreign keys some can't be, and the
+ * ranks stop growing after some passes. */
+void targets_rank(struct targets *targets)
+{
+    bool has_changed = targets->needs_ranks;
+
+    for (size_t i = 0; has_changed && i < targets->count; i++) {
+        targets->items[i]->rank = 0;
+        targets->items[i]->is_parent = false;
+    }
+    for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {
+        has_changed = false;
+        for (size_t i = 0; i < targets->count * targets->count; i++) {
+            struct target *child = targets->items[i / targets->count];
+            struct target *parent = targets->items[i % targets->count];
+
+            if (child->def == NULL || parent->def == NULL ||
+                !table_def_refers_to(child->def, parent->def)) {
+                continue;
+            }
+            parent->is_parent = true;
+            if (child->rank <= parent->rank) {
+                child->rank = parent->rank + 1;
+                has_changed = true;
+            }
+        }
+    }
+    targets->needs_ranks = false;
+}
+
+bool target_define(struct targets *targets, struct target *target, struct table_def *def)
+{
+    if (def != NULL && target->def != NULL && strcmp(def->text, target->def->text) == 0) {
+        table_def_free(def);
+        return false;
+    }
+    table_def_free(target->def);
+    target->def = def;
+    target->watch.records = 0;
+    target->watch.left_out_hash = 0;
+    targets->needs_ranks = true;
+    return true;
+}
+
+static bool target_check_sharing(const struct targets *targets, struct target *target,
+                                 struct err *err)
+{
+    struct err why;
+
+    if (target->topics.count < 2 || strchr(targets->config->output_table, '{') == NULL ||
+        target->is_sharing_told) {
+        return true;
+    }
+    err_set(&why, ERR_SETTINGS, 0,
+            "output.table = %s gives the topics '%s' and '%s' the same table, %s. Give them a job "
+            "each; if they shall share it, write its name in output.table",
+            targets->config->output_table, target->topics.items[0], target->topics.items[1],
+            target->name);
+    if (target->def == NULL || !released_may_share(target->def)) {
+        *err = why;
+        return false;
+    }
+    log_warning("%s", why.text);
+    target->is_sharing_told = true;
+    return true;
+}
+
+bool target_check(const struct targets *targets, struct target *target, struct err *err)
+{
+    const struct table_settings *settings = &targets->config->table;
+    const struct table_def *def = target->def;
+    bool takes_something = settings->create_columns;
+
+    if (!target_check_sharing(targets, target, err)) {
+        return false;
+    }
+    if (def == NULL) {
+        return true;
+    }
+    if (def->in_database && table_def_column(def, ROWS_DELETES, strlen(ROWS_DELETES), 0) != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table: the job needs the name " ROWS_DELETES " for itself: rename "
+                       "that column of the table %s",
+                       def->name);
+    }
+    if (settings->version != NULL &&
+        table_def_column(def, settings->version, strlen(settings->version), 0) == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table.version: the table %s has no column %s: add it, or mend the "
+                       "setting",
+                       def->name, settings->version);
+    }
+    for (size_t i = 0; i < def->count; i++) {
+        takes_something |=
+            def->columns[i].maker == MADE_NEVER || table_key_has(table_def_primary(def), i);
+    }
+    return takes_something ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "output.table: the table %s has no column that a record could fill", def->name);
+}
+
+void target_begin_run(struct target *target)
+{
+    target->is_lacking = false;
+    lack_deinit(&target->lack);
+    target->watch.new_tombstones = 0;
+    target->watch.last_record = 0;
+}
+
+bool target_check_created(struct target *target, struct err *err)
+{
+    target->is_lacking = false;
+    if (target->def == NULL) {
+        return err_set(err, ERR_DECISION, 0,
+                       "output.create.tables: the job can't find the table %s that it has created; "
+                       "name its schema in output.table",
+                       target->name);
+    }
+    for (size_t i = 0; target->lack.is_for_columns && i < target->lack.count; i++) {
+        const struct lacking_column *column = &target->lack.columns[i];
+
+        if (column->kind != FIELD_ANY &&
+            table_def_column(target->def, column->name, strlen(column->name), 0) == NULL) {
+            return err_set(err, ERR_DECISION, 0,
+                           "output.create.columns: the table %s didn't get the column %s: add it "
+                           "yourself, or leave the setting out",
+                           target->name, column->name);
+        }
+    }
+    return true;
+}
+
+void target_warn_of_guesses(const struct target *target)
+{
+    if (target->lack.has_lost_types) {
+        log_warning(
+            "%s: Debezium's records have no schema with its types, so those of the new "
+            "columns are guessed: times are numbers there. Let the connector write JSON with "
+            "schemas or Avro, or create the table with the source's types and set "
+            "output.table.types = debezium",
+            target->name);
+    }
+}
+
+struct change_schemas *target_schemas(struct target *target)
+{
+    return target->def == NULL || released_opens_envelopes(target->def) ? &target->schemas : NULL;
+}
+
+char *target_statement(const struct targets *targets, const struct target *target)
+{
+    return lack_statement(&target->lack, target->def,
+                          target->def != NULL ? target->def->name : target->sql_name,
+                          targets->config->database != NULL);
+}
