@@ -4,11 +4,14 @@ CI: the job that the guide begins with, on a few tables. ONCESINK_FULL=1: all ta
 as Avro, and those of mysql_tables.py from MariaDB. test_change_events.py has the other forms, from recordings.
 """
 
+import pathlib
+
 import mysql_tables
 import postgres_tables
-from copies import await_equal
+from copies import GUIDE, await_equal, guide_connector
 from debezium import MARK, Apicurio
 from full import in_full_size
+from manual import blocks
 from mysql import MariaDB
 from postgres_tables import LONG
 from source_tables import script
@@ -21,9 +24,12 @@ INSERT INTO customers VALUES (1, 'Tromsø Tea', '1969-07-20', '6f1c2d3e-4a5b-4c6
                              (2, 'Porto Coffee', NULL, NULL, NULL);
 INSERT INTO orders SELECT id, 1, -26588.24, '2026-12-24 13:45:00.123456', NULL, '{{"cups": [1, 2.50]}}', {LONG}
                    FROM generate_series(1, 3) id;
+CREATE TABLE offers (id int PRIMARY KEY, state text DEFAULT 'open', lasts interval);
+INSERT INTO offers VALUES (1, 'closed', '1 day');
 """
 
 # The updates of `orders` leave the large value of `terms` alone, so their events have a placeholder for it.
+# Debezium's defaults would lose all that happens to `offers`: the truncate, the NULL and the months.
 CHANGES = """
 CREATE TABLE refunds (id int PRIMARY KEY, amount numeric, proof bytea);
 INSERT INTO refunds VALUES (1, 3.14159, '\\x00ff10');
@@ -32,22 +38,42 @@ UPDATE orders SET id = 20 WHERE id = 2;
 DELETE FROM orders WHERE id = 3;
 ALTER TABLE customers ADD last_seen timestamp(3);
 UPDATE customers SET last_seen = '2026-12-24 13:45:00.123' WHERE id = 2;
+TRUNCATE offers;
+INSERT INTO offers VALUES (2, NULL, '14 months 3 days');
 """
 
 
-def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job):
+def test_the_readme_shows_the_job_of_the_guide():
+    lines, _ = blocks(GUIDE, "2. The job")
+    assert len(lines.splitlines()) == 8
+    assert f"```ini\n{lines}```" in (pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text()
+
+
+def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):
+    comparison, = blocks(GUIDE, "3. Compare")
+    database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
+    whole_database_job.settings["output.database"] = database.address_for(f"{name}:p")
     source.run(SHOP)
-    capture = new_capture(source)
+    capture = new_capture(source, settings=guide_connector(name, source))
     capture.catch_up()
+
+    assert whole_database_job.run("--check=brokers") == 0, whole_database_job.log()
+    assert 'CREATE TABLE IF NOT EXISTS "public"."orders"' in whole_database_job.log()
+    assert database.types() == {}
+
     whole_database_job.start()
     await_equal(whole_database_job, source, database)
+    assert database.run(comparison) == source.run(comparison)
 
     source.run(CHANGES)
     capture.catch_up()
     await_equal(whole_database_job, source, database)
     whole_database_job.stop()
+    assert database.run(comparison) == source.run(comparison)
+    database.run("UPDATE orders SET total = 19.98 WHERE id = 1")
+    assert database.run(comparison) != source.run(comparison)
 
-    # The comparison casts the values, so it would pass with columns of text, too.
+    # await_equal casts the values, so it would pass with columns of text, too.
     created = database.types()["public.orders"]
     assert [created[column] for column in ("id", "total", "paid", "details")] == [
         "bigint", "numeric", "timestamp with time zone", "jsonb"]

@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from copies import await_equal
+from copies import await_equal, guide_settings
 from kafka import die_with_parent
 from postgres import postgres_program
 from service import SLOWNESS
@@ -112,7 +112,8 @@ def test_kills_under_load_leave_a_copy_that_equals_its_source(source, new_captur
     source.run(f"DELETE FROM pgbench_accounts WHERE aid > {accounts}")
     if tables == "with_foreign_keys":
         initialize(database, "tpf")
-        service.settings["output.database"] += "?options=-csession_replication_role%3Dreplica"
+        _, options = guide_settings("Foreign keys and triggers")["output.database"].split("?")
+        service.settings["output.database"] += f"?{options}"
 
     capture = new_capture(source, partitions=PARTITIONS)
     capture.catch_up()

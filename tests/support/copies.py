@@ -4,11 +4,15 @@ Rows are compared as {"SCHEMA.TABLE": [{column: text or None}]}, which Database.
 """
 
 import collections
+import re
 import time
 
+from manual import blocks
+from postgres import OWNER
 from service import SLOWNESS, Service
 from source_tables import literal
 
+GUIDE = "oncesink-debezium.7"
 EQUAL_S_MAX = 300 * SLOWNESS
 ROWS_SHOWN_MAX = 4
 
@@ -31,16 +35,23 @@ END $$;
 """
 
 
+def guide_settings(heading):
+    """Those of the first block below that heading."""
+    return dict(re.findall(r"^(\S+) += (\S+)$", blocks(GUIDE, heading)[0], re.M))
+
+
+def guide_connector(name, source):
+    """The settings of the guide's connector. It fills the topics NAME.…"""
+    return {**guide_settings("1. The connector"), "name": name, "topic.prefix": name, "database.hostname": "127.0.0.1",
+            "database.port": source.server.port, "database.user": OWNER, "database.dbname": source.name}
+
+
 def whole_database(bootstrap, name, target):
     """The settings of the job that the guide begins with. It reads the topics NAME.public.…"""
-    return {"job.name": name,
-            "bootstrap.servers": bootstrap,
-            "input.topics": rf"^{name}\.public\..*",
-            "output.database": target.address,
-            "output.table": "{schema}.{table}",
-            "output.table.key": "key",
-            "output.create.tables": "true",
-            "output.create.columns": "true"}
+    settings = guide_settings("2. The job")
+    prefix = guide_settings("1. The connector")["topic.prefix"]
+    return {**settings, "job.name": name, "bootstrap.servers": bootstrap, "output.database": target.address,
+            "input.topics": settings["input.topics"].replace(prefix, name)}
 
 
 def texts_as(database, types):

@@ -183,14 +183,15 @@ class Connect(JavaServer):
 class Capture:
     """A connector that reads a source into the topics PREFIX.SCHEMA.TABLE. Only the form changes its defaults."""
 
-    def __init__(self, connect, prefix, source, form=None, partitions=1):
+    def __init__(self, connect, prefix, source, form=None, partitions=1, settings=None):
+        """settings: all of the connector's, in place of those that the source, the form and `partitions` give."""
         self.connect, self.prefix, self.source = connect, prefix, source
         self.has_snapshot = False
         source.run(f"CREATE TABLE IF NOT EXISTS {MARK} (id int PRIMARY KEY)")
         self.add_mark()
-        connect.add(prefix, {**source.connector(prefix, connect.topics.bootstrap), "topic.prefix": prefix,
-                             "topic.creation.default.partitions": partitions,
-                             "topic.creation.default.replication.factor": 1, **(form or {})})
+        connect.add(prefix, settings or {**source.connector(prefix, connect.topics.bootstrap), "topic.prefix": prefix,
+                                         "topic.creation.default.partitions": partitions,
+                                         "topic.creation.default.replication.factor": 1, **(form or {})})
 
     def add_mark(self):
         self.source.run(f"INSERT INTO {MARK} SELECT count(*) FROM {MARK}")
