@@ -49,7 +49,8 @@ static enum meaning put_decimal(struct conversion *conversion, yyjson_val *digit
 
     if (!read_bytes(digits, &bytes) || bytes.size == 0) {
         meaning = meaning_refuse(conversion, "its type is a decimal, and it isn't base64");
-    } else if (bytes.size > AVRO_DECIMAL_BYTES || labs(scale) > FIELD_SIZE_MAX) {
+    } else if (bytes.size > AVRO_DECIMAL_BYTES || scale > FIELD_SIZE_MAX ||
+               scale < -FIELD_SIZE_MAX) {
         meaning = meaning_refuse(conversion, "a decimal with more than 1000 digits; Debezium's "
                                              "decimal.handling.mode=string carries it");
     } else {
@@ -72,7 +73,7 @@ static enum meaning put_variable_decimal(struct conversion *conversion, yyjson_v
     if (!yyjson_is_obj(json)) {
         return MEANING_SAME;
     }
-    if (scale == NULL) {
+    if (scale == NULL || strpbrk(scale, ".eE") != NULL) {
         return meaning_refuse(conversion, "its type is a decimal, and it has no scale");
     }
     return put_decimal(conversion, yyjson_obj_get(json, "value"), strtol(scale, NULL, 10), out);
@@ -348,6 +349,16 @@ static bool put_json_object(struct conversion *conversion, const struct field_ty
     return ok;
 }
 
+static bool has_document(yyjson_val *text)
+{
+    yyjson_doc *doc = change_json_read(
+        (struct bytes){.at = yyjson_get_str(text), .size = (int64_t)yyjson_get_len(text)});
+    bool is_json = doc != NULL;
+
+    yyjson_doc_free(doc);
+    return is_json;
+}
+
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
                         yyjson_val *json, struct json_writer *out, int depth)
 {
@@ -366,6 +377,10 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
     }
     if (!yyjson_is_null(json)) {
         meaning = meaning_put(conversion, type, json, &text);
+    }
+    /* Alone, the database checks it. Among other values, the text 1,2 would become two of them. */
+    if (meaning == MEANING_DOCUMENT && depth > 0 && !has_document(json)) {
+        meaning = meaning_refuse(conversion, "its type is a document, and it is no JSON");
     }
     if (meaning == MEANING_SAME) {
         put_as_it_is(json, out);

@@ -192,8 +192,11 @@ enum meaning meaning_put_time(struct conversion *conversion, const struct field_
     }
     /* Protobuf's Duration is seconds with a fraction, which only an interval needs as a text. */
     if (type->kind == FIELD_DURATION && type->digits == 0) {
-        json_put(out, digits, digits == NULL ? 0 : yyjson_get_len(json));
-        return conversion->kind == COLUMN_INTERVAL && digits != NULL ? MEANING_TEXT : MEANING_SAME;
+        if (conversion->kind != COLUMN_INTERVAL || digits == NULL) {
+            return MEANING_SAME;
+        }
+        json_put(out, digits, yyjson_get_len(json));
+        return MEANING_TEXT;
     }
     errno = 0;
     number = digits == NULL ? 0 : strtoll(digits, &end, 10);

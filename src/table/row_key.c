@@ -174,7 +174,8 @@ static void warn_of_contradiction(const struct making *making, const struct colu
     }
 }
 
-/* A serial key is mostly meant to number the rows. That shows when a key comes again. */
+/* A serial key is mostly meant to number the rows. That shows when another record has the same
+ * key. The same record comes again whenever its batch is run once more. */
 static void warn_of_serial(const struct making *making, const struct column *column,
                            const char *said)
 {
@@ -183,18 +184,20 @@ static void warn_of_serial(const struct making *making, const struct column *col
                      (column->maker == MADE_BY_DEFAULT ||
                       (column->fallback != NULL && strstr(column->fallback, "nextval(") != NULL));
     uint64_t number = strtoull(said, NULL, 10);
-    uint64_t *seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
+    struct serial_key *seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
+    int64_t offset = making->change->record->offset;
 
     if (!is_serial || part_field(def, &making->change->row, column).json != NULL) {
         return;
     }
-    if (*seen == number + 1 && warn_once(&def->warned, WARN_OF_KEY)) {
+    if (seen->number == number + 1 && seen->offset != offset &&
+        warn_once(&def->warned, WARN_OF_KEY)) {
         log_warning("%s: records with the same key take each other's place, as the serial column "
                     "%s gets the record's key. If each record shall be a new row, set "
                     "output.table.key = none; else output.table.key = key",
                     def->name, column->name);
     }
-    *seen = number + 1;
+    *seen = (struct serial_key){.number = number + 1, .offset = offset};
 }
 
 static bool is_watched(const struct making *making)

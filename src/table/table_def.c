@@ -282,6 +282,23 @@ size_t table_def_name_size(const char *name, size_t size)
     return size;
 }
 
+void table_def_inherit(struct table_def *def, const struct table_def *old)
+{
+    if (def == NULL || old == NULL) {
+        return;
+    }
+    def->warned = old->warned & ~(1U << WARN_OF_EMPTY); /* a new column may stay empty, too */
+    for (size_t i = 0; i < def->count; i++) {
+        struct column *column = &def->columns[i];
+        const struct column *before = table_def_column(old, column->name, column->name_size, i);
+
+        if (before != NULL && strcmp(before->type, column->type) == 0) {
+            column->warned = before->warned;
+            column->has_field = before->has_field;
+        }
+    }
+}
+
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near)
 {

@@ -96,6 +96,11 @@ enum table_order {
 /* The last release that has filled the table before this program did (released.h). */
 enum table_release { RELEASE_NONE, RELEASE_E346A17, RELEASE_66D87B3 };
 
+struct serial_key {
+    uint64_t number; /* plus 1 */
+    int64_t offset;  /* of its record */
+};
+
 struct table_def {
     char *text; /* the JSON */
     struct yyjson_doc *doc;
@@ -118,7 +123,7 @@ struct table_def {
     enum table_release release;
     bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
     unsigned warned;     /* for warn_once */
-    uint64_t serial_keys[SERIAL_KEYS_KEPT]; /* some that were seen, each plus 1 */
+    struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* some that were seen */
 };
 
 /* What the log says once of a column, or of a table. */
@@ -149,6 +154,10 @@ static inline bool warn_once(unsigned *warned, enum warning warning)
 /* NULL: the text is no such JSON. */
 struct table_def *table_def_new(const char *json);
 void table_def_free(struct table_def *def); /* accepts NULL */
+
+/* `def` takes the place of `old`: it keeps what the job has seen and said of the table, and of the
+ * columns that are as they were. Either may be NULL. */
+void table_def_inherit(struct table_def *def, const struct table_def *old);
 
 /* The column for a field of that name; NULL = there is none. The search begins at `near`, an index.
  * PostgreSQL cuts long names, so the field's name is cut as well. */

@@ -193,6 +193,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         table_def_free(def);
         return false;
     }
+    table_def_inherit(def, target->def);
     table_def_free(target->def);
     target->def = def;
     target->watch.records = 0;

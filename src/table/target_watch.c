@@ -168,6 +168,9 @@ static void watch_columns(struct target *target, const struct change *last)
             has_any |= is_for_field(def, i);
             continue;
         }
+        if (was_warned(column->warned, WARN_OF_EMPTY)) { /* before the table has changed */
+            continue;
+        }
         is_spelt = is_misspelt(column, last);
         is_certain |= is_spelt;
         if (is_spelt || column->fallback == NULL) {
@@ -182,6 +185,9 @@ static void watch_columns(struct target *target, const struct change *last)
                     "with the same capitals",
                     target->name, empty.at, fields);
         free(fields);
+        for (size_t i = 0; i < def->count; i++) {
+            (void)warn_once(&def->columns[i].warned, WARN_OF_EMPTY);
+        }
     }
     json_writer_deinit(&empty);
 }
