@@ -69,9 +69,9 @@ static const struct table_key *key_only(const struct table_def *def)
     return table_def_primary(def) != NULL || def->key_count == 1 ? &def->keys[0] : NULL;
 }
 
-/* With kafka_offset in its primary key, each record is a row of its own. PostgreSQL may get a record
- * again after `rewind`, and then it takes the place of its own row. That is safe only if no other
- * record has the same key. */
+/* With kafka_offset in its primary key, each record is a row of its own. PostgreSQL may get a
+ * record again after `rewind`, and then it takes the place of its own row. That is safe only if no
+ * other record has the same key. */
 static const struct table_key *key_of_a_record(const struct making *making,
                                                const struct table_key *primary)
 {

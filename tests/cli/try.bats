@@ -471,3 +471,42 @@ FORMATS
     run_it --try
     [[ $status -eq 78 && $complaints == *"SQLite has no serial"* ]]
 }
+
+@test "placeholders name a table of the ledger, and a dot is a part of its name" {
+    : >p.sql
+    echo '{"topic":"shop.sales.orders","payload":"x"}' >sample
+    for names in '{topic} shop.sales.orders' '{table} orders' '{schema}.{table} sales.orders' 'x_{schema} x_sales'; do
+        run_it --try -X input.topics=shop.sales.orders -X "output.table=${names% *}"
+        [[ $output == "{\"table\":\"${names#* }\","* ]]
+    done
+}
+
+@test "two topics get one table by its name, and by a placeholder only if a release has made it" {
+    : >p.sql
+    printf '{"topic":"%s","payload":{"n":1}}\n' Users users >sample
+    run_it --try -X input.topics=Users,users -X output.table=users
+    [[ $status -eq 0 && ${#lines[@]} -eq 2 && $complaints != *warning* ]]
+    run_it --try -X input.topics=Users,users -X 'output.table={topic}'
+    [[ $status -eq 78 && $complaints == *"gives the topics 'Users' and 'users' the same table"* ]]
+    make_ledger orders.db 19
+    sqlite3 orders.db 'CREATE TABLE users (n)'
+    run_it --try -X input.topics=Users,users -X 'output.table={topic}'
+    [[ $status -eq 0 && ${#lines[@]} -eq 2 ]]
+    [ "$(grep -c 'warning.*the same table' <<<"$complaints")" -eq 1 ]
+}
+
+@test "json() writes the letter for its escape" {
+    echo 'INSERT INTO output (value) SELECT json(value) FROM batch' >p.sql
+    printf '%s\n' '{"payload":"{\"a\":\"\\u00f6\"}"}' >sample
+    run_it --try -X output.topic=out
+    [[ $status -eq 0 && $output == *ö* ]]
+}
+
+@test "--try shows the table that a job would create in the ledger, and makes none" {
+    : >p.sql
+    printf '{"key":"{\\"id\\":%s}","payload":{"id":%s,"%s":"x"}}\n' 1 1 a 2 2 b >sample
+    run_it --try -X output.table=t -X output.create.tables=true
+    [[ $status -eq 0 && $complaints == *'"t" ("id" INTEGER, "a" TEXT, "b" TEXT, PRIMARY KEY ("id")) STRICT'* ]]
+    [ "${lines[1]}" = '{"table":"t","is":{"id":2,"a":null,"b":"x"}}' ]
+    [ ! -e orders.db ]
+}

@@ -35,11 +35,13 @@ static struct bytes text(const char *value)
     return (struct bytes){.at = value, .size = value == NULL ? -1 : (int64_t)strlen(value)};
 }
 
-static void fill(struct records *records, const struct sql_input *inputs, size_t count)
+/* With the inputs from `first` on. */
+static void fill(struct records *records, const struct sql_input *inputs, size_t first,
+                 size_t limit)
 {
     int64_t offsets[3] = {RANGES[0].from, RANGES[1].from, RANGES[2].from};
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < limit; i++) {
         struct input_record record = {
             .key = text(inputs[i].key),
             .value = text(inputs[i].value),
@@ -50,7 +52,9 @@ static void fill(struct records *records, const struct sql_input *inputs, size_t
                 inputs[i].is_timeless ? -1 : SQL_TIME_MS + inputs[i].after_ms + (int64_t)i,
         };
 
-        records_add(records, &record);
+        if (i >= first) {
+            records_add(records, &record);
+        }
     }
     records_sort(records, BATCH.range_count);
 }
@@ -102,55 +106,74 @@ static void tell_run(const struct user_sql_run *run, char *answer)
     }
 }
 
+/* Runs the batch as the job does, and tells what it left. */
+static bool run_batch(struct ledger *ledger, struct user_sql *sql, struct user_sql_run *run,
+                      char *answer)
+{
+    const struct targets *targets = user_sql_targets(sql);
+    struct err err = {0};
+    bool ok;
+
+    do {
+        must(ledger_begin(ledger, &err));
+        ok = ledger_finish(ledger, user_sql_run(sql, run, &err), &err);
+    } while (!ok && user_sql_lacks(sql) && user_sql_create_lacking(sql, 0, &err));
+    if (!ok) {
+        say(answer, "%s", err.text);
+        return false;
+    }
+    tell_run(run, answer);
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        target_watch_end(targets->items[i], run->batch, run->records);
+    }
+    return true;
+}
+
 static const char *run_all(struct ledger *ledger, const struct user_sql_text *source,
                            const struct sql_filling *filling, const struct sql_input *inputs,
                            size_t count, int64_t time_ms)
 {
     static char answer[ANSWER_SIZE];
     static const int32_t PARTITIONS[] = {2, 1}, ONE_PARTITION[] = {1, 1};
-    struct records records = {0};
-    struct outbox outbox = {0};
+    size_t step = filling->is_one_by_one ? 1 : count;
+    size_t first = 0;
     struct batch batch = BATCH;
-    struct user_sql_run run = {
-        .batch = &batch,
-        .records = &records,
-        .limit = count,
-        .default_topic = "out",
-        .time_ms = time_ms,
-        .memory_max = 32 * 1024 * 1024,
-        .outbox = &outbox,
-        .is_retry = filling->is_retry,
-        .partitions = filling->is_one_partition ? ONE_PARTITION : PARTITIONS,
-    };
-    struct user_sql *user_sql = NULL;
+    struct user_sql *sql = NULL;
     struct err err = {0};
+    bool ok;
 
     answer[0] = '\0';
     batch.definition.input_count = filling->is_one_partition ? 1 : 2;
-    fill(&records, inputs, count);
-    if (!user_sql_open(ledger, source, SQL_TIME_MS, &user_sql, &err)) {
+    if (!user_sql_open(ledger, source, SQL_TIME_MS, &sql, &err)) {
         say(answer, "%s", err.text);
-    } else {
-        bool ok;
-
-        for (size_t i = 0; i < 2 && filling->defs[i] != NULL; i++) {
-            must(user_sql_define(user_sql, user_sql_targets(user_sql)->items[i], filling->defs[i],
-                                 0, &err));
-        }
-        do {
-            must(ledger_begin(ledger, &err));
-            ok = ledger_finish(ledger, user_sql_run(user_sql, &run, &err), &err);
-        } while (!ok && user_sql_lacks(user_sql) && user_sql_create_lacking(user_sql, 0, &err));
-        if (ok) {
-            tell_run(&run, answer);
-        } else {
-            say(answer, "%s", err.text);
-        }
+        return answer;
     }
-    user_sql_close(user_sql);
-    user_sql_drop_asides(&run);
-    outbox_deinit(&outbox);
-    records_deinit(&records);
+    for (size_t i = 0; i < 2 && filling->defs[i] != NULL; i++) {
+        must(user_sql_define(sql, user_sql_targets(sql)->items[i], filling->defs[i], 0, &err));
+    }
+    do {
+        struct records records = {0};
+        struct outbox outbox = {0};
+        struct user_sql_run run = {
+            .batch = &batch,
+            .records = &records,
+            .limit = step,
+            .default_topic = "out",
+            .time_ms = time_ms,
+            .memory_max = 32 * 1024 * 1024,
+            .outbox = &outbox,
+            .is_retry = filling->is_retry,
+            .partitions = filling->is_one_partition ? ONE_PARTITION : PARTITIONS,
+        };
+
+        fill(&records, inputs, first, first + step);
+        ok = run_batch(ledger, sql, &run, answer);
+        user_sql_drop_asides(&run);
+        outbox_deinit(&outbox);
+        records_deinit(&records);
+        first += step;
+    } while (ok && first < count);
+    user_sql_close(sql);
     return answer;
 }
 

@@ -38,12 +38,13 @@ struct sql_filling {
     const char *table; /* output.table; NULL = t */
     struct table_settings settings;
     bool is_retry;
+    bool is_one_by_one;    /* each record is a batch */
     bool is_one_partition; /* of `orders`, which is the only input */
     /* With output.database: each table as its catalog tells it, by the order of the inputs. */
     const char *defs[2];
 };
 
-/* As run_sql. What tables lack is created. Each row for a database is a line, as rows_json has it. */
+/* As run_sql. What tables lack is created. A row for a database is a line of rows_json. */
 const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
                         const struct sql_input *inputs, size_t count);
 

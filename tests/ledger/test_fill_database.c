@@ -35,8 +35,8 @@ static int teardown(void **state)
 }
 
 /* A catalog's answer about a table whose columns, with blanks between them, are of the type text.
- * Those that begin with a * are its primary key, and a : begins another type. It holds until the next
- * call but one. */
+ * Those that begin with a * are its primary key, and a : begins another type. It holds until the
+ * next call but one. */
 static const char *def_of(const char *name, const char *columns)
 {
     static char texts[2][1024];
@@ -224,6 +224,24 @@ static void a_record_that_is_set_aside_makes_no_other_one_newer(void **state)
                         "-bad value: not JSON\n");
 }
 
+#define TYPED_KEY                                                                                  \
+    "{\"schema\":{\"type\":\"struct\",\"fields\":[{\"field\":\"id\",\"type\":\"int32\","           \
+    "\"name\":\"io.debezium.time.Date\"}]},\"payload\":{\"id\":1}}"
+
+/* e346a17 wrote the number. A column of text has taken it, and one of dates has refused it. */
+static void a_table_of_e346a17_keeps_the_form_of_a_key_only_in_a_column_of_text(void **state)
+{
+    static const struct sql_input INPUT = {.key = TYPED_KEY, .value = "{}"};
+
+    (void)state;
+    assert_says(follow("*id", &INPUT, 1), "{\"id\":\"1970-01-02\"}");
+    ledger_close(ledger);
+    make_older(&place, 19);
+    ledger = must_open(&place);
+    assert_says(follow("*id", &INPUT, 1), "{\"id\":\"1\"}");
+    assert_says(follow("*id:date", &INPUT, 1), "{\"id\":\"1970-01-02\"}");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -234,6 +252,7 @@ int main(void)
         TEST(with_the_offset_in_its_primary_key_no_row_deletes),
         TEST(each_topic_has_its_table_and_the_rows_are_in_the_order_of_time),
         TEST(a_record_that_is_set_aside_makes_no_other_one_newer),
+        TEST(a_table_of_e346a17_keeps_the_form_of_a_key_only_in_a_column_of_text),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,206 @@
+/* oncesink-tables(7), "Types" and "Creating tables and columns", for a table of the ledger. */
+#include "support_ledger.h"
+#include "support_scene.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define NAMED(name, type, as) "{'field':'" name "','type':'" type "','name':'io.debezium." as "'}"
+#define CREATED               "SELECT name, type, pk FROM pragma_table_info('t')"
+
+/* ---- types ---- */
+
+#define FIELDS_A CENTS_FIELD("price") "," DAY_FIELD("day")
+#define FIELDS_B DAY_FIELD("days") "," FIELD("raw", "bytes")
+#define FIELDS_C NAMED("bits", "bytes", "data.Bits") "," NAMED("odd", "int32", "Unknown")
+#define ROW      "{'price':'B88=','day':20811,'days':20811,'raw':'AAH/','bits':'AwI=','odd':5}"
+#define LIST     "{'field':'a','type':'array','items':{'type':'struct','fields':[" FIELDS_A "]}}"
+
+static void a_typed_field_arrives_as_what_it_means(void **state)
+{
+    (void)state;
+    PLAY("(price TEXT, day TEXT, days INTEGER, raw BLOB, bits INTEGER, odd ANY) STRICT",
+         .records = {"- " TYPED(FIELDS_A "," FIELDS_B "," FIELDS_C, ROW)},
+         .rows = "'19.99'|'2026-12-24'|20811|x0001ff|515|5");
+}
+
+static void values_inside_others_are_converted_too(void **state)
+{
+    (void)state;
+    PLAY("(a TEXT)", .records = {"- " TYPED(LIST, "{'a':[{'price':'B88=','day':20811},null]}")},
+         .rows = "'[{'price':19.99,'day':'2026-12-24'},null]'");
+}
+
+#define DAY_KEY(days) TYPED(DAY_FIELD("day"), "{'day':" #days "}")
+
+static void a_typed_key_finds_its_row(void **state)
+{
+    (void)state;
+    PLAY("(day TEXT PRIMARY KEY, a)",
+         .records = {DAY_KEY(1) " {'a':1}", DAY_KEY(2) " {'a':2}", DAY_KEY(1) " -"},
+         .rows = "'1970-01-03'|2");
+    PLAY("(day TEXT PRIMARY KEY, a)",
+         .records =
+             {"{'schema':{'type':'int32','name':'io.debezium.time.Date'},'payload':2} {'a':2}"},
+         .rows = "'1970-01-03'|2");
+}
+
+static void a_value_that_is_not_of_its_type_is_a_bad_record(void **state)
+{
+    (void)state;
+    PLAY("(price)", .records = {"- " TYPED(CENTS_FIELD("price"), "{'price':'19.99'}")}, .rows = "",
+         .refused = "price: its type is a decimal, and it isn't base64");
+}
+
+#define SOURCES                                                                                    \
+    "(price DECIMAL(10,2), day DATE, at TIMESTAMP, ms TIMESTAMP(3), clock TIME, raw BLOB)"
+#define BARE                                                                                       \
+    "- " INSERT("{'price':'1234','day':20811,'at':1798119900123456,'ms':1798119900123,"            \
+                "'clock':49500123456,'raw':'AAH/'}")
+
+static void without_a_schema_the_columns_tell_debeziums_types(void **state)
+{
+    (void)state;
+    PLAY(SOURCES, .settings.types = TABLE_TYPES_DEBEZIUM, .records = {BARE},
+         .rows = "-26588.24|'2026-12-24'|'2026-12-24T13:45:00.123456'|'2026-12-24T13:45:00.123'|"
+                 "'13:45:00.123456'|x0001ff");
+    PLAY(SOURCES, .records = {BARE, BARE}, .query = "SELECT DISTINCT price, day FROM t",
+         .rows = "1234|20811", .warnings = {"may be a decimal in base64"});
+}
+
+static void sql_gets_typed_keys_and_values(void **state)
+{
+    static const struct sql_input INPUTS[] = {
+        {.key = "{\"schema\":{\"type\":\"struct\",\"fields\":[{\"field\":\"d\",\"type\":\"int32\","
+                "\"name\":\"io.debezium.time.Date\"}]},\"payload\":{\"d\":1}}",
+         .value = "{\"schema\":{\"type\":\"struct\",\"fields\":[{\"field\":\"after\",\"type\":"
+                  "\"struct\","
+                  "\"fields\":[{\"field\":\"d\",\"type\":\"int32\",\"name\":\"io.debezium.time."
+                  "Date\"}]}]},"
+                  "\"payload\":{\"op\":\"c\",\"after\":{\"d\":20811}}}"},
+        {.key = "plain", .value = "{\"d\":20811}"},
+        {.key = "gone"},
+    };
+    static const struct user_sql_text TEXT = {
+        .file = "p.sql",
+        .text = "INSERT INTO output (key, value) SELECT typed_key, "
+                "typed_value || ' ' || (value ->> 'd') FROM batch_changes"};
+
+    (void)state;
+    assert_string_equal(run_sql(scene_ledger, &TEXT, INPUTS, 3),
+                        "out {\"d\":\"1970-01-02\"}={\"d\":\"2026-12-24\"} 20811\n"
+                        "out plain*={\"d\":20811} 20811\nout gone*=NULL\n");
+}
+
+/* ---- new tables ---- */
+
+#define TABLES  .settings.create_tables = true
+#define COLUMNS .settings.create_columns = true
+
+#define ORDER                                                                                      \
+    "{'id':7} " TYPED(FIELD("id", "int32") "," CENTS_FIELD("price") "," FIELD(                     \
+                          "ok", "boolean") "," FIELD("kg", "double") "," FIELD("raw", "bytes"),    \
+                      "{'id':7,'price':'B88=','ok':true,'kg':1.5,'raw':null}")
+
+static void a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key(void **state)
+{
+    (void)state;
+    PLAY(NULL, TABLES, .records = {ORDER}, .query = CREATED,
+         .rows =
+             "'id'|'INTEGER'|1; 'price'|'TEXT'|0; 'ok'|'INTEGER'|0; 'kg'|'REAL'|0; 'raw'|'BLOB'|0");
+    PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|'19.99'|1|1.5|NULL");
+    PLAY(NULL, TABLES, .settings.key = TABLE_KEY_NONE, .records = {ORDER, ORDER},
+         .query = "SELECT id FROM t", .rows = "7; 7");
+}
+
+static void without_a_schema_it_is_created_by_the_first_batch(void **state)
+{
+    (void)state;
+    PLAY(NULL, TABLES, .is_one_batch = true,
+         .records = {"{'id':1} {'n':1,'never':null,'late':null}", "{'id':2} {'n':1.5,'late':'x'}"},
+         .query = CREATED, .rows = "'n'|'ANY'|0; 'late'|'TEXT'|0; 'id'|'INTEGER'|1");
+    PLAY(NULL, TABLES, .settings.key = TABLE_KEY_KEY, .records = {"k {'n':1}", "k {'n':2}"},
+         .rows = "2|'k'");
+    PLAY(NULL, TABLES, .records = {"- " INSERT("{'day':20811}"), "- " INSERT("{'day':20812}")},
+         .rows = "20811; 20812", .warnings = {"those of the new columns are guessed"});
+    PLAY(NULL, TABLES, .records = {"k [1]"}, .rows = "no such table: t",
+         .refused = "of which a table could be created");
+}
+
+/* ---- new columns ---- */
+
+#define GROWING                                                                                    \
+    "1 {'a':1}", "2 {'a':'x','b':null}", "3 {'a':1,'b':'new'}",                                    \
+        "4 " TYPED(DAY_FIELD("day"), "{'day':1}")
+
+static void a_new_field_becomes_a_column_and_no_column_changes(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a INT)", COLUMNS, .records = {GROWING},
+         .rows = "1|1|NULL|NULL; 2|'x'|NULL|NULL; 3|1|'new'|NULL; 4|NULL|NULL|'1970-01-02'");
+    PLAY("(id INT PRIMARY KEY, a INT)", COLUMNS, .records = {GROWING}, .query = CREATED,
+         .rows = "'id'|'INT'|1; 'a'|'INT'|0; 'b'|'TEXT'|0; 'day'|'TEXT'|0");
+}
+
+static void a_new_column_repeats_no_warning(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a DEFAULT 1)", COLUMNS,
+         .records = {"1 {'id':9,'a':null}", "2 {'id':9,'a':null,'b':'x'}"},
+         .rows = "1|1|NULL; 2|1|'x'", .warnings = {"default of the column a", "The key counts"});
+    PLAY("(a, other)", COLUMNS,
+         .records = {"- " TYPED(FIELD("a", "int32"), "{'a':1}"),
+                     "- " TYPED(FIELD("b", "int32"), "{'b':2}")},
+         .rows = "NULL|NULL|2; 1|NULL|NULL", .warnings = {"these names: other."});
+}
+
+static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)
+{
+    const struct sql_filling filling = {.own = "CREATE TABLE own (a) ", .table = "own", COLUMNS};
+    const struct sql_input input = {.value = "{\"a\":1,\"b\":2}"};
+
+    (void)state;
+    assert_string_equal(run_filling(scene_ledger, &filling, &input, 1), "");
+    assert_string_equal(run_filling(scene_ledger, &filling, &input, 1), "");
+    assert_int_equal(ask_integer(&place, "SELECT sum(b) FROM own"), 4);
+}
+
+static void without_the_setting_a_later_field_gives_one_warning_with_its_statement(void **state)
+{
+    (void)state;
+    PLAY("(a)", .is_one_by_one = true,
+         .records = {"- {'a':1,'first':1}", "- {'a':2,'late':'x'}", "- {'a':3}",
+                     "- {'a':4,'late':'y'}"},
+         .rows = "1; 2; 3; 4", .warnings = {"or: ALTER TABLE t ADD COLUMN 'late' TEXT\n"});
+}
+
+static void an_empty_column_is_named_once_however_small_the_batches_are(void **state)
+{
+    (void)state;
+    PLAY("(a, shop_id)", .records = {"- {'a':1,'shopId':1}", "- {'a':2,'shopId':2}"},
+         .rows = "1|NULL; 2|NULL", .warnings = {"no record has fields of these names: shop_id"});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_typed_field_arrives_as_what_it_means),
+        cmocka_unit_test(values_inside_others_are_converted_too),
+        cmocka_unit_test(a_typed_key_finds_its_row),
+        cmocka_unit_test(a_value_that_is_not_of_its_type_is_a_bad_record),
+        cmocka_unit_test(without_a_schema_the_columns_tell_debeziums_types),
+        cmocka_unit_test(sql_gets_typed_keys_and_values),
+        cmocka_unit_test(a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key),
+        cmocka_unit_test(without_a_schema_it_is_created_by_the_first_batch),
+        cmocka_unit_test(a_new_field_becomes_a_column_and_no_column_changes),
+        cmocka_unit_test(a_new_column_repeats_no_warning),
+        cmocka_unit_test(a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart),
+        cmocka_unit_test(without_the_setting_a_later_field_gives_one_warning_with_its_statement),
+        cmocka_unit_test(an_empty_column_is_named_once_however_small_the_batches_are),
+    };
+
+    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+}
