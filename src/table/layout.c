@@ -221,9 +221,12 @@ void layout_add(struct layout *layout, const struct target *target, const struct
     assert(row->op != ROW_SKIP);
     if (is_late) {
         layout_note_delete(layout, table, row, def);
-    } else if (layout_needs_deletes(layout, table, row, def)) {
+    } else if (layout_needs_deletes(layout, table, row, def) ||
+               (has_others && target->is_parent && layout->deepest > target->rank)) {
         layout->phase++;
+        layout->deepest = 0;
     }
+    layout->deepest = target->rank > layout->deepest ? target->rank : layout->deepest;
     rows = layout_open(layout, target, row, is_late);
     rows->is_retry = layout->is_retry;
     rows->is_one_partition = is_one_partition;

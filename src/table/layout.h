@@ -6,6 +6,8 @@
  *     orders   +1       -1 +2 +1          phase 1: orders +1 +2, lines +a -a, orders -1
  *     lines       +a -a          +b       phase 2: orders +1, lines +b
  *
+ * So does a parent's change of its key, behind rows of children: these may refer to the old key.
+ *
  *     layout_init → layout_add… → layout_finish
  *
  * Main thread. */
@@ -23,6 +25,7 @@ struct layout {
 
     /* The layout's own. */
     size_t phase;
+    size_t deepest;              /* the highest rank that has rows in this phase */
     struct layout_place *places; /* beside the rows' tables */
     struct layout_table *tables; /* beside the targets */
     size_t table_count;
