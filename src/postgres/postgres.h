@@ -63,7 +63,8 @@ MUST_CHECK bool postgres_finish(struct postgres *postgres, struct err *err);
  * statement that has failed, or else has given the rows. From 1 on; 0 = none. */
 size_t postgres_refused_line(const struct postgres *postgres);
 
-/* The last error may be that of a value which its column can't take, and doesn't name the column. */
+/* The last error may be that of a value which its column can't take, and doesn't name the
+ * column. */
 bool postgres_may_be_value(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */

@@ -98,6 +98,15 @@ static bool writing_can_upsert(const struct writing *writing)
     return has_index;
 }
 
+/* A cast doesn't check the length of a varchar(5). */
+static int64_t column_size_max(const struct column *column)
+{
+    const char *size =
+        column != NULL && column->kind == COLUMN_TEXT ? strchr(column->type, '(') : NULL;
+
+    return size == NULL ? INT64_MAX : strtoll(size + 1, NULL, 10);
+}
+
 static bool writing_find_columns(struct writing *writing, struct err *err)
 {
     const struct rows_table *rows = writing->from->rows;
@@ -114,7 +123,8 @@ static bool writing_find_columns(struct writing *writing, struct err *err)
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writing->def->name, name);
         }
-        writing->slots[i] = (struct slot){.column = column, .is_key = is_key};
+        writing->slots[i] =
+            (struct slot){.column = column, .size_max = column_size_max(column), .is_key = is_key};
         writing->slots[i].is_plain = column == NULL || !plain_looks_at(column);
         writing->is_keyed |= is_key;
         has_column |= column != NULL;
@@ -195,19 +205,27 @@ static void step_note_rank(const struct writing *writing, struct step *step,
     }
 }
 
+static bool slot_may_refuse(const struct slot *slot, struct bytes value, char mark)
+{
+    if (value.size >= 0) {
+        return value.size > slot->size_max;
+    }
+    return slot->column->is_required && (mark == MARK_VALUE || slot->column->fallback == NULL);
+}
+
 static void step_note_value(struct writing *writing, struct step *step, size_t at,
                             struct bytes value)
 {
     struct slot *slot = &writing->slots[at];
     bool is_text;
     char mark = writing_take_mark(writing, slot, &value, &is_text);
+    bool is_kept = mark == MARK_KEPT || mark == MARK_NEEDED;
 
     if (slot->column == NULL) {
         return;
     }
+    step->is_needed |= !is_kept && slot_may_refuse(slot, value, mark);
     if (mark != MARK_VALUE) {
-        bool is_kept = mark == MARK_KEPT || mark == MARK_NEEDED;
-
         writing->has_marks = true;
         slot->is_kept |= is_kept;
         slot->has_defaults |= !is_kept;
@@ -232,6 +250,7 @@ static void step_init(struct writing *writing, struct step *step, size_t row)
 
     *step = (struct step){.row = (uint32_t)row,
                           .writes = op == ROWS_WRITE,
+                          .is_needed = writing->judges_rows,
                           .key_is_exact = writing->is_keyed,
                           .key.size = -1,
                           .has_rank = true};
@@ -253,6 +272,11 @@ static void step_init(struct writing *writing, struct step *step, size_t row)
     } else if (writing->is_keyed && (writing->needs_merge || step->kept != 0)) {
         step->statement = STATEMENT_MERGE;
     }
+    /* A row that may be refused is still left out if it can be tried instead. A merge can't be:
+     * its verdict depends on the old row. */
+    writing->needs_trying |= step->is_needed && step->statement == STATEMENT_WRITE;
+    step->is_needed &= step->statement == STATEMENT_MERGE;
+    step->may_need_row = step->statement == STATEMENT_MERGE;
     step->is_alone = op != ROWS_WRITE && !is_plain_delete;
     /* A merge doesn't keep the order of its rows, and doesn't notice a key that is there twice. */
     step->is_alone |= step->statement == STATEMENT_MERGE &&
@@ -273,6 +297,7 @@ bool writing_init(struct writing *writing, struct err *err)
     writing->newest.is_retry = rows->is_retry;
     writing->newest.is_one_partition = rows->is_one_partition;
     writing->only_writes = true;
+    writing->judges_rows = postgres_table_judges_rows(writing->def);
     if (!writing_find_columns(writing, err)) {
         return false;
     }

@@ -240,6 +240,11 @@ char *statement_text(const struct writing *writing, enum statement statement)
         add_source(&text, writing, 1);
         script_add(&text, " s HAVING count(s.*) < 0");
         break;
+    case STATEMENT_TRY:
+        add_insert(&text, writing, &lists);
+        add_source(&text, writing, 1);
+        script_add(&text, " s ON CONFLICT (%s) DO NOTHING", lists.keys.at);
+        break;
     case STATEMENT_DELETE:
         if (writing->is_keyed) {
             add_deletion(&text, writing, &lists, lists.same_key.at);

@@ -2,6 +2,8 @@
 
 #include "table/script.h"
 
+#include <yyjson.h>
+
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
 
 struct postgres_table {
@@ -13,8 +15,8 @@ struct postgres_table {
 
 /* Goes from each column's type through domains and arrays, to the type that all is made of.
  *
- * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut a
- * value off where an assignment refuses it, so these go without their length. */
+ * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut
+ * a value off where an assignment refuses it, so these go without their length. */
 #define COLUMNS_SQL                                                                                \
     "WITH RECURSIVE way (attnum, type, typmod, list, list_typmod, fallback, required) AS ("        \
     " SELECT attnum, atttypid, atttypmod, 0::oid, -1, NULL::text COLLATE \"C\", attnotnull"        \
@@ -61,12 +63,21 @@ struct postgres_table {
     " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
     "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
 
+/* For postgres_table_judges_rows. */
+#define JUDGES_SQL                                                                                 \
+    "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
+    " (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"     \
+    "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
+    "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
+    "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)))"
+
 /* A row for each name of the array, in its order. */
 #define TABLES_SQL                                                                                 \
     "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
     " 'database', true, 'id', c.oid::bigint, 'columns', (" COLUMNS_SQL "),"                        \
     " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
     " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
+    " 'judges', " JUDGES_SQL ","                                                                   \
     " 'checks', relchecks > 0, 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"     \
     "  extract(timezone FROM timestamptz '2000-07-01') = 0) END "                                  \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
@@ -112,8 +123,8 @@ static bool table_take(struct postgres_table *table, const char *json, struct er
                    table->asked);
 }
 
-/* One query asks for all that are in use, since to plan it takes longer than to run it. It reads few
- * rows, however large the planner takes them to be. */
+/* One query asks for all that are in use, since to plan it takes longer than to run it. It reads
+ * few rows, however large the planner takes them to be. */
 static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
                             struct err *err)
 {
@@ -175,6 +186,11 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
             err_set(err, ERR_SETTINGS, 0,
                     "the database %s has no table %s: create it, or mend its name",
                     postgres_name(postgres), name));
+}
+
+bool postgres_table_judges_rows(const struct table_def *def)
+{
+    return yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(def->doc), "judges"));
 }
 
 /* ---- the user's SQL ---- */

@@ -143,7 +143,20 @@ static bool part_send_special(struct part *part, const struct step *step, enum r
     return ok && part_send(part, op == ROWS_MOVE ? STATEMENT_DELETE : step->statement, step, err);
 }
 
-/* A row that is left out is still read: a value that its column can't take is refused either way. */
+/* A row that a later one overwrites is refused as if it came alone. These rows are the first ones
+ * behind the part's savepoint. */
+static bool part_send_left_out(struct part *part, const struct step *last, struct err *err)
+{
+    if (last->statement != STATEMENT_WRITE || !part->writing->needs_trying) {
+        return part_send(part, STATEMENT_READ, last, err);
+    }
+    if (!part_send(part, STATEMENT_TRY, last, err)) {
+        return false;
+    }
+    part_note_sent(part, SIZE_MAX);
+    return postgres_send(part->writing->postgres, "ROLLBACK TO part", NULL, 0, err);
+}
+
 static bool part_send_steps(struct part *part, struct step **plan, size_t count, struct err *err)
 {
     struct writing *writing = part->writing;
@@ -151,7 +164,8 @@ static bool part_send_steps(struct part *part, struct step **plan, size_t count,
 
     for (size_t i = 0; ok && i < count; i++) {
         const struct step *step = plan[i];
-        const struct step *next = i + 1 < count ? plan[i + 1] : NULL;
+        bool is_last = i + 1 == count || plan[i + 1]->round != step->round ||
+                       plan[i + 1]->statement != step->statement;
         enum rows_op op = rows_op(writing->from->rows, writing->lines[step->row]);
         /* Rows of a table that refers to itself are checked at their statement's end. */
         bool is_full = writing->arrays.size >= STATEMENT_BYTES && writing->def->order == ORDER_FREE;
@@ -161,10 +175,9 @@ static bool part_send_steps(struct part *part, struct step **plan, size_t count,
             continue;
         }
         writing_add_to_arrays(writing, writing->lines[step->row], false);
-        if (next == NULL || next->round != step->round || next->statement != step->statement ||
-            is_full) {
-            ok = part_send(part, step->round == ROUND_LEFT_OUT ? STATEMENT_READ : step->statement,
-                           step, err);
+        if (is_last || is_full) {
+            ok = step->round == ROUND_LEFT_OUT ? part_send_left_out(part, step, err)
+                                               : part_send(part, step->statement, step, err);
         }
     }
     return ok;
@@ -272,12 +285,40 @@ static bool writing_find_column(struct writing *writing, struct bytes line, stru
            writing_name_column(writing, line, postgres_refused_line(writing->postgres) - 1, err);
 }
 
+/* PostgreSQL's words for U+0000 name no column, and no way out. False: the error is another one. */
+static bool writing_explain_zero(struct writing *writing, struct bytes line, struct err *err)
+{
+    bool is_in_json = strstr(err->text, "\\u0000") != NULL;
+    struct bytes zero = is_in_json ? (struct bytes){.at = "\\u0000", .size = 6}
+                                   : (struct bytes){.at = "", .size = 1};
+
+    if (!is_in_json && strstr(err->text, "0x00") == NULL) {
+        return false;
+    }
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i < writing->width; i++) {
+        const struct column *column = writing->slots[i].column;
+        char mark;
+        struct bytes value = writing_take_value(writing, &writing->slots[i], &line, &mark);
+
+        if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
+            memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
+            snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
+                     " (column %s has U+0000: oncesink-sql(7), batch, tells how to take it out)",
+                     column->name);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool part_refuse(const struct part *part, const struct step *step, struct err *err)
 {
     struct writing *writing = part->writing;
     struct bytes line = writing->lines[step->row];
 
-    if (part->may_be_value && !writing_find_column(writing, line, err)) {
+    if (!writing_explain_zero(writing, line, err) && part->may_be_value &&
+        !writing_find_column(writing, line, err)) {
         return false;
     }
     return err->kind == ERR_CONTENT &&

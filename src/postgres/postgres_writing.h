@@ -14,6 +14,7 @@
 
 enum statement {
     STATEMENT_READ,   /* PostgreSQL only reads the values as their types */
+    STATEMENT_TRY,    /* it checks the rows as new ones; the caller takes that back */
     STATEMENT_DELETE, /* by the key; without one, of a row that equals the values */
     STATEMENT_WRITE,  /* INSERT, with a key … ON CONFLICT */
     STATEMENT_MERGE,  /* UPDATE, and INSERT where there is no row */
@@ -35,6 +36,7 @@ enum {
 /* A value of the lines. */
 struct slot {
     struct column *column; /* NULL = the table doesn't have it any more */
+    int64_t size_max;      /* a longer text may be refused */
     bool is_key;
     bool is_plain;     /* plain_convert has nothing to do */
     bool has_defaults; /* in some row it is a default, */
@@ -60,6 +62,8 @@ struct writing {
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_marks;
     bool only_writes;
+    bool judges_rows;  /* postgres_table_judges_rows */
+    bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
     struct newest newest;
 
     struct bytes *lines; /* all of them */

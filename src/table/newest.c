@@ -1,6 +1,6 @@
 /* A partition is read in the order of its offsets, so its later record always counts. That holds
- * also when the offsets begin anew, as in a topic that was made again. Only a record that is retried
- * has to be held against the row's offset. Between partitions the timestamps decide. */
+ * also when the offsets begin anew, as in a topic that was made again. Only a record that is
+ * retried has to be held against the row's offset. Between partitions the timestamps decide. */
 #include "table/newest.h"
 
 #include "table/script.h"

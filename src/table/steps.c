@@ -7,9 +7,10 @@ struct planning {
     bool may_reorder;
     struct step **latest; /* of each key, by its hash */
     size_t room;
-    uint32_t floor;        /* no later row gets a lower round */
-    uint32_t top;          /* the highest round so far, */
-    uint8_t top_statement; /* … and the statement of its last row */
+    const struct step *source_first; /* all rows since have the same source */
+    uint32_t floor;                  /* no later row gets a lower round */
+    uint32_t top;                    /* the highest round so far, */
+    uint8_t top_statement;           /* … and the statement of its last row */
 };
 
 /* Where the latest step with that key is, or belongs. */
@@ -44,6 +45,27 @@ static bool step_overwrites(const struct step *later, const struct step *earlier
            later->rank >= earlier->rank;
 }
 
+static bool planning_may_leave_out(const struct planning *planning, const struct step *earlier,
+                                   const struct step *later)
+{
+    if (planning->order != ORDER_FREE || earlier->is_needed) {
+        return false;
+    }
+    /* Its refusal must show, so only a row that is refused as well may take its place. */
+    if (earlier->may_need_row && (!later->writes || later->kept != earlier->kept)) {
+        return false;
+    }
+    if (planning->may_reorder || later->erases) {
+        return step_overwrites(later, earlier);
+    }
+    /* Another text for this key may have come in between. The row would keep that text, unless
+     * PostgreSQL finds both in one statement. From another source, it is held against `earlier`. */
+    if (earlier->round != planning->top || earlier < planning->source_first) {
+        return false;
+    }
+    return step_overwrites(later, earlier);
+}
+
 static uint32_t planning_round(const struct planning *planning, const struct step *step,
                                struct step *earlier)
 {
@@ -51,7 +73,7 @@ static uint32_t planning_round(const struct planning *planning, const struct ste
 
     if (earlier != NULL && earlier->round >= planning->floor) {
         round = earlier->round + 1;
-        if (planning->order == ORDER_FREE && step_overwrites(step, earlier)) {
+        if (planning_may_leave_out(planning, earlier, step)) {
             round = earlier->round;
             earlier->round = ROUND_LEFT_OUT;
         }
@@ -94,6 +116,9 @@ struct step **steps_plan(struct step *steps, size_t count, enum table_order orde
     for (size_t i = 0; i < count; i++) {
         struct step *step = plan[i] = &steps[i];
 
+        if (i == 0 || step->source != steps[i - 1].source) {
+            planning.source_first = step;
+        }
         if (step->is_alone || order == ORDER_SINGLE) {
             step->round = planning.top + 1;
             planning.floor = step->round + 1;

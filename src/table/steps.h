@@ -19,11 +19,14 @@ struct step {
     uint32_t row;      /* the caller's */
     uint8_t statement; /* the caller's too: only rows with the same one go together */
     bool is_alone;     /* no other row may be in its round, or be moved past it */
+    bool is_needed;    /* it may not be left out */
+    bool may_need_row; /* it may be refused if the table has no row with its key */
     bool erases;       /* it deletes the row with its key, whatever that has */
     bool writes;
     bool key_is_exact; /* no other text means the same key */
     struct bytes key;  /* null = it has none */
-    /* Of a write: stands for the columns that it leaves as they are; 0 = none. */
+    /* Of a write: stands for the columns that it leaves as they are; 0 = none. Such a write must
+     * be alone, unless its key is exact. */
     uint64_t kept;
     /* Where a condition protects newer rows (newest.h): a write replaces one with the same `source`
      * whose `rank` isn't higher. Without a condition both are 0. */

@@ -235,8 +235,8 @@ static int database_read_next(void *job)
     return sql_read_next(job);
 }
 
-/* Deferred constraints are checked behind the last row. If one is broken, nobody knows by which row:
- * so the batch is written once more, and then they are checked at once. */
+/* Deferred constraints are checked behind the last row. If one is broken, nobody knows by which
+ * row: so the batch is written once more, and then they are checked at once. */
 static bool database_write_rows(struct database *database, struct database_refused *refused,
                                 struct err *err)
 {
