@@ -155,14 +155,19 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
     const char *keys = field_text(yyjson_obj_get(schema, "keys"), "type");
     yyjson_arr_iter fields = yyjson_arr_iter_with(yyjson_obj_get(schema, "fields"));
 
-    if (depth == FIELD_DEPTH_MAX) {
+    if (depth >= FIELD_DEPTH_MAX) {
         return;
     }
     type->kind = field_kind_named(field_text(schema, "type"));
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
     if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
+        struct field_type *pair = field_type_add(type, NULL);
+
         type->kind = FIELD_LIST; /* of pairs: [[1,"a"],[2,"b"]] */
-        field_type_add(type, NULL);
+        pair->kind = FIELD_STRUCT;
+        field_read_connect(field_type_add(pair, "key"), yyjson_obj_get(schema, "keys"), depth + 2);
+        field_read_connect(field_type_add(pair, "value"), yyjson_obj_get(schema, "values"),
+                           depth + 2);
     } else if (type->kind == FIELD_LIST || type->kind == FIELD_MAP) {
         field_read_connect(field_type_add(type, NULL),
                            yyjson_obj_get(schema, type->kind == FIELD_LIST ? "items" : "values"),

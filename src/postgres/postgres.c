@@ -352,8 +352,12 @@ static bool postgres_refuse_connection(const struct postgres *postgres, struct e
     }
     postgres_lost(postgres, ERR_TEMPORARY, err);
     if (is_wrong && postgres->name[0] == '\0') {
+        bool is_option = strstr(err->text, "to set parameter") != NULL;
+
         err->kind = ERR_SETTINGS;
-        err_wrap(err, "output.database or output.database.password");
+        err_wrap(err, "output.database%s",
+                 is_option ? " has an option for which its role needs GRANT SET ON PARAMETER"
+                           : " or output.database.password");
     }
     return false;
 }

@@ -89,7 +89,7 @@ static bool writing_can_upsert(const struct writing *writing)
     }
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
-        bool may_fail = def->has_checks || (column->is_required && column->fallback == NULL);
+        bool may_fail = column->is_checked || (column->is_required && column->fallback == NULL);
 
         if (may_fail && column->maker == MADE_NEVER && !writing_writes(writing, column)) {
             return false;
@@ -250,7 +250,7 @@ static void step_init(struct writing *writing, struct step *step, size_t row)
 
     *step = (struct step){.row = (uint32_t)row,
                           .writes = op == ROWS_WRITE,
-                          .is_needed = writing->judges_rows,
+                          .is_needed = writing->def->judges_rows,
                           .key_is_exact = writing->is_keyed,
                           .key.size = -1,
                           .has_rank = true};
@@ -297,7 +297,6 @@ bool writing_init(struct writing *writing, struct err *err)
     writing->newest.is_retry = rows->is_retry;
     writing->newest.is_one_partition = rows->is_one_partition;
     writing->only_writes = true;
-    writing->judges_rows = postgres_table_judges_rows(writing->def);
     if (!writing_find_columns(writing, err)) {
         return false;
     }

@@ -18,6 +18,18 @@ struct lists {
     bool overrides; /* an identity gets values */
 };
 
+/* `at`: its place among the arrays. For an `interval day`, 3 is three days. A cast would read three
+ * seconds, and cut them off; json_to_record reads a text as COPY does. */
+static void add_cast(struct json_writer *text, const struct column *column, size_t at)
+{
+    if (column->kind == COLUMN_INTERVAL && strchr(column->cast, ' ') != NULL) {
+        script_add(text, "(SELECT c FROM json_to_record(json_build_object('c', c%zu)) AS r (c %s))",
+                   at, column->cast);
+    } else {
+        script_add(text, "c%zu::%s", at, column->cast);
+    }
+}
+
 /* The rows of the arrays from $first on. */
 static void add_source(struct json_writer *text, const struct writing *writing, size_t first)
 {
@@ -31,7 +43,9 @@ static void add_source(struct json_writer *text, const struct writing *writing, 
 
         if (column != NULL) {
             script_add(&arrays, ", unnest($%zu::text[]) AS c%zu", parameter++, i + 1);
-            script_add(text, ", c%zu::%s AS %s", i + 1, column->cast, column->sql_name);
+            script_add(text, ", ");
+            add_cast(text, column, i + 1);
+            script_add(text, " AS %s", column->sql_name);
         }
     }
     script_add(text, " FROM (SELECT %s) u)", arrays.at);
@@ -156,20 +170,27 @@ static void add_write(struct json_writer *text, const struct writing *writing,
 static void add_merge(struct json_writer *text, const struct writing *writing,
                       const struct lists *lists)
 {
-    const char *table = writing->def->name;
+    const struct table_def *def = writing->def;
+    char *table = mem_print("%s%s", def->has_heirs ? "ONLY " : "", def->name);
+    char *newest = newest_for_write(&writing->newest, "s");
+    /* Row security may keep a row from the UPDATE. Then its INSERT is refused. */
+    bool asks_update = !def->takes_copy && newest == NULL && lists->updates.size > 0;
 
     script_add(text, "WITH oncesink_rows AS ");
     add_source(text, writing, 1);
     if (lists->updates.size > 0) {
-        script_add(text, ", oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_rows s WHERE %s",
-                   table, lists->updates.at, lists->same_key.at);
-        add_condition(text, "AND", newest_for_write(&writing->newest, "s"));
-        script_add(text, ")");
+        script_add(text,
+                   ", oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_rows s WHERE %s AND "
+                   "%s%s)",
+                   table, lists->updates.at, lists->same_key.at, newest == NULL ? "true" : newest,
+                   asks_update ? " RETURNING s.*" : "");
     }
     script_add(text,
                ", oncesink_new AS (SELECT * FROM oncesink_rows s WHERE NOT EXISTS "
                "(SELECT FROM %s t WHERE %s)), oncesink_inserted AS (",
-               table, lists->same_key.at);
+               asks_update ? "oncesink_updated" : table, lists->same_key.at);
+    free(newest);
+    free(table);
     add_insert(text, writing, lists);
     script_add(text,
                "oncesink_new s WHERE strpos(coalesce(" MARKS ", ''), '%c') = 0) "
@@ -177,19 +198,21 @@ static void add_merge(struct json_writer *text, const struct writing *writing,
                MARK_NEEDED, MARK_NEEDED);
 }
 
-/* With the column kafka_deleted, rows stay. `which`: a condition for t and s. */
+/* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The
+ * tables that inherit from this one have truncates of their own. */
 static void add_deletion(struct json_writer *text, const struct writing *writing,
                          const struct lists *lists, const char *which)
 {
     const struct column *deleted = writing->newest.parts[FROM_DELETED];
+    const char *only = which == NULL && writing->def->has_heirs ? "ONLY " : "";
 
     if (deleted != NULL) {
-        script_add(text, "UPDATE %s t SET %s FROM ", writing->def->name, lists->deleted.at);
+        script_add(text, "UPDATE %s%s t SET %s FROM ", only, writing->def->name, lists->deleted.at);
     } else {
-        script_add(text, "DELETE FROM %s t USING ", writing->def->name);
+        script_add(text, "DELETE FROM %s%s t USING ", only, writing->def->name);
     }
     add_source(text, writing, 1);
-    script_add(text, " s WHERE %s", which);
+    script_add(text, " s WHERE %s", which == NULL ? "true" : which);
     if (deleted != NULL) {
         script_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
@@ -262,7 +285,7 @@ char *statement_text(const struct writing *writing, enum statement statement)
         add_move(&text, writing, &lists);
         break;
     case STATEMENT_TRUNCATE: /* TRUNCATE needs a permission of its own, and locks readers out */
-        add_deletion(&text, writing, &lists, "true");
+        add_deletion(&text, writing, &lists, NULL);
         break;
     case STATEMENT_LOOK:
     case STATEMENTS:

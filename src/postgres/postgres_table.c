@@ -2,8 +2,6 @@
 
 #include "table/script.h"
 
-#include <yyjson.h>
-
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
 
 struct postgres_table {
@@ -36,6 +34,8 @@ struct postgres_table {
     "  WHERE adrelid = c.oid AND adnum = a.attnum), fallback), 'required', required,"              \
     " 'made', CASE WHEN attgenerated <> '' THEN 'generated' WHEN attidentity = 'a' THEN 'always'"  \
     "  WHEN attidentity = 'd' THEN 'by default' END,"                                              \
+    " 'checked', EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'c' AND"   \
+    "  a.attnum = ANY (conkey)),"                                                                  \
     " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND"                                \
     "  (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation))"                   \
     " ORDER BY a.attnum) "                                                                         \
@@ -63,7 +63,7 @@ struct postgres_table {
     " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
     "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
 
-/* For postgres_table_judges_rows. */
+/* For table_def.judges_rows. */
 #define JUDGES_SQL                                                                                 \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
     " (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"     \
@@ -78,7 +78,10 @@ struct postgres_table {
     " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
     " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
     " 'judges', " JUDGES_SQL ","                                                                   \
-    " 'checks', relchecks > 0, 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"     \
+    " 'heirs', relkind = 'r' AND relhassubclass,"                                                  \
+    " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
+    "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
+    " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
     "  extract(timezone FROM timestamptz '2000-07-01') = 0) END "                                  \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
     "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
@@ -110,14 +113,16 @@ static bool table_is_due(const struct postgres_table *table, int64_t now_ms)
     return table->is_used && (table->asked_ms == 0 || now_ms - table->asked_ms >= TABLE_AGE_MS);
 }
 
-/* If the table is as before, its definition stays, with what the log has said of it. */
 static bool table_take(struct postgres_table *table, const char *json, struct err *err)
 {
-    if (table->def != NULL && strcmp(table->def->text, json) == 0) {
+    struct table_def *old = table->def;
+
+    if (old != NULL && strcmp(old->text, json) == 0) {
         return true;
     }
-    table_def_free(table->def);
     table->def = json[0] == '\0' ? NULL : table_def_new(json);
+    table_def_inherit(table->def, old);
+    table_def_free(old);
     return json[0] == '\0' || table->def != NULL ||
            err_set(err, ERR_DECISION, 0, "the catalog's answer about %s can't be read",
                    table->asked);
@@ -186,11 +191,6 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
             err_set(err, ERR_SETTINGS, 0,
                     "the database %s has no table %s: create it, or mend its name",
                     postgres_name(postgres), name));
-}
-
-bool postgres_table_judges_rows(const struct table_def *def)
-{
-    return yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(def->doc), "judges"));
 }
 
 /* ---- the user's SQL ---- */

@@ -26,10 +26,6 @@ MUST_CHECK bool postgres_tables_find(struct postgres_tables *tables, struct post
 MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *name, struct table_def **def_out, struct err *err);
 
-/* A row may be refused by something that only an INSERT runs into: a CHECK, a domain, a partition's
- * bounds. NOT NULL and the length of a varchar don't count here. */
-bool postgres_table_judges_rows(const struct table_def *def);
-
 /* ERR_SETTINGS: the table can't take the rows of that INSERT of the user's. */
 MUST_CHECK bool postgres_table_check(const struct table_def *def, const struct rows_table *rows,
                                      struct err *err);

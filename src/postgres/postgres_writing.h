@@ -62,7 +62,6 @@ struct writing {
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_marks;
     bool only_writes;
-    bool judges_rows;  /* postgres_table_judges_rows */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
     struct newest newest;
 

@@ -355,6 +355,7 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     sql->file = mem_text(text->file);
     sql->text = mem_text(text->text);
     sql->settings = text->settings;
+    sql->only_creates = text->fills != NULL;
     if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err) ||
         !ledger_begin(ledger, err)) {
         user_sql_close(sql);

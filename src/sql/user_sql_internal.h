@@ -33,6 +33,7 @@ struct user_sql {
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
     struct fill *fill; /* of output.table, in place of statements; NULL = none */
+    bool only_creates; /* the text does, since it will have that */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */

@@ -310,7 +310,7 @@ static bool check_more_columns(struct user_sql *sql, struct sql_piece statement,
     while (ledger_next(sql->ledger, needed, &ok, err)) {
         ok = refuse_column(sql, statement, table, ledger_text(needed, 0), err);
     }
-    if (ok) {
+    if (ok && !sql->only_creates) { /* output.table fills them all */
         log_notice("%s: the table %s has more columns than the text, and new rows have only their "
                    "default: %.*s. INSERT statements must name their columns now",
                    sql->file, table, (int)(more.end - more.at), more.at);

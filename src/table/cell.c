@@ -3,6 +3,7 @@
 #include "table/cell.h"
 
 #include "base/log.h"
+#include "table/lack.h"
 #include "table/meaning.h"
 #include "table/released.h"
 
@@ -49,6 +50,16 @@ static bool is_placeholder(yyjson_val *json)
         return IS_TEXT(yyjson_obj_get(json, CELL_PLACEHOLDER), CELL_PLACEHOLDER);
     }
     return is_placeholder_in_numbers(json);
+}
+
+static void warn_of_placeholder(const struct table_def *def, struct column *column)
+{
+    if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
+        log_warning(
+            "%s: the column %s gets Debezium's placeholder for a large value, as each record "
+            "is a new row. For the value itself, set REPLICA IDENTITY FULL in the source",
+            def->name, column->name);
+    }
 }
 
 /* ---- SQLite's types ---- */
@@ -108,7 +119,7 @@ static const char *cell_check(struct cell *cell, const struct table_def *def,
     return NULL;
 }
 
-/* ---- values that look as if they had lost their type ---- */
+/* ---- values that may arrive otherwise than they were meant ---- */
 
 static void warn_of_form(const struct cell_rules *rules, struct column *column, yyjson_val *json)
 {
@@ -132,6 +143,41 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
                     "base64, as Debezium writes it by default. If so, set output.table.types = "
                     "debezium",
                     rules->def->name, column->name, text);
+    }
+}
+
+/* PostgreSQL rounds or cuts such values without a word. */
+static bool column_is_narrower(const struct column *column, const struct field_type *type)
+{
+    bool has_clock = type->kind == FIELD_TIMESTAMP || type->kind == FIELD_INSTANT;
+    bool has_size = column->size != COLUMN_NO_SIZE;
+
+    if (column->kind == COLUMN_DATE) {
+        return has_clock;
+    }
+    if (column->kind == COLUMN_REAL) {
+        return type->kind == FIELD_FLOAT64 && strncmp(column->type, "real", strlen("real")) == 0;
+    }
+    if (column->kind == COLUMN_DECIMAL) {
+        return type->kind == FIELD_DECIMAL && has_size && type->digits > column->size;
+    }
+    if (column->kind == COLUMN_TIME && has_clock) {
+        return true;
+    }
+    /* Debezium counts a column of fewer than 3 digits in ms, and one of 4 or 5 in µs. */
+    return (has_clock || type->kind == FIELD_TIME) && type->digits > 3 && has_size &&
+           column->size < 4 && column->kind >= COLUMN_TIME && column->kind <= COLUMN_INSTANT;
+}
+
+static void warn_of_cut(const struct table_def *def, struct column *column,
+                        const struct field_type *type)
+{
+    if (type != NULL && column_is_narrower(column, type) &&
+        warn_once(&column->warned, WARN_OF_CUT)) {
+        log_warning("%s: the column %s, a %s, keeps less than its field's type has, so values are "
+                    "rounded or cut. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s%s",
+                    def->name, column->name, column->type, def->name, column->sql_name,
+                    lack_type_in_database(type->kind), column->is_list ? "[]" : "");
     }
 }
 
@@ -218,14 +264,20 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
     enum meaning meaning = MEANING_SAME;
 
     if (!in_key && is_placeholder(field.json)) {
-        cell->kind = CELL_UNAVAILABLE;
-        return NULL;
+        if (!rules->is_log) {
+            cell->kind = CELL_UNAVAILABLE;
+            return NULL;
+        }
+        warn_of_placeholder(rules->def, column);
+        type = NULL;
     }
     if (!released_takes_types(rules->def, column, in_key)) {
         type = NULL;
     }
     if (type == NULL || type->kind == FIELD_TEXT) {
         warn_of_form(rules, column, field.json);
+    } else if (rules->def->in_database && type == field.type) {
+        warn_of_cut(rules->def, column, column->is_list ? field_type_item(type) : type);
     }
     cell->room.size = 0;
     if (!is_json) {

@@ -41,6 +41,7 @@ struct cell_rules {
     const struct table_def *def;
     const struct table_settings *settings;
     const struct change *change;
+    bool is_log; /* each record is a new row, which shows what the record has: a placeholder, too */
 };
 
 /* Fills the cell with a field that is there, and isn't null. Returns why the column can't take it;

@@ -8,7 +8,7 @@
 #include <yyjson.h>
 
 /* A decimal has no precision, so that it takes what the source's column takes later. SQLite has no
- * decimals: a text keeps all digits, and sum() reads it. */
+ * decimals: a text keeps all digits, and sum() reads it. Its REAL takes no NaN. */
 static const struct {
     const char *postgres, *sqlite;
 } TYPES[] = {
@@ -17,8 +17,8 @@ static const struct {
     [FIELD_INT16] = {"smallint", "INTEGER"},
     [FIELD_INT32] = {"integer", "INTEGER"},
     [FIELD_INT64] = {"bigint", "INTEGER"},
-    [FIELD_FLOAT32] = {"real", "REAL"},
-    [FIELD_FLOAT64] = {"double precision", "REAL"},
+    [FIELD_FLOAT32] = {"real", "ANY"},
+    [FIELD_FLOAT64] = {"double precision", "ANY"},
     [FIELD_TEXT] = {"text", "TEXT"},
     [FIELD_BYTES] = {"bytea", "BLOB"},
     [FIELD_LIST] = {"jsonb", "TEXT"},
@@ -88,12 +88,32 @@ static enum field_kind kind_of_both(enum field_kind a, enum field_kind b)
     return FIELD_TEXT;
 }
 
-/* Of two schemas the later one counts. */
+const char *lack_type_in_database(enum field_kind kind)
+{
+    return TYPES[kind].postgres;
+}
+
+/* A column of the kind `wide` takes all that one of the kind `narrow` does. */
+static bool kind_widens(enum field_kind narrow, enum field_kind wide)
+{
+    bool is_decimal = wide == FIELD_DECIMAL || wide == FIELD_VARIABLE_DECIMAL;
+
+    if (narrow >= FIELD_INT16 && narrow <= FIELD_INT64) {
+        return is_decimal || (wide > narrow && wide <= FIELD_INT64);
+    }
+    return (narrow == FIELD_FLOAT32 && wide == FIELD_FLOAT64) ||
+           (narrow == FIELD_DATE && wide == FIELD_TIMESTAMP);
+}
+
+/* Of two schemas the first counts, as it would in a batch of its own; unless the later is wider. */
 static void column_learn(struct lacking_column *column, const struct change *change,
                          struct field field)
 {
     const struct field_type *item =
         field.type != NULL && field.type->kind == FIELD_LIST ? field_type_item(field.type) : NULL;
+    bool is_list = item != NULL && item->kind != FIELD_ANY &&
+                   (item->kind < FIELD_LIST || item->kind > FIELD_STRUCT);
+    enum field_kind kind;
 
     if (field.type == NULL || field.type->kind == FIELD_ANY) {
         if (column->kind == FIELD_ANY || column->is_guessed) {
@@ -102,13 +122,16 @@ static void column_learn(struct lacking_column *column, const struct change *cha
         }
         return;
     }
-    column->is_guessed = false;
-    column->is_list = item != NULL && item->kind != FIELD_ANY &&
-                      (item->kind < FIELD_LIST || item->kind > FIELD_STRUCT);
-    column->kind = column->is_list ? item->kind : field.type->kind;
+    kind = is_list ? item->kind : field.type->kind;
     /* MySQL's times may be negative, or longer than a day. */
-    if (column->kind == FIELD_TIME && change_connector(change) != CONNECTOR_OTHER) {
-        column->kind = FIELD_DURATION;
+    if (kind == FIELD_TIME && change_connector(change) != CONNECTOR_OTHER) {
+        kind = FIELD_DURATION;
+    }
+    if (column->kind == FIELD_ANY || column->is_guessed ||
+        (is_list == column->is_list && kind_widens(column->kind, kind))) {
+        column->is_guessed = false;
+        column->is_list = is_list;
+        column->kind = kind;
     }
 }
 

@@ -39,6 +39,9 @@ bool lack_add_field(struct lack *lack, const struct table_def *def, const struct
 void lack_add_change(struct lack *lack, bool in_database, const struct table_settings *settings,
                      const struct change *change);
 
+/* The type of a column that takes all of such a field. */
+const char *lack_type_in_database(enum field_kind kind);
+
 /* Some column's type is known. */
 bool lack_has_columns(const struct lack *lack);
 

@@ -311,7 +311,8 @@ bool meaning_may_differ(const struct field_type *type)
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
                         yyjson_val *json, struct json_writer *out, int depth);
 
-/* A list of lists has its items' type at each depth. */
+/* A list of lists has its items' type at each depth. A struct that comes as a list is the pair of a
+ * map. */
 static bool put_json_list(struct conversion *conversion, const struct field_type *type,
                           yyjson_val *list, struct json_writer *out, int depth)
 {
@@ -321,6 +322,9 @@ static bool put_json_list(struct conversion *conversion, const struct field_type
 
     PUT(out, "[");
     for (yyjson_val *item; ok && (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        if (type->kind == FIELD_STRUCT) {
+            item_type = items.idx <= type->count ? &type->members[items.idx - 1] : NULL;
+        }
         json_put(out, ",", items.idx > 1 ? 1 : 0);
         ok = put_json_at(conversion, item_type, item, out, depth + 1);
     }

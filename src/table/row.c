@@ -112,6 +112,11 @@ static void making_match(struct making *making, const struct change_part *part)
             row->fields[near] =
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
         }
+        if (column->source != FROM_FIELD && warn_once(&column->warned, WARN_OF_NAME)) {
+            log_warning("%s: the column %s gets a part of the record itself, and not the field of "
+                        "that name. To keep that field, rename it in the source",
+                        making->def->name, column->name);
+        }
         column->has_field = true;
         near++;
     }
@@ -161,13 +166,21 @@ bool making_fill_part(struct making *making, struct cell *cell, const struct col
     return fault == NULL || making_refuse(making, name, fault);
 }
 
+/* The settings say that the table is a copy of one in the source. */
+static bool making_is_copy(const struct making *making)
+{
+    enum table_key_setting setting = making->source->settings->key;
+
+    return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
+}
+
 /* The database makes the column. An identity takes the field where the table is a source's copy. */
 static bool making_leaves_out(const struct making *making, size_t index)
 {
     const struct column *column = &making->def->columns[index];
     enum table_key_setting setting = making->source->settings->key;
     yyjson_val *json = making->row->fields[index].json;
-    bool is_copy = setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
+    bool is_copy = making_is_copy(making);
 
     if (column->maker == MADE_GENERATED) {
         return true;
@@ -221,9 +234,12 @@ static bool making_fill_field(struct making *making, struct cell *cell, struct c
 {
     const struct row *row = making->row;
     const char *version = making->source->settings->version;
+    bool is_version = version != NULL && strcmp(version, column->name) == 0;
     const char *fault = NULL;
 
-    if (field.json == NULL && change_is_envelope_name(column->name, column->name_size)) {
+    /* In a copy, a column such as `source` is one that the source's table has dropped. */
+    if (field.json == NULL && (is_version || !making_is_copy(making)) &&
+        change_is_envelope_name(column->name, column->name_size)) {
         field.json = change_envelope_member(making->change, column->name);
     }
     if (field.json == NULL) {
@@ -243,7 +259,7 @@ static bool making_fill_field(struct making *making, struct cell *cell, struct c
     if (cell->kind == CELL_UNAVAILABLE && (row->key == NULL || row->op == ROW_REPLACE)) {
         return making_refuse(making, column->name, ROW_NO_OLD_VALUE);
     }
-    if (version != NULL && strcmp(version, column->name) == 0) {
+    if (is_version) {
         return making_refuse(making, column->name, "missing, and it is output.table.version");
     }
     /* PostgreSQL says so in its own words. */
@@ -351,7 +367,8 @@ static bool making_fill_before(struct making *making, struct cell *cells)
 
 /* ---- what happens to the row ---- */
 
-/* A table with a column __deleted is meant to keep deleted rows. */
+/* A table with a column __deleted is meant to keep deleted rows. Debezium writes the field as a
+ * text; a boolean may be anybody's. */
 static void making_read_flat_delete(struct making *making)
 {
     struct change *change = making->change;
@@ -363,7 +380,7 @@ static void making_read_flat_delete(struct making *making)
             continue;
         }
         making->row->extras[i] = making->row->extras[--making->row->extra_count];
-        if (yyjson_is_true(value) || yyjson_equals_str(value, "true")) {
+        if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
             change->op = CHANGE_DELETE;
             change->before = change->row;
             change->row = (struct change_part){.text.size = -1};
@@ -385,6 +402,7 @@ static bool make_new_row(struct making *making)
                     def->name);
     }
     making->row->op = ROW_WRITE;
+    making->rules.is_log = true;
     if (making->row->key != NULL &&
         !making_fill_key(making, making->row->cells, &making->change->key, &making->change->row)) {
         making->row->key = NULL; /* PostgreSQL names the column that is missing */

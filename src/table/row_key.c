@@ -63,6 +63,46 @@ static bool key_fits(const struct making *making, const struct table_key *key,
     return yyjson_obj_size(part->json) == key->count;
 }
 
+/* A field of the record's key that the table's key lacks; NULL = there is none. Records that differ
+ * only there would be one row. */
+static const char *key_surplus_field(const struct making *making, const struct table_key *key)
+{
+    const struct table_def *def = making->def;
+    yyjson_obj_iter names = yyjson_obj_iter_with(making->change->key.json);
+
+    if (key_has_source(def, key, FROM_KEY) || (key->count == 1 && released_keeps_whole_key(def))) {
+        return NULL;
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const struct column *column =
+            table_def_column(def, yyjson_get_str(name), yyjson_get_len(name), key->columns[0]);
+
+        if (column == NULL || !table_key_has(key, (size_t)(column - def->columns))) {
+            return yyjson_get_str(name);
+        }
+    }
+    return NULL;
+}
+
+/* With `auto`, a single column that is none of the fields gets the whole key, and nothing is lost. */
+static void warn_of_surplus_field(const struct making *making, const struct table_key *key)
+{
+    struct table_def *def = making->def;
+    const struct change_part *part = &making->change->key;
+    const char *surplus = yyjson_obj_size(part->json) > 1 ? key_surplus_field(making, key) : NULL;
+
+    if (surplus == NULL ||
+        (key->count == 1 && part_field(def, part, &def->columns[key->columns[0]]).json == NULL)) {
+        return;
+    }
+    if (warn_once(&def->warned, WARN_OF_KEY)) {
+        log_warning(
+            "%s: a record's key has the field %.63s, which the primary key lacks. So records "
+            "that differ only there take each other's place",
+            def->name, surplus);
+    }
+}
+
 /* The primary key, or else the only unique index; NULL = neither is there. */
 static const struct table_key *key_only(const struct table_def *def)
 {
@@ -89,6 +129,7 @@ static bool choose_by_record_key(struct making *making)
 {
     const struct table_def *def = making->def;
     const struct change *change = making->change;
+    const char *surplus;
 
     if (change_part_is_null(&change->key) && (change->is_debezium || def->key_count == 0)) {
         making->finding = FIND_BY_BEFORE;
@@ -102,9 +143,15 @@ static bool choose_by_record_key(struct making *making)
         }
     }
     making->row->key = key_only(def);
-    return making->row->key != NULL ||
-           making_refuse(making, "key",
-                         "the table has no primary key, and no unique index of the key's fields");
+    if (making->row->key == NULL) {
+        return making_refuse(
+            making, "key", "the table has no primary key, and no unique index of the key's fields");
+    }
+    surplus = key_surplus_field(making, making->row->key);
+    return surplus == NULL ||
+           making_refuse(making, surplus,
+                         "a field of the record's key that the table's key lacks. Give the table "
+                         "the primary key that its source has now");
 }
 
 const struct table_key *row_usual_key(const struct table_def *def,
@@ -141,6 +188,8 @@ bool making_choose_key(struct making *making)
     making->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
     if (primary != NULL && key_has_source(making->def, primary, FROM_OFFSET)) {
         row->key = key_of_a_record(making, primary);
+    } else if (row->key != NULL) {
+        warn_of_surplus_field(making, row->key);
     }
     return true;
 }

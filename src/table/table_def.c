@@ -175,6 +175,7 @@ static bool column_read(struct column *column, yyjson_val *json, bool in_databas
         .source = column_source_of(name),
         .maker = (enum column_maker)member_word(json, "made", MAKERS, (int)COUNT(MAKERS)),
         .is_required = member_is_true(json, "required"),
+        .is_checked = member_is_true(json, "checked"),
         .is_strict = member_is_true(json, "strict"),
         .is_literal = member_is_true(json, "literal"),
     };
@@ -213,10 +214,12 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->in_database = member_is_true(root, "database");
     def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
     def->takes_copy = member_is_true(root, "copy");
-    def->has_checks = member_is_true(root, "checks");
+    def->judges_rows = member_is_true(root, "judges");
+    def->has_heirs = member_is_true(root, "heirs");
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
     def->parents = yyjson_obj_get(root, "parents");
+    def->bases = yyjson_obj_get(root, "bases");
     def->columns = mem_array(columns.max, sizeof(*def->columns));
     def->keys = mem_array(keys.max, sizeof(*def->keys));
     for (yyjson_val *json; (json = yyjson_arr_iter_next(&columns)) != NULL;) {
@@ -331,16 +334,26 @@ bool table_key_has(const struct table_key *key, size_t column)
     return false;
 }
 
-bool table_def_refers_to(const struct table_def *def, const struct table_def *parent)
+static bool ids_have(yyjson_val *list, int64_t wanted)
 {
-    yyjson_arr_iter ids = yyjson_arr_iter_with(def->parents);
+    yyjson_arr_iter ids = yyjson_arr_iter_with(list);
 
-    for (yyjson_val *id; def->id != parent->id && (id = yyjson_arr_iter_next(&ids)) != NULL;) {
-        if (yyjson_get_sint(id) == parent->id) {
+    for (yyjson_val *id; (id = yyjson_arr_iter_next(&ids)) != NULL;) {
+        if (yyjson_get_sint(id) == wanted) {
             return true;
         }
     }
     return false;
+}
+
+bool table_def_refers_to(const struct table_def *def, const struct table_def *parent)
+{
+    return def->id != parent->id && ids_have(def->parents, parent->id);
+}
+
+bool table_def_is_part_of(const struct table_def *def, const struct table_def *base)
+{
+    return def->id != base->id && ids_have(def->bases, base->id);
 }
 
 /* Each letter is as `form` says: 9 a digit, x a small hex digit, else that very letter. */

@@ -70,6 +70,7 @@ struct column {
     enum column_source source;
     enum column_maker maker;
     bool is_required; /* NOT NULL */
+    bool is_checked;  /* a CHECK looks at it */
     bool is_strict;   /* SQLite's: it takes only its own type */
     bool is_literal;  /* a text that equals only the very same text */
 
@@ -115,10 +116,14 @@ struct table_def {
     /* PostgreSQL's only. */
     enum table_order order;
     bool takes_copy; /* a view doesn't, nor a table with row security */
-    bool has_checks;
-    bool is_utc; /* the session's time zone */
+    /* A row may be refused by something that only an INSERT runs into: a CHECK, a domain, a
+     * partition's bounds. NOT NULL and the length of a varchar don't count here. */
+    bool judges_rows;
+    bool has_heirs; /* other tables inherit from it, and aren't its partitions */
+    bool is_utc;    /* the session's time zone */
     int64_t id;
     struct yyjson_val *parents; /* ids of the tables that its foreign keys point to */
+    struct yyjson_val *bases;   /* … of those that it inherits from, or is a partition of */
 
     enum table_release release;
     bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
@@ -128,13 +133,17 @@ struct table_def {
 
 /* What the log says once of a column, or of a table. */
 enum warning {
-    WARN_OF_DEFAULT,    /* a null or a missing field became the default */
-    WARN_OF_FORM,       /* the values may mean something else */
-    WARN_OF_ZONE,       /* a time's zone is dropped, or guessed */
-    WARN_OF_KEY,        /* the record's key may not be the row's */
-    WARN_OF_NEW_ROWS,   /* updates and deletes became new rows */
-    WARN_OF_TOMBSTONES, /* they are skipped */
-    WARN_OF_EMPTY,      /* columns get no field */
+    WARN_OF_DEFAULT,     /* a null or a missing field became the default */
+    WARN_OF_FORM,        /* the values may mean something else */
+    WARN_OF_ZONE,        /* a time's zone is dropped, or guessed */
+    WARN_OF_KEY,         /* the record's key may not be the row's */
+    WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
+    WARN_OF_TOMBSTONES,  /* they are skipped */
+    WARN_OF_EMPTY,       /* columns get no field */
+    WARN_OF_NAME,        /* a field can't have the column of its name */
+    WARN_OF_CUT,         /* the column keeps less than the field's type has */
+    WARN_OF_PLACEHOLDER, /* Debezium's is stored */
+    WARN_OF_BASE,        /* the job also fills the table that this one is a part of */
 };
 
 static inline bool was_warned(unsigned warned, enum warning warning)
@@ -174,6 +183,9 @@ bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL 
 
 /* A foreign key of `def` points to `parent`, which is another table. */
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent);
+
+/* The rows of `def` are rows of `base`, too. */
+bool table_def_is_part_of(const struct table_def *def, const struct table_def *base);
 
 /* No other text means the same value in this column. False also if that isn't certain: 07 is 7. */
 bool column_tells_apart(const struct column *column, struct bytes text);

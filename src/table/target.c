@@ -157,6 +157,22 @@ struct target *targets_find(struct targets *targets, const char *topic)
 
 /* ---- definitions ---- */
 
+/* Debezium's snapshot has a partition's rows in its own topic, and in that of the whole table. */
+static void targets_warn_of_bases(const struct targets *targets, struct table_def *def)
+{
+    for (size_t i = 0; def != NULL && def->bases != NULL && i < targets->count; i++) {
+        const struct target *base = targets->items[i];
+
+        if (base->def != NULL && table_def_is_part_of(def, base->def) &&
+            warn_once(&def->warned, WARN_OF_BASE)) {
+            log_warning("%s is a part of %s, and the job fills both. If both topics have its rows, "
+                        "as after a snapshot of Debezium, they come twice: leave the whole table's "
+                        "topic out with input.topics.exclude",
+                        def->name, base->def->name);
+        }
+    }
+}
+
 /* A child's rank is above those of its parents. In a circle of foreign keys some can't be, and the
  * ranks stop growing after some passes. */
 void targets_rank(struct targets *targets)
@@ -166,6 +182,7 @@ void targets_rank(struct targets *targets)
     for (size_t i = 0; has_changed && i < targets->count; i++) {
         targets->items[i]->rank = 0;
         targets->items[i]->is_parent = false;
+        targets_warn_of_bases(targets, targets->items[i]->def);
     }
     for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {
         has_changed = false;

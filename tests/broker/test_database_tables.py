@@ -147,6 +147,14 @@ TYPES = {
     "too_long": Scene("id int PRIMARY KEY, code short, codes varchar(2)[]",
                       [("1", {"code": "abc"}), ("2", {"codes": ["abc"]}), ("3", {"code": "ab", "codes": ["ab"]})],
                       [(3, "ab", ["ab"])], refused=("value too long",) * 2),
+    "interval_fields": Scene("id int PRIMARY KEY, days interval day, laps interval minute to second[]",
+                             [("1", {"days": "3", "laps": ["01:30"]})], [(1, "3 days", ["00:01:30"])]),
+    "cut_day": again("day date", typed(day=({"type": "int64", "name": "io.debezium.time.Timestamp"}, 1500)),
+                     ("1970-01-01",), 'ALTER TABLE s.cut_day ALTER "day" TYPE timestamp without time zone'),
+    "cut_real": again("x real", typed(x=({"type": "double"}, 0.5)), (0.5,), "TYPE double precision"),
+    "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,), "rounded or cut"),
+    "pairs": Scene("prices jsonb", [(None, typed(prices=({"type": "map", "keys": DAY, "values": CENTS}, [[1, "B88="]])))],
+                   [([["1970-01-02", 19.99]],)]),
     "own_type": Scene("day timestamp, doc jsonb, list text", [(None, {"day": "20261224", "doc": "7", "list": "[1]"})],
                       [("2026-12-24T00:00:00", "7", "[1]")]),
 }
@@ -166,6 +174,33 @@ def test_the_default_settings(play, database):
         CREATE DOMAIN a_time AS timestamp; CREATE DOMAIN moment AS a_time; CREATE DOMAIN document AS jsonb;
         CREATE DOMAIN short AS varchar(2)""")
     play({**KEYS, **COLUMNS, **TYPES, **EVENTS})
+
+
+def test_a_table_that_others_inherit_from_has_its_own_rows(new_copy_job, database):
+    database.run("""CREATE TABLE base (id int PRIMARY KEY, a int, b int); CREATE TABLE heir () INHERITS (base);
+                    CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole DEFAULT;
+                    INSERT INTO heir VALUES (1, 1, 1)""")
+    tables = ("base", "heir", "whole", "part")
+    case = new_copy_job({f"public.{table}": 1 for table in tables}, **{"output.table.upsert": "merge"})
+    produce(case, {"db.public.base": [(None, TRUNCATE), ("1", {"a": 2})],
+                   **{f"db.public.{table}": [("5", {"id": 5})] for table in tables[1:]}})
+    assert case.service.run("--until-end") == 0, case.service.log_tail()
+    assert database.rows("SELECT tableoid::regclass, a FROM base WHERE id = 1 ORDER BY a") == [("heir", 1), ("base", 2)]
+    assert sorted(re.findall(r"warning: (\w+) is a part of (\w+)", case.service.log())) == [("heir", "base"), ("part", "whole")]
+
+
+def test_a_merge_that_row_security_keeps_from_its_row_is_refused(new_copy_job, database, name):
+    database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'secret'; GRANT CREATE ON SCHEMA public TO "{name}";
+        CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1, 1, 1), (2, 1, 1);
+        GRANT ALL ON t TO "{name}"; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY sees ON t FOR SELECT USING (true); CREATE POLICY adds ON t FOR INSERT WITH CHECK (true);
+        CREATE POLICY changes ON t FOR UPDATE USING (id = 2)""")
+    case = new_copy_job({"public.t": 1}, **{"output.database": database.address_for(f"{name}:secret"),
+                                            "output.table.upsert": "merge", "on.bad.record": "set-aside"})
+    produce(case, {"db.public.t": [(key, {"a": 2}) for key in "123"]})
+    assert case.service.run("--until-end") == 0, case.service.log_tail()
+    assert database.rows("SELECT * FROM t ORDER BY 1") == [(1, 1, 1), (2, 2, 1), (3, 2, None)]
+    assert case.rows('SELECT "offset" FROM set_aside_records') == [(0,)]
 
 
 def test_debeziums_types_without_a_schema(play, database):

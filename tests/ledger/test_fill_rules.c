@@ -47,6 +47,35 @@ static void key_finds_the_unique_index_of_the_keys_fields(void **state)
          .refused = "no unique index of the key's fields");
 }
 
+static void a_key_with_more_fields_than_the_tables_is_refused_or_warned_of(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+         .records = {"{'id':1} {'a':1}", "{'id':1,'n':2} {'a':2}"}, .rows = "1|1",
+         .refused = "n: a field of the record's key that the table's key lacks");
+    PLAY("(id TEXT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+         .records = {"{'id':'x'} {'a':1}", "{'renamed':'x'} {'a':2}"}, .rows = "'x'|1",
+         .refused = "renamed: a field of the record's key");
+    PLAY("(kafka_key TEXT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+         .records = {"{'id':1} {'a':1}"}, .rows = "'{'id':1}'|1");
+    PLAY("(id INT PRIMARY KEY, a)", .records = {"{'id':1,'n':1} {'a':1}", "{'id':1,'n':2} {'a':2}"},
+         .rows = "1|2", .warnings = {"has the field n, which the primary key lacks"});
+    PLAY("(k TEXT PRIMARY KEY, a)", .records = {"{'id':1,'n':1} {'a':1}"},
+         .rows = "'{'id':1,'n':1}'|1");
+}
+
+static void a_copys_columns_get_nothing_but_fields_in_silence(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a, op)", .settings.key = TABLE_KEY_KEY,
+         .records = {"1 " INSERT("{'a':1}")}, .rows = "1|1|NULL");
+    PLAY("(id INT PRIMARY KEY, a, ts_ms)", .settings.key = TABLE_KEY_KEY,
+         .settings.version = (char *)"ts_ms", .records = {"1 {'op':'c','after':{'a':1},'ts_ms':7}"},
+         .rows = "1|1|7");
+    PLAY("(a, kafka_offset)", .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "1|10",
+         .warnings = {"kafka_offset gets a part of the record itself"});
+}
+
 static void an_event_without_a_key_means_one_row_that_equals_its_before(void **state)
 {
     (void)state;
@@ -257,7 +286,10 @@ static void a_large_value_that_was_left_out_is_kept(void **state)
                      "1 {'raw':'X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==','list':[" LARGE "],"
                      "'map':{" LARGE ":" LARGE "}}"},
          .rows = "1|'x'|'[1]'|'{}'");
-    PLAY("(body)", .records = {"1 {'body':" LARGE "}"}, .rows = "", .refused = "no old row");
+    PLAY("(body)", .settings.key = TABLE_KEY_KEY, .records = {"- " INSERT("{'body':" LARGE "}")},
+         .rows = "", .refused = "no old row");
+    PLAY("(body)", .records = {"1 {'body':" LARGE "}"}, .rows = LARGE,
+         .warnings = {"gets Debezium's placeholder"});
 }
 
 #define OLD_KEY_GOES  "{'id':1} " DELETE("{'id':1}") " __debezium.newkey={'id':2}"
@@ -298,8 +330,8 @@ static void a_truncate_empties_the_table_of_one_partition(void **state)
 static void a_flattened_delete_deletes_unless_the_table_has_its_column(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a)", .records = {FLAT, "3 {'a':3}", "3 {'__deleted':true}"},
-         .rows = "2|2");
+    PLAY("(id INT PRIMARY KEY, a)", .records = {FLAT, "3 {'a':3,'__deleted':true}"},
+         .rows = "2|2; 3|3");
     PLAY("(id INT PRIMARY KEY, a, __deleted)", .records = {FLAT},
          .rows = "1|1|'true'; 2|2|'false'");
 }
@@ -317,6 +349,8 @@ int main(void)
         cmocka_unit_test(auto_takes_the_key_and_warns_if_the_value_contradicts_it),
         cmocka_unit_test(auto_warns_if_updates_and_deletes_become_new_rows),
         cmocka_unit_test(key_finds_the_unique_index_of_the_keys_fields),
+        cmocka_unit_test(a_key_with_more_fields_than_the_tables_is_refused_or_warned_of),
+        cmocka_unit_test(a_copys_columns_get_nothing_but_fields_in_silence),
         cmocka_unit_test(an_event_without_a_key_means_one_row_that_equals_its_before),
         cmocka_unit_test(value_finds_the_row_by_the_values_fields),
         cmocka_unit_test(none_lets_the_database_number_the_rows),

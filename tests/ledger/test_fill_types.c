@@ -105,12 +105,25 @@ static void sql_gets_typed_keys_and_values(void **state)
                           "ok", "boolean") "," FIELD("kg", "double") "," FIELD("raw", "bytes"),    \
                       "{'id':7,'price':'B88=','ok':true,'kg':1.5,'raw':null}")
 
+static void a_created_column_has_the_first_type_and_takes_all_its_values(void **state)
+{
+    (void)state;
+    PLAY(NULL, .settings.create_tables = true,
+         .records = {"- " TYPED(FIELD("a", "string"), "{'a':'abcd'}"),
+                     "- " TYPED(FIELD("a", "bytes"), "{'a':'AAAA'}")},
+         .rows = "'AAAA'; 'abcd'");
+    PLAY(NULL, .settings.create_tables = true,
+         .records = {"- " TYPED(FIELD("a", "double"), "{'a':1.5}"),
+                     "- " TYPED(FIELD("a", "double"), "{'a':'NaN'}")},
+         .rows = "1.5; 'NaN'");
+}
+
 static void a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key(void **state)
 {
     (void)state;
     PLAY(NULL, TABLES, .records = {ORDER}, .query = CREATED,
          .rows =
-             "'id'|'INTEGER'|1; 'price'|'TEXT'|0; 'ok'|'INTEGER'|0; 'kg'|'REAL'|0; 'raw'|'BLOB'|0");
+             "'id'|'INTEGER'|1; 'price'|'TEXT'|0; 'ok'|'INTEGER'|0; 'kg'|'ANY'|0; 'raw'|'BLOB'|0");
     PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|'19.99'|1|1.5|NULL");
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_NONE, .records = {ORDER, ORDER},
          .query = "SELECT id FROM t", .rows = "7; 7");
@@ -193,6 +206,7 @@ int main(void)
         cmocka_unit_test(a_value_that_is_not_of_its_type_is_a_bad_record),
         cmocka_unit_test(without_a_schema_the_columns_tell_debeziums_types),
         cmocka_unit_test(sql_gets_typed_keys_and_values),
+        cmocka_unit_test(a_created_column_has_the_first_type_and_takes_all_its_values),
         cmocka_unit_test(a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key),
         cmocka_unit_test(without_a_schema_it_is_created_by_the_first_batch),
         cmocka_unit_test(a_new_field_becomes_a_column_and_no_column_changes),

@@ -51,7 +51,7 @@ static void a_map_whose_keys_are_no_texts_is_a_list_of_pairs(void **state)
 {
     (void)state;
     assert_made(type_of("{'type':'map','keys':{'type':'int32'},'values':{'type':'string'}}"),
-                "[any]");
+                "[{key:int32,value:text}]");
 }
 
 static void a_name_gives_the_meaning_and_the_unit(void **state)

@@ -20,6 +20,12 @@ static bool columns_meet_target(const struct database_columns *columns, struct t
         log_notice("the columns of the table %s have changed: the job goes on with them",
                    def->name);
     }
+    if (def == NULL && target->def != NULL &&
+        user_sql_targets(columns->sql)->config->table.create_tables) {
+        log_warning("the table %s is gone. Its next record creates it again, without the rows that "
+                    "it had",
+                    target->name);
+    }
     return user_sql_define(columns->sql, target, def == NULL ? NULL : def->text, columns->wall_ms,
                            err) &&
            target_check(user_sql_targets(columns->sql), target, err);
@@ -127,8 +133,8 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
         const struct err why = *err;
 
-        err_set(err, ERR_DECISION, 0, "%s: %s. Let somebody who may do it: %s", setting, why.text,
-                statement);
+        err_set(err, ERR_DECISION, 0, "%s: %s. Create it yourself, or let somebody who may: %s",
+                setting, why.text, statement);
     }
     free(statement);
     postgres_tables_doubt(columns->tables);
