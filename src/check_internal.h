@@ -38,7 +38,8 @@ void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Gives `take` the records at the last `count` offsets before that end, until it returns false;
- * it destroys each. Whatever goes wrong leaves them fewer: other parts tell of missing permissions. */
+ * it destroys each. Whatever goes wrong leaves them fewer: other parts tell of missing
+ * permissions. */
 void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
                        bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
 

@@ -141,8 +141,8 @@ static bool filling_has_one_partition(const struct filling *filling, size_t reco
     return ranges == 1;
 }
 
-/* The insert that ends this change of a key comes soon after place `at` of the order. Its header has
- * the old key, perhaps inside Connect's envelope. */
+/* The insert that ends this change of a key comes soon after place `at` of the order. Its header
+ * has the old key, perhaps inside Connect's envelope. */
 static bool filling_finds_new_key(const struct filling *filling, const struct change *change,
                                   size_t at)
 {

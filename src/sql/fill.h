@@ -40,8 +40,8 @@ struct fill {
 
 /* ---- fill.c ---- */
 
-/* [txn] The text is compiled: makes the ledger's tables that are missing, and reads what is known of
- * all. */
+/* [txn] The text is compiled: makes the ledger's tables that are missing, and reads what is known
+ * of all. */
 MUST_CHECK bool fill_open(struct user_sql *sql, const struct config *config, int64_t wall_ms,
                           struct err *err);
 void fill_close(struct fill *fill); /* accepts NULL */
@@ -77,8 +77,8 @@ void fill_write_forget(struct fill *fill, const struct target *target);
 MUST_CHECK bool fill_write_prepare(struct user_sql *sql, const struct target *target,
                                    struct err *err);
 
-/* Errors are those of user_sql_run. True with row->fault: nothing was written, as the table isn't as
- * the row needs it. */
+/* Errors are those of user_sql_run. True with row->fault: nothing was written, as the table isn't
+ * as the row needs it. */
 MUST_CHECK bool fill_write(struct user_sql *sql, const struct target *target, struct row *row,
                            bool is_one_partition, struct err *err);
 

@@ -1,6 +1,6 @@
-/* SQL that fills a table of the ledger as output.table does with its default settings. The job never
- * runs it: `--check` prints it, for people who need more than output.table and go on from there.
- * tests/ledger/test_fill_print.c holds it against the rules of table/. */
+/* SQL that fills a table of the ledger as output.table does with its default settings. The job
+ * never runs it: `--check` prints it, for people who need more than output.table and go on from
+ * there. tests/ledger/test_fill_print.c holds it against the rules of table/. */
 #include "sql/fill.h"
 
 #include "table/newest.h"

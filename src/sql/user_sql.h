@@ -104,8 +104,8 @@ void user_sql_drop_asides(struct user_sql_run *run);
 /* Its tables; NULL without the setting. Those of the database must be defined before a run. */
 struct targets *user_sql_targets(const struct user_sql *sql);
 
-/* A table of the database is as this JSON says (table_def.h); NULL = it is missing. The ledger keeps
- * that, in a transaction of its own. */
+/* A table of the database is as this JSON says (table_def.h); NULL = it is missing. The ledger
+ * keeps that, in a transaction of its own. */
 MUST_CHECK bool user_sql_define(struct user_sql *sql, struct target *target, const char *json,
                                 int64_t wall_ms, struct err *err);
 

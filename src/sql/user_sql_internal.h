@@ -152,7 +152,8 @@ MUST_CHECK bool user_sql_create(struct user_sql *sql, struct sql_piece statement
 /* ERR_SETTINGS: output.table can't fill a table of that name. `is_new`: it isn't there yet. */
 MUST_CHECK bool user_sql_check_name(const char *table, bool is_new, struct err *err);
 
-/* [txn] Runs that CREATE TABLE for output.table. `tell`: warn if the job has read records before. */
+/* [txn] Runs that CREATE TABLE for output.table. `tell`: warn if the job has read records
+ * before. */
 MUST_CHECK bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement,
                                     bool tell, int64_t wall_ms, struct err *err);
 

@@ -27,8 +27,8 @@ enum change_op {
 /* A key, or a row. */
 struct change_part {
     struct yyjson_val *json; /* NULL: it is null, or no JSON */
-    /* The record's bytes, or the text that was inside an envelope. Null if `json` was inside one, and
-     * if the part is null. */
+    /* The record's bytes, or the text that was inside an envelope. Null if `json` was inside one,
+     * and if the part is null. */
     struct bytes text;
     const struct field_type *type; /* NULL = it has no schema */
     bool is_string;                /* `text` was a string of JSON, whatever it looks like */

@@ -30,8 +30,8 @@ struct lack {
 
 void lack_deinit(struct lack *lack);
 
-/* Notes the field of the change's row with that name, which has no column in `def`. False: no column
- * can be made for it, or not yet. */
+/* Notes the field of the change's row with that name, which has no column in `def`. False: no
+ * column can be made for it, or not yet. */
 bool lack_add_field(struct lack *lack, const struct table_def *def, const struct change *change,
                     struct yyjson_val *name);
 

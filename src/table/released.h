@@ -1,6 +1,7 @@
 /* All that earlier releases did differently, for the tables that they have filled. Such a table
- * goes on as it was: else an update wouldn't find its row, or a column would have two forms. A table
- * that is filled anew gets today's rules. oncesinkd(8), Upgrade, tells users of it. Any thread. */
+ * goes on as it was: else an update wouldn't find its row, or a column would have two forms. A
+ * table that is filled anew gets today's rules. oncesinkd(8), Upgrade, tells users of it. Any
+ * thread. */
 #ifndef RELEASED_H
 #define RELEASED_H
 

@@ -444,9 +444,9 @@ static bool make_without_key(struct making *making)
     return making_fill_values(making);
 }
 
-/* Debezium sends a change of the key as a delete and an insert, which lacks the large values. So the
- * delete moves the row, and the insert finds it. If the insert may have come first, the row must
- * not be moved: it could have been deleted since. */
+/* Debezium sends a change of the key as a delete and an insert, which lacks the large values. So
+ * the delete moves the row, and the insert finds it. If the insert may have come first, the row
+ * must not be moved: it could have been deleted since. */
 static bool make_deletion(struct making *making)
 {
     struct change *change = making->change;

@@ -61,7 +61,8 @@ void row_deinit(struct row *row);
 bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
               struct change *change);
 
-/* The key that tells a row, unless a record's key says otherwise; NULL = each record is a new row. */
+/* The key that tells a row, unless a record's key says otherwise; NULL = each record is a new
+ * row. */
 const struct table_key *row_usual_key(const struct table_def *def,
                                       const struct table_settings *settings);
 

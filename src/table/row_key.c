@@ -84,7 +84,8 @@ static const char *key_surplus_field(const struct making *making, const struct t
     return NULL;
 }
 
-/* With `auto`, a single column that is none of the fields gets the whole key, and nothing is lost. */
+/* With `auto`, a single column that is none of the fields gets the whole key, and nothing is
+ * lost. */
 static void warn_of_surplus_field(const struct making *making, const struct table_key *key)
 {
     struct table_def *def = making->def;

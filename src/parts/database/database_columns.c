@@ -92,8 +92,8 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
     return false;
 }
 
-/* CREATE SCHEMA needs its permission even if the schema is there. Two jobs may create the same thing
- * at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
+/* CREATE SCHEMA needs its permission even if the schema is there. Two jobs may create the same
+ * thing at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
 bool database_columns_run(struct postgres *postgres, const struct target *target,
                           const char *statement, struct err *err)
 {

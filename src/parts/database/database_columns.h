@@ -18,8 +18,8 @@ struct database_columns {
 MUST_CHECK bool database_columns_meet(const struct database_columns *columns,
                                       const struct batch *batch, struct err *err);
 
-/* After user_sql_lacks: creates what is lacking, and commits that. ERR_SETTINGS: a table is missing,
- * and output.create.tables isn't set. */
+/* After user_sql_lacks: creates what is lacking, and commits that. ERR_SETTINGS: a table is
+ * missing, and output.create.tables isn't set. */
 MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
 
 /* Inside a transaction: runs the statement that gives the target what it lacks. A missing schema is
