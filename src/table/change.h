@@ -94,6 +94,9 @@ struct bytes change_old_key(const struct input_record *record);
  * their digits. NULL: it isn't JSON. */
 struct yyjson_doc *change_json_read(struct bytes text);
 
+/* The text of a field's name, which is never NULL. */
+const char *change_json_name(struct yyjson_val *name);
+
 /* A part of that as JSON; the caller frees it. `size_out` may be NULL. */
 char *change_json_write(struct yyjson_val *value, size_t *size_out);
 

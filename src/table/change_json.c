@@ -1,6 +1,7 @@
 /* The JSON of records, which isn't always quite JSON. */
 #include "table/change.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 #include <yyjson.h>
@@ -61,6 +62,12 @@ yyjson_doc *change_json_read(struct bytes text)
     }
     free(mended);
     return doc;
+}
+
+const char *change_json_name(yyjson_val *name)
+{
+    assert(yyjson_is_str(name));
+    return yyjson_get_str(name);
 }
 
 char *change_json_write(yyjson_val *value, size_t *size_out)

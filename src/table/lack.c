@@ -56,7 +56,7 @@ static enum field_kind kind_of_value(yyjson_val *json)
     struct bytes digits = {.at = yyjson_get_raw(json), .size = (int64_t)yyjson_get_len(json)};
     int64_t number;
 
-    if (yyjson_is_raw(json)) {
+    if (digits.at != NULL) {
         bool is_whole = strpbrk(digits.at, ".eE") == NULL && cell_read_integer(digits, &number);
 
         return is_whole ? FIELD_INT64 : FIELD_DECIMAL;
@@ -184,7 +184,7 @@ static struct lacking_column *lack_add(struct lack *lack, bool in_database,
                                        const struct change *change, const struct change_part *part,
                                        yyjson_val *name)
 {
-    const char *text = yyjson_get_str(name);
+    const char *text = change_json_name(name);
     struct lacking_column *column = lack_find(lack, text, yyjson_get_len(name), in_database);
 
     if (column != NULL) {
@@ -206,7 +206,7 @@ bool lack_add_field(struct lack *lack, const struct table_def *def, const struct
         return false;
     }
     for (size_t i = 0; !def->in_database && i < def->count; i++) {
-        if (is_same_column(def->columns[i].name, yyjson_get_str(name), false)) {
+        if (is_same_column(def->columns[i].name, change_json_name(name), false)) {
             return false;
         }
     }

@@ -95,7 +95,7 @@ static void making_match(struct making *making, const struct change_part *part)
         row->extras = mem_grow(row->extras, names.max, sizeof(*row->extras));
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        const char *text = yyjson_get_str(name);
+        const char *text = change_json_name(name);
         struct column *column = table_def_column(making->def, text, yyjson_get_len(name), near);
         const struct field_type *member =
             type != NULL && names.idx <= type->count ? &type->members[names.idx - 1] : NULL;

@@ -20,7 +20,7 @@ static struct field part_field(const struct table_def *def, const struct change_
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        const char *text = yyjson_get_str(name);
+        const char *text = change_json_name(name);
         size_t size = yyjson_get_len(name);
 
         size = def->in_database ? table_def_name_size(text, size) : size;
@@ -75,10 +75,10 @@ static const char *key_surplus_field(const struct making *making, const struct t
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const struct column *column =
-            table_def_column(def, yyjson_get_str(name), yyjson_get_len(name), key->columns[0]);
+            table_def_column(def, change_json_name(name), yyjson_get_len(name), key->columns[0]);
 
         if (column == NULL || !table_key_has(key, (size_t)(column - def->columns))) {
-            return yyjson_get_str(name);
+            return change_json_name(name);
         }
     }
     return NULL;

@@ -30,7 +30,7 @@ char *target_field_names(const struct change *change)
     struct json_writer names = {0};
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
-        list_add(&names, yyjson_get_str(name));
+        list_add(&names, change_json_name(name));
     }
     return script_take(&names);
 }
@@ -67,7 +67,7 @@ static void watch_extras(struct target *target, const struct change *change, con
 
         /* With its zero byte if it has a value: only then is its type known. */
         hash = steps_hash(hash,
-                          (struct bytes){.at = yyjson_get_str(name),
+                          (struct bytes){.at = change_json_name(name),
                                          .size = (int64_t)yyjson_get_len(name) +
                                                  !yyjson_is_null(yyjson_obj_iter_get_val(name))});
     }
@@ -135,7 +135,7 @@ static bool is_misspelt(const struct column *column, const struct change *change
     yyjson_obj_iter fields = yyjson_obj_iter_with(change->row.json);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
-        if (is_alike(column->name, yyjson_get_str(name))) {
+        if (is_alike(column->name, change_json_name(name))) {
             return true;
         }
     }

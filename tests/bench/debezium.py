@@ -6,6 +6,7 @@
 A real Debezium with its defaults writes the snapshot of one table to one partition. An event has some 3 KB, most of
 which is its schema. Then both sinks fill an empty table, by turns, and each table must equal the source afterwards.
 The product runs as it comes. The JDBC sink is tuned, and has a new worker each time, with the JVM's usual compiler.
+Four runs before the others aren't counted, as the broker compiles its code then.
 
 Rate and CPU time count from the first row in the table to the last one. The CPU time of PostgreSQL and of the broker
 shows who holds the rate. Memory is the sink's peak. Exit 1 when a goal is missed. Needs `tools/setup bench`.
@@ -37,6 +38,7 @@ from service import Service                         # noqa: E402
 
 RATIO_GOAL, MEMORY_GOAL_MIB = 8, 64
 HEALTH_LOOK_S = 5
+WARM_UPS = 4
 TOPIC = "shop.public.orders"
 
 # Only types that both sinks get right.
@@ -154,13 +156,15 @@ def main() -> int:
     with Kafka() as kafka, Postgres() as server:
         topics = peer.at(kafka.bootstrap)
         digest = fill_topic(topics, asked.rows)
-        for number, name in itertools.product(range(asked.rounds), starters):
+        turns = ["product"] * WARM_UPS + list(starters) * asked.rounds
+        for number, name in enumerate(turns):
             target = server.create(f"{name}-{number}")
             target.run(f"{DDL} CHECKPOINT")
             with starters[name](topics, target) as sink:
                 runs[name].append(watch(sink, kafka, target, asked.rows))
             assert target.run(DIGEST) == digest, f"{name}: the table differs from its source"
     peer.close()
+    del runs["product"][:WARM_UPS]
 
     print(f"{'':10} {'rows/s':>9} {'peak MiB':>9}   CPU µs a row: {'sink':>6} {'PostgreSQL':>10} {'broker':>6}")
     for name, figures in runs.items():

@@ -35,16 +35,18 @@ static bool columns_meet_targets(const struct database_columns *columns, const s
                                  struct err *err)
 {
     struct targets *targets = user_sql_targets(columns->sql);
-    bool has_ranges = batch != NULL && batch->range_count > 0;
     bool ok = true;
 
     for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
         (void)targets_find(targets, batch->definition.inputs[i].topic);
     }
-    for (size_t i = 0; ok && !has_ranges && i < targets->count; i++) {
-        ok = columns_meet_target(columns, targets->items[i], err);
+    if (batch == NULL || batch->range_count == 0) {
+        for (size_t i = 0; ok && i < targets->count; i++) {
+            ok = columns_meet_target(columns, targets->items[i], err);
+        }
+        return ok;
     }
-    for (size_t i = 0; ok && has_ranges && i < batch->range_count; i++) {
+    for (size_t i = 0; ok && i < batch->range_count; i++) {
         uint32_t input = batch->ranges[i].input;
 
         if (i == 0 || input != batch->ranges[i - 1].input) {
