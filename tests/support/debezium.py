@@ -30,7 +30,7 @@ QUIET_S = 0.5
 MARK = "debezium_mark"  # a table in each source. It tells how far Debezium has come.
 
 # The target of tools/setup that fetches each profile of debezium-pom.xml.
-TARGETS = {"worker": "test", "postgres": "test", "mariadb": "full", "avro": "full", "registry": "full",
+TARGETS = {"worker": "test", "postgres": "test", "registry": "test", "mariadb": "full", "avro": "full",
            "mysql": "record", "jdbc": "bench"}
 
 JSON_CONVERTER = "org.apache.kafka.connect.json.JsonConverter"
