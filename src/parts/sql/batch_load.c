@@ -57,7 +57,8 @@ bool batch_load_add(struct records *records, size_t range, rd_kafka_message_t **
         }
         if (ok) {
             add_message(records, range, messages[i]);
-            ok = translator_read(translator, records, records->count - 1, patience, err);
+            ok = translator_read(translator, records, records->count - 1,
+                                 rd_kafka_topic_name(messages[i]->rkt), patience, err);
         }
         rd_kafka_message_destroy(messages[i]);
     }

@@ -201,12 +201,15 @@ static bool fetch_named(const struct schemas *schemas, struct named_schema *name
     return true;
 }
 
-bool schemas_named(struct schemas *schemas, const struct framing *framing,
-                   const struct patience *patience, struct schema **schema_out, struct err *err)
+bool schemas_named(struct schemas *schemas, const struct framing *framing, const char *topic,
+                   bool is_key, const struct patience *patience, struct schema **schema_out,
+                   struct err *err)
 {
     struct named_schema *found = schemas_find(schemas, framing);
     struct named_schema named = {.framing = *framing};
 
+    (void)topic;
+    (void)is_key;
     if (found == NULL) {
         if (!fetch_named(schemas, &named, patience, err)) {
             return false;

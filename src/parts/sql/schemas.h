@@ -17,14 +17,15 @@ struct schemas {
 
 void schemas_deinit(struct schemas *schemas);
 
-/* The schema that a record's bytes name. `patience` NULL: without asking the registry. Valid until
- * schemas_deinit: records borrow its types, so no schema is ever dropped or replaced.
+/* The schema that the key or the value of a record of `topic` names. `patience` NULL: without
+ * asking the registry. Valid until schemas_deinit: records borrow its types, so no schema is ever
+ * dropped or replaced.
  *
  * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
  * Others are registry_get's. */
 MUST_CHECK bool schemas_named(struct schemas *schemas, const struct framing *framing,
-                              const struct patience *patience, struct schema **schema_out,
-                              struct err *err);
+                              const char *topic, bool is_key, const struct patience *patience,
+                              struct schema **schema_out, struct err *err);
 
 /* The latest schema of a subject, fetched now: the caller frees it. *id_out: its id. ERR_DECISION:
  * there is none, or it can't be used. */

@@ -190,13 +190,17 @@ bool stage_retry_open(struct job *job, struct err *err)
     return ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err);
 }
 
-static bool translate(struct job *job, struct records *records, struct err *err)
+static bool translate(struct job *job, const struct batch *from, struct records *records,
+                      struct err *err)
 {
     struct patience patience = staging_patience(job);
     bool ok = true;
 
     for (size_t i = 0; ok && i < records->count; i++) {
-        ok = translator_read(job->translator, records, i, &patience, err);
+        const struct range *range = &from->ranges[records->items[i].range];
+
+        ok = translator_read(job->translator, records, i,
+                             from->definition.inputs[range->input].topic, &patience, err);
     }
     return ok;
 }
@@ -211,7 +215,7 @@ static bool loading_run(struct loading *loading, struct job *job, struct err *er
     loading->retry->has_rows = loading->retry->count > 0;
     return loading->retry->has_rows ||
            (ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
-            translate(job, loading->records, err));
+            translate(job, &loading->retry->from, loading->records, err));
 }
 
 bool sql_plan_retry(struct job *job, struct err *err)

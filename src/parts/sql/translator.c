@@ -153,23 +153,28 @@ void translator_close(struct translator *translator)
 
 /* ---- input ---- */
 
+/* The last one of that name counts, as for Confluent's clients: a serializer adds its header behind
+ * those that a record has brought along. */
 static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
 {
     struct bytes found;
+    struct bytes value;
 
-    while (packed_headers_take(&headers, &found, value_out)) {
+    *value_out = (struct bytes){.size = -1};
+    while (packed_headers_take(&headers, &found, &value)) {
         if (found.size == (int64_t)strlen(name) &&
             memcmp(found.at, name, (size_t)found.size) == 0) {
-            return value_out->size > 0;
+            *value_out = value;
         }
     }
-    return false;
+    return value_out->size > 0;
 }
 
 /* Its schema is named by a header, or in front of it. */
 static bool read_framed(struct translator *translator, const struct input_record *record,
-                        enum part part, struct bytes own, const struct patience *patience,
-                        struct translated *made_out, struct err *err)
+                        const char *topic, enum part part, struct bytes own,
+                        const struct patience *patience, struct translated *made_out,
+                        struct err *err)
 {
     struct schema *schema;
     struct framing framing;
@@ -183,7 +188,8 @@ static bool read_framed(struct translator *translator, const struct input_record
         return err_set(err, ERR_CONTENT, 0,
                        "doesn't begin with the id of a schema, as records of a schema registry do");
     }
-    if (!schemas_named(&translator->schemas, &framing, patience, &schema, err)) {
+    if (!schemas_named(&translator->schemas, &framing, topic, part == KEY, patience, &schema,
+                       err)) {
         return false;
     }
     if (has_header) {
@@ -197,8 +203,8 @@ static bool read_framed(struct translator *translator, const struct input_record
 }
 
 static bool read_part(struct translator *translator, const struct input_record *record,
-                      enum part part, const struct patience *patience, struct translated *made_out,
-                      struct err *err)
+                      const char *topic, enum part part, const struct patience *patience,
+                      struct translated *made_out, struct err *err)
 {
     struct bytes own = part == KEY ? record->key : record->value;
 
@@ -207,7 +213,7 @@ static bool read_part(struct translator *translator, const struct input_record *
         return true;
     }
     if (translator->fixed[part] == NULL) {
-        return read_framed(translator, record, part, own, patience, made_out, err);
+        return read_framed(translator, record, topic, part, own, patience, made_out, err);
     }
     if (schema_decode(translator->fixed[part], own, NULL, &translator->rooms[part], made_out,
                       err)) {
@@ -222,7 +228,7 @@ static bool read_part(struct translator *translator, const struct input_record *
 }
 
 bool translator_read(struct translator *translator, struct records *records, size_t index,
-                     const struct patience *patience, struct err *err)
+                     const char *topic, const struct patience *patience, struct err *err)
 {
     const struct input_record *record;
     struct translated made[PARTS];
@@ -233,7 +239,7 @@ bool translator_read(struct translator *translator, struct records *records, siz
     }
     record = &records->items[index];
     for (enum part part = KEY; part < PARTS; part++) {
-        if (!read_part(translator, record, part, patience, &made[part], err)) {
+        if (!read_part(translator, record, topic, part, patience, &made[part], err)) {
             if (err->kind != ERR_CONTENT) {
                 return false;
             }

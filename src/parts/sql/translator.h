@@ -24,11 +24,12 @@ MUST_CHECK bool translator_open(const struct config *config, struct ledger *ledg
                                 struct translator **translator_out, struct err *err);
 void translator_close(struct translator *translator); /* accepts NULL */
 
-/* SQL shall see the record at `index`. One that can't be read gets a fault (records_translate).
- * `patience` NULL: nobody is asked; ERR_TEMPORARY: the record stays as it is, since the registry
- * must be asked. Accepts NULL as translator. */
+/* SQL shall see the record at `index`, which is of `topic`. One that can't be read gets a fault
+ * (records_translate). `patience` NULL: nobody is asked; ERR_TEMPORARY: the record stays as it is,
+ * since the registry must be asked. Accepts NULL as translator. */
 MUST_CHECK bool translator_read(struct translator *translator, struct records *records,
-                                size_t index, const struct patience *patience, struct err *err);
+                                size_t index, const char *topic, const struct patience *patience,
+                                struct err *err);
 
 /* In place of translator_read, for a record that is JSON already, as a sample's may be. It gets the
  * types of a format that is the same for all records; a registry's tells none. Accepts NULL. */

@@ -214,8 +214,8 @@ static bool add_record(struct trial *trial, const struct record_line *line, stru
         translator_give_types(trial->translator, &trial->records, trial->records.count - 1);
         return true;
     }
-    return translator_read(trial->translator, &trial->records, trial->records.count - 1, &PATIENCE,
-                           err);
+    return translator_read(trial->translator, &trial->records, trial->records.count - 1, topic,
+                           &PATIENCE, err);
 }
 
 /* The lines as records_sort puts the records. */
