@@ -78,3 +78,20 @@ bool config_address_is_broker(const char *text, size_t size)
     port = size - (size_t)(colon + 1 - text);
     return port > 0 && port <= PORT_DIGITS_MAX && strspn(colon + 1, "0123456789") >= port;
 }
+
+const char *config_address_database_fault(const char *address)
+{
+    const char *rest;
+
+    if (strncmp(address, "postgresql://", strlen("postgresql://")) != 0 &&
+        strncmp(address, "postgres://", strlen("postgres://")) != 0) {
+        return "must be as postgresql://USER@HOST:PORT/NAME, without jdbc: before it";
+    }
+    /* libpq would take the rest of a password with an @ or a / for the host, and show it. */
+    rest = strstr(address, "://") + strlen("://");
+    if (strchr(rest, '@') != NULL && rest + strcspn(rest, "@/?") != strrchr(rest, '@')) {
+        return "has an @ that doesn't stand before the host: write it as %40, or put the password "
+               "into output.database.password";
+    }
+    return NULL;
+}

@@ -15,4 +15,7 @@ bool config_address_read(const char *text, struct sockaddr_storage *address_out,
  * and the like may stand before it. */
 bool config_address_is_broker(const char *text, size_t size);
 
+/* What is wrong with the form of output.database, to be put behind that name; NULL = nothing. */
+const char *config_address_database_fault(const char *address);
+
 #endif

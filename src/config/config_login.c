@@ -69,7 +69,7 @@ bool config_login_derive(struct config *config, struct err *err)
             config_client_connection(config, side, "security.protocol") == NULL &&
             !config_client_set(
                 config, side == SIDE_OUTPUTS ? "output.security.protocol" : "security.protocol",
-                "SASL_SSL", false, false, "default with " AWS_MSK_IAM, err)) {
+                "SASL_SSL", NULL, false, "default with " AWS_MSK_IAM, err)) {
             return false;
         }
     }

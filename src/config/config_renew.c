@@ -1,7 +1,10 @@
 #include "config/config_renew.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "config/config_address.h"
 #include "config/config_client.h"
+#include "config/config_expand.h"
 #include "config/config_login.h"
 #include "config/config_table.h"
 #include "config/config_value.h"
@@ -37,12 +40,17 @@ static void renew_row(struct config *config, struct config *fresh, const struct 
     struct config_given *now = config_row_given(fresh, row);
     char *before = config_value_text(config, row);
     char *after = config_value_text(fresh, row);
+    bool is_live = row->is_live;
 
-    if (strcmp(before == NULL ? "" : before, after == NULL ? "" : after) != 0) {
-        renew_say(row->name, after == NULL ? config_row_default(row) : after, now->hidden,
-                  row->is_live);
+    /* A job can follow its database to another address, but neither gain nor lose one. */
+    if (row == config_row("output.database") && (before == NULL || after == NULL)) {
+        is_live = false;
     }
-    if (row->is_live) { /* some defaults yield where the same value, written out, doesn't */
+    if (strcmp(before == NULL ? "" : before, after == NULL ? "" : after) != 0) {
+        renew_say(row->name, after == NULL ? config_row_default(row) : after,
+                  now->hidden || given->hidden, is_live);
+    }
+    if (is_live) { /* some defaults yield where the same value, written out, doesn't */
         renew_swap((char *)config + row->offset, (char *)fresh + row->offset, row->size);
         renew_swap(given, now, sizeof(*given));
         if (row->type == CONFIG_TYPE_CAPS) {
@@ -66,10 +74,12 @@ static void renew_clients(struct config *config, struct config *fresh, bool *log
     for (size_t i = 0; i < fresh->kafka_count; i++) {
         struct config_kafka *now = &fresh->kafka[i];
         struct config_kafka *setting = config_client_find(config, now->client, now->name);
+        bool is_live = setting != NULL && is_login(now);
 
+        if (is_live) { /* another file may have the same secret today */
+            renew_swap(&setting->source, &now->source, sizeof(setting->source));
+        }
         if (setting == NULL || strcmp(setting->value, now->value) != 0) {
-            bool is_live = setting != NULL && is_login(now);
-
             renew_say(now->written, now->value, now->hidden, is_live);
             if (is_live) {
                 renew_swap(&setting->value, &now->value, sizeof(setting->value));
@@ -96,4 +106,116 @@ void config_renew(struct config *config, struct config *fresh, bool *login_out)
         log_notice("a password that systemd gives to the service is read at its start: restart the "
                    "service for a new one");
     }
+}
+
+/* ---- after a refusal ---- */
+
+/* Several files may fail for several attempts: each reason is told once. */
+static void renew_warn(struct config *config, const char *name, const char *why)
+{
+    char *line = mem_print("%s stays as it was: %s", name, why);
+
+    if (config->unread == NULL || strstr(config->unread, line) == NULL) {
+        char *all = mem_print("%s%s\n", config->unread == NULL ? "" : config->unread, line);
+
+        log_warning("%s", line);
+        free(config->unread);
+        config->unread = all;
+    }
+    free(line);
+}
+
+/* The caller frees the value; NULL = the old one stays. */
+static char *renew_read(struct config *config, const char *name, const char *source)
+{
+    char *value;
+    struct err err;
+
+    if (!config_expand_again(source, &value, &err)) {
+        renew_warn(config, name, err.text);
+        return NULL;
+    }
+    if (*value == '\0') { /* as in the moment when it is written */
+        renew_warn(config, name, "its file is empty");
+        free(value);
+        return NULL;
+    }
+    return value;
+}
+
+static bool renew_row_secret(struct config *config, const char *name)
+{
+    const struct config_row *row = config_row(name);
+    struct config_given *given = config_row_given(config, row);
+    char *value = given->source == NULL ? NULL : renew_read(config, name, given->source);
+    const char *fault = NULL;
+    struct err err;
+
+    if (value == NULL || strcmp(value, given->value) == 0) {
+        free(value);
+        return false;
+    }
+    if (strcmp(name, "output.database") == 0) {
+        fault = config_address_database_fault(value);
+    }
+    if (fault == NULL && !config_value_set(config, row, NULL, value, &err)) {
+        fault = err.text;
+    }
+    if (fault != NULL) {
+        char *why = mem_print("its new value %s", fault);
+
+        renew_warn(config, name, why);
+        free(why);
+        free(value);
+        return false;
+    }
+    free(given->value);
+    given->value = value;
+    log_notice("%s has changed in its file: the job logs in with the new one", name);
+    return true;
+}
+
+static bool renew_client_secret(struct config *config, struct config_kafka *setting)
+{
+    char *read = renew_read(config, setting->written, setting->source);
+    char *value = read == NULL ? NULL : config_client_plain(config, setting->name, read);
+    bool is_new = value != NULL && strcmp(value, setting->value) != 0;
+
+    if (is_new) {
+        renew_swap(&setting->value, &value, sizeof(value));
+        log_notice("%s has changed in its file: the job logs in with the new one",
+                   setting->written);
+    }
+    free(value);
+    free(read);
+    return is_new;
+}
+
+bool config_renew_secrets(const struct config *config, enum config_login_to to)
+{
+    struct config *own = (struct config *)config; /* config_new has made it */
+    bool is_new = false;
+
+    switch (to) {
+    case CONFIG_TO_KAFKA:
+        for (size_t i = 0; i < own->kafka_count; i++) {
+            if (own->kafka[i].source != NULL && is_login(&own->kafka[i])) {
+                is_new |= renew_client_secret(own, &own->kafka[i]);
+            }
+        }
+        break;
+    case CONFIG_TO_DATABASE:
+        is_new |= renew_row_secret(own, "output.database");
+        is_new |= renew_row_secret(own, "output.database.password");
+        break;
+    case CONFIG_TO_REGISTRY: /* each question reads the files of its certificates */
+        is_new |= renew_row_secret(own, "schema.registry.basic.auth.user.info");
+        is_new |= renew_row_secret(own, "schema.registry.ssl.key.password");
+        break;
+    }
+    if (is_new) {
+        free(own->unread);
+        own->unread = NULL;
+    }
+    return is_new;
 }

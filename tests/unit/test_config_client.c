@@ -86,7 +86,7 @@ static void a_broker_s_address_has_its_form(void **state)
         struct config *config = config_new();
         struct err err;
 
-        assert_true(config_client_set(config, "bootstrap.servers", GOOD[i], false, true, "", &err));
+        assert_true(config_client_set(config, "bootstrap.servers", GOOD[i], NULL, true, "", &err));
         config_free(config);
     }
     for (size_t i = 0; i < sizeof(BAD) / sizeof(BAD[0]); i++) {
