@@ -7,8 +7,7 @@
 
 #include <string.h>
 
-/* Compiled schemas have control characters, as each has small numbers in it. */
-static bool is_compiled(const uint8_t *bytes, size_t size)
+static bool has_control(const uint8_t *bytes, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
         if (bytes[i] < '\t' || (bytes[i] > '\r' && bytes[i] < ' ')) {
@@ -18,15 +17,40 @@ static bool is_compiled(const uint8_t *bytes, size_t size)
     return false;
 }
 
+static bool is_compiled(const struct schema_file *file)
+{
+    const uint8_t *bytes = file->at;
+
+    /* Each compiled schema has small numbers in it. But a text may have such a byte, too. */
+    if (!has_control(bytes, file->size)) {
+        return false;
+    }
+    if (proto_is_descriptor(bytes, file->size)) {
+        return true;
+    }
+    /* It may be damaged. The tag that it begins with is a line end. */
+    return bytes[0] == '\n' && !proto_begins_as_text(file->at, file->size);
+}
+
 static bool take_file(struct proto *proto, const struct schema_file *file, struct err *err)
 {
     size_t mark = text_mark(file->at, file->size);
 
-    if (is_compiled(file->at, file->size)) {
+    if (is_compiled(file)) {
         return proto_take_descriptors(proto, file->name, file->at, file->size, err);
     }
     return proto_take_text(proto, file->name, (const char *)file->at + mark, file->size - mark,
                            err);
+}
+
+void proto_imports(const struct schema_file *file, void (*found)(void *arg, const char *name),
+                   void *arg)
+{
+    size_t mark = text_mark(file->at, file->size);
+
+    if (!is_compiled(file)) {
+        proto_text_imports((const char *)file->at + mark, file->size - mark, found, arg);
+    }
 }
 
 struct proto *proto_new(const struct schema_file *files, size_t count, struct err *err)
@@ -92,6 +116,11 @@ const struct proto_message *proto_indexed(const struct proto *proto, const uint8
     *at = in.at;
     *size = (size_t)(in.end - in.at);
     return message;
+}
+
+bool proto_index_is_unsure(const struct proto *proto)
+{
+    return proto->file->is_index_unsure;
 }
 
 void proto_put_index(const struct proto_message *message, struct json_writer *datum)

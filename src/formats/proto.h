@@ -16,6 +16,8 @@
  *     functions read it, and it sorts by time. A Duration is a number of seconds, a
  *     confluent.type.Decimal a number with all its digits. Wrappers, Struct, Value, ListValue, Any
  *     and FieldMask are as in Protobuf's own JSON.
+ *   - A Value may hold a number that JSON lacks. That is {"@number":"NaN"}, "Infinity" or
+ *     "-Infinity": as a mere text it would come back as a Value that holds a text.
  *
  * Enums are names, or the number if the schema has no name for it. Bytes are base64. NaN and the
  * infinities are texts. Fields that the schema doesn't know are left out, extensions too. */
@@ -36,6 +38,11 @@ struct proto_message;
 struct proto *proto_new(const struct schema_file *files, size_t count, struct err *err);
 void proto_free(struct proto *proto);
 
+/* Calls `found` with each import of a .proto text that needs a file. A compiled schema has none,
+ * and a mistake ends the list: proto_new names it. */
+void proto_imports(const struct schema_file *file, void (*found)(void *arg, const char *name),
+                   void *arg);
+
 /* The message with this name: a full one, as "shop.Order.Line", or one without the package of the
  * last file. NULL as name: the last file's first message. NULL: there is none. */
 const struct proto_message *proto_named(const struct proto *proto, const char *name);
@@ -48,14 +55,19 @@ const char *proto_name(const struct proto_message *message);
 const struct proto_message *proto_indexed(const struct proto *proto, const uint8_t **at,
                                           size_t *size);
 
-/* Writes the same. The message is one of the last file. */
+/* The last file is a text in which a `map<…>` stands before a nested message. A compiled schema has
+ * a message for the map's entry there, and serializers count it or not. proto_indexed counts what
+ * stands in the file, so the compiled schema is the safer one to give it. */
+bool proto_index_is_unsure(const struct proto *proto);
+
+/* Writes the same as proto_indexed reads. The message is one of the last file. */
 void proto_put_index(const struct proto_message *message, struct json_writer *datum);
 
 /* Fills a zero type with what the schema says about the message's JSON. It borrows nothing. */
 void proto_fields(const struct proto_message *message, struct field_type *type);
 
-/* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message; nothing is
- * appended then. */
+/* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message, or past a limit
+ * (decoded.h, proto_types.h); nothing is appended then. */
 MUST_CHECK bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
                              struct json_writer *json, struct err *err);
 

@@ -5,7 +5,10 @@
  * order, with defaults for those that aren't there.
  *
  * Whatever stands in an object or a list is written with a comma before it; the first comma becomes
- * the opening bracket. */
+ * the opening bracket.
+ *
+ * The limits are looked at after each message and each value of a list. Between two looks the JSON
+ * grows by no more than the record's bytes and one message's names and defaults give. */
 #include "formats/proto_forms.h"
 
 #include "base/mem.h"
@@ -18,6 +21,14 @@ struct slot {
     const uint8_t *to;   /* behind its last value */
     struct proto_value last;
     bool several;
+    uint32_t chosen; /* of a oneof's first member: the member that is set, or PROTO_NONE */
+};
+
+/* Where a map's entry stands in the JSON: `,"key":value` */
+struct entry {
+    size_t start;
+    uint32_t key_size;
+    bool is_replaced; /* by a later one with the same key */
 };
 
 enum { SLOTS = 256 }; /* of all messages that are in each other; more come from the heap */
@@ -26,17 +37,22 @@ struct decoder {
     struct json_writer *json;
     struct err *err;
     struct slot *slots;
-    size_t used; /* of SLOTS */
+    size_t used;     /* of SLOTS */
+    size_t size_max; /* of `json`; less while put_parts holds copies */
+    size_t steps, steps_max;
+    struct entry *entries; /* of all maps that are in each other */
+    size_t entry_count, entry_room;
 };
 
 static bool put_message(struct decoder *decoder, const struct proto_message *message,
                         struct proto_bytes in, unsigned depth);
 
-static bool no_message(const struct decoder *decoder, const struct proto_message *message)
+static bool within_limits(const struct decoder *decoder)
 {
-    return err_set(decoder->err, ERR_CONTENT, 0,
-                   "the bytes are no %s: they are cut short, damaged, or another message",
-                   message->name);
+    if (decoder->json->size > decoder->size_max) {
+        return decoded_refuse(decoder->err);
+    }
+    return decoder->steps <= decoder->steps_max || proto_refuse_steps(decoder->err);
 }
 
 static bool other_type(const struct decoder *decoder, const struct proto_message *message,
@@ -64,16 +80,14 @@ static void put_enum(struct json_writer *json, const struct proto_enum *enumerat
 {
     uint32_t found = proto_numbers_find(&enumeration->by_number, (uint32_t)number);
 
-    if (found == PROTO_NONE) {
+    if (enumeration->null) {
+        json_put(json, "null", 4);
+    } else if (found == PROTO_NONE) {
         json_put_int(json, number);
     } else {
         const char *name = enumeration->values[found].name;
 
-        if (enumeration->null) {
-            json_put(json, "null", 4);
-        } else {
-            json_put_string(json, name, strlen(name));
-        }
+        json_put_string(json, name, strlen(name));
     }
 }
 
@@ -157,11 +171,53 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
                            "the numbers of the field '%s' are damaged", field->name);
         }
         json_put(decoder->json, ",", 1);
-        if (!put_value(decoder, field, &value, 0)) {
+        if (!put_value(decoder, field, &value, 0) || !within_limits(decoder)) {
             return false;
         }
     }
     return true;
+}
+
+/* The key has just been written. */
+static void note_entry(struct decoder *decoder, size_t start)
+{
+    enum { ROOM_MIN = 16 };
+
+    if (decoder->entry_count == decoder->entry_room) {
+        decoder->entry_room = 2 * decoder->entry_room + ROOM_MIN;
+        decoder->entries = mem_grow(decoder->entries, decoder->entry_room, sizeof(struct entry));
+    }
+    decoder->entries[decoder->entry_count++] = (struct entry){
+        .start = start,
+        .key_size = (uint32_t)(decoder->json->size - start),
+    };
+}
+
+/* Of entries with the same key the last one counts. SQLite would take the first. */
+static void drop_replaced(struct json_writer *json, struct entry *entries, size_t count)
+{
+    struct proto_names keys;
+    size_t size = entries[0].start;
+
+    proto_names_init(&keys, count);
+    for (size_t i = count; i-- > 0;) {
+        entries[i].is_replaced =
+            !proto_names_add_sized(&keys, json->at + entries[i].start, entries[i].key_size, 0);
+    }
+    free(keys.slots);
+    for (size_t i = 0; i < count; i++) {
+        const size_t start = entries[i].start;
+        const size_t end = i + 1 < count ? entries[i + 1].start : json->size;
+
+        if (entries[i].is_replaced) {
+            continue;
+        }
+        if (size < start) {
+            memmove(json->at + size, json->at + start, end - start);
+        }
+        size += end - start;
+    }
+    json->size = size;
 }
 
 /* A map's entry is a message with a key and a value, and either may be left out. */
@@ -171,6 +227,7 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
     struct json_writer *json = decoder->json;
     const struct proto_field *fields[2];
     struct proto_value values[2] = {{0}, {0}};
+    const size_t start = json->size;
     bool quoted;
 
     for (uint32_t i = 0; i < 2; i++) {
@@ -183,7 +240,7 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
         struct proto_value value;
 
         if (!proto_take_value(&in, &value)) {
-            return no_message(decoder, entry);
+            return proto_refuse_bytes(entry, decoder->err);
         }
         if (value.number <= 2) {
             if (value.wire != fields[value.number - 1]->wire) {
@@ -197,24 +254,35 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
     if (!put_value(decoder, fields[0], &values[0], depth)) {
         return false;
     }
+    note_entry(decoder, start);
     json_put(json, quoted ? ":" : "\":", quoted ? 1 : 2);
     return put_value(decoder, fields[1], &values[1], depth);
+}
+
+/* The field's next value; false: it has no more. find_fields has seen that the bytes are fields.
+ * Those of others that stand between are passed once for each list, so they count as steps. */
+static bool next_value(struct decoder *decoder, const struct proto_field *field,
+                       struct proto_bytes *in, struct proto_value *value)
+{
+    while (in->at < in->end && proto_take_value(in, value)) {
+        if (value->number == field->number) {
+            return true;
+        }
+        decoder->steps += value->wire == PROTO_GROUP_BEGIN ? 1 + value->bits : 1;
+    }
+    return false;
 }
 
 static bool put_repeated(struct decoder *decoder, const struct proto_field *field,
                          const struct slot *slot, unsigned depth)
 {
     struct proto_bytes in = {.at = slot->from, .end = slot->to};
-    size_t start = decoder->json->size;
+    const size_t start = decoder->json->size;
+    const size_t first = decoder->entry_count;
+    struct proto_value value;
     bool ok = true;
 
-    while (ok && in.at < in.end) {
-        struct proto_value value;
-
-        ok = proto_take_value(&in, &value);
-        if (!ok || value.number != field->number) {
-            continue;
-        }
+    while (ok && next_value(decoder, field, &in, &value)) {
         if (field->map) {
             ok = put_entry(decoder, field->message, proto_contents(&value), depth + 1);
         } else if (value.wire != field->wire) {
@@ -223,31 +291,38 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
             json_put(decoder->json, ",", 1);
             ok = put_value(decoder, field, &value, depth);
         }
+        ok = ok && within_limits(decoder);
     }
+    if (ok && decoder->entry_count > first + 1) {
+        drop_replaced(decoder->json, decoder->entries + first, decoder->entry_count - first);
+    }
+    decoder->entry_count = first;
     close_brackets(decoder->json, start, field->map ? "{}" : "[]");
     return ok;
 }
 
 /* ---- messages ---- */
 
-/* A message that comes in several parts is the message of all their bytes. */
+/* A message that comes in several parts is the message of all their bytes. Each depth may need such
+ * a copy, so the copies count as JSON. */
 static bool put_parts(struct decoder *decoder, const struct proto_field *field,
                       const struct slot *slot, unsigned depth)
 {
     struct json_writer all = {0};
     struct proto_bytes in = {.at = slot->from, .end = slot->to};
     struct proto_value value;
+    const size_t size_max = decoder->size_max;
     bool ok;
 
-    while (in.at < in.end && proto_take_value(&in, &value)) {
-        if (value.number == field->number && value.contents != NULL) {
-            json_put(&all, value.contents, value.bits);
-        }
+    while (next_value(decoder, field, &in, &value)) {
+        json_put(&all, value.contents, value.bits);
     }
     value = slot->last;
     value.contents = (const uint8_t *)all.at;
     value.bits = all.size;
-    ok = put_value(decoder, field, &value, depth);
+    decoder->size_max = all.size < size_max ? size_max - all.size : 0;
+    ok = within_limits(decoder) && put_value(decoder, field, &value, depth);
+    decoder->size_max = size_max;
     json_writer_deinit(&all);
     return ok;
 }
@@ -259,6 +334,17 @@ static bool fits(const struct proto_field *field, enum proto_wire_type wire)
            (wire == PROTO_SIZED && field->repeated && field->wire != PROTO_GROUP_BEGIN);
 }
 
+/* A member of a oneof takes the place of the one that came before it. */
+static void choose_member(struct slot *slots, uint32_t oneof, uint32_t member)
+{
+    const uint32_t before = slots[oneof].chosen;
+
+    if (before != PROTO_NONE && before != member) {
+        slots[before].from = NULL;
+    }
+    slots[oneof].chosen = member;
+}
+
 /* Notes where each field stands. */
 static bool find_fields(const struct decoder *decoder, const struct proto_message *message,
                         struct proto_bytes in, struct slot *slots)
@@ -267,6 +353,7 @@ static bool find_fields(const struct decoder *decoder, const struct proto_messag
 
     for (size_t i = 0; i < message->count; i++) {
         slots[i].from = NULL;
+        slots[i].chosen = PROTO_NONE;
     }
     while (in.at < in.end) {
         const uint8_t *from = in.at;
@@ -276,7 +363,7 @@ static bool find_fields(const struct decoder *decoder, const struct proto_messag
         uint32_t found;
 
         if (!proto_take_tag(&in, &number, &wire)) {
-            return no_message(decoder, message);
+            return proto_refuse_bytes(message, decoder->err);
         }
         found = proto_numbers_find(&message->by_number, number);
         if (found != PROTO_NONE) {
@@ -284,32 +371,25 @@ static bool find_fields(const struct decoder *decoder, const struct proto_messag
             if (!fits(&message->fields[found], wire)) {
                 return other_type(decoder, message, &message->fields[found]);
             }
+            if (message->fields[found].oneof != PROTO_NONE) {
+                choose_member(slots, message->fields[found].oneof, found);
+            }
             slot->several = slot->from != NULL;
             slot->from = slot->several ? slot->from : from;
         }
         slot->last.number = number;
         slot->last.wire = wire;
         if (!proto_take_contents(&in, &slot->last)) {
-            return no_message(decoder, message);
+            if (wire == PROTO_GROUP_BEGIN && slot->last.bits > PROTO_DEPTH_MAX) {
+                return err_set(decoder->err, ERR_CONTENT, 0,
+                               "more than %d groups are in each other, in a %s", PROTO_DEPTH_MAX,
+                               message->name);
+            }
+            return proto_refuse_bytes(message, decoder->err);
         }
         slot->to = in.at;
     }
     return true;
-}
-
-/* Of a oneof only the member counts that comes last. */
-static bool is_overtaken(const struct proto_message *message, const struct slot *slots,
-                         size_t field)
-{
-    const uint32_t oneof = message->fields[field].oneof;
-
-    for (size_t i = 0; i < message->count; i++) {
-        if (message->fields[i].oneof == oneof && slots[i].from != NULL &&
-            slots[i].to > slots[field].to) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Most texts are short: copying a fixed size is faster than a call that looks how much it is. */
@@ -343,7 +423,7 @@ static bool put_fields(struct decoder *decoder, const struct proto_message *mess
 
         if (slots[i].from == NULL) {
             put_text(decoder->json, field->absent);
-        } else if (field->oneof == PROTO_NONE || !is_overtaken(message, slots, i)) {
+        } else {
             put_text(decoder->json, field->key);
             ok = field->repeated || slots[i].several
                      ? put_field(decoder, field, &slots[i], depth)
@@ -362,13 +442,14 @@ static bool put_bare(struct decoder *decoder, const struct proto_message *messag
     for (size_t i = 0; i < message->count; i++) {
         const struct proto_field *field = &message->fields[i];
 
-        if (slots[i].from != NULL &&
-            (field->oneof == PROTO_NONE || !is_overtaken(message, slots, i))) {
-            /* A Value has one type for all numbers. Those that were whole stay so. */
-            return (field->oneof != PROTO_NONE && field->type == PROTO_DOUBLE &&
-                    proto_put_whole(decoder->json, slots[i].last.bits)) ||
-                   put_field(decoder, field, &slots[i], depth);
+        if (slots[i].from == NULL) {
+            continue;
         }
+        if (field->oneof != PROTO_NONE && field->type == PROTO_DOUBLE && !field->repeated) {
+            proto_put_value_number(decoder->json, slots[i].last.bits);
+            return true;
+        }
+        return put_field(decoder, field, &slots[i], depth);
     }
     if (first->absent.size == 0) {
         json_put(decoder->json, "null", 4);
@@ -391,7 +472,9 @@ static bool with_slots(struct decoder *decoder, const struct proto_message *mess
     bool ok;
 
     decoder->used += fits ? message->count : 0;
-    ok = find_fields(decoder, message, in, slots) && put(decoder, message, slots, depth);
+    decoder->steps += message->count;
+    ok = find_fields(decoder, message, in, slots) && put(decoder, message, slots, depth) &&
+         within_limits(decoder);
     if (fits) {
         decoder->used -= message->count;
     } else {
@@ -412,7 +495,7 @@ static bool put_any(struct decoder *decoder, const struct proto_message *message
     bool ok = true;
 
     if (!proto_take_pair(in, PROTO_SIZED, &url, PROTO_SIZED, &contents)) {
-        return no_message(decoder, message);
+        return proto_refuse_bytes(message, decoder->err);
     }
     if (url.bits == 0) {
         json_put(json, "{}", 2);
@@ -460,7 +543,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
     case PROTO_FIELD_MASK:
     case PROTO_DECIMAL:
     default:
-        return proto_put_form(message->form, in, decoder->json) || no_message(decoder, message);
+        return proto_put_form(message, in, decoder->json, decoder->err);
     }
 }
 
@@ -468,13 +551,20 @@ bool proto_decode(const struct proto_message *message, const void *datum, size_t
                   struct json_writer *json, struct err *err)
 {
     struct slot slots[SLOTS]; /* clearing them would cost as much as half a record */
-    struct decoder decoder = {.json = json, .err = err, .slots = slots};
-    struct proto_bytes in = {.at = datum, .end = (const uint8_t *)datum + size};
-    size_t start = json->size;
+    const size_t start = json->size;
+    struct decoder decoder = {
+        .json = json,
+        .err = err,
+        .slots = slots,
+        .size_max = start + decoded_bytes_max(size),
+        .steps_max = proto_steps_max(size),
+    };
+    const struct proto_value all = {.contents = datum, .bits = size};
+    bool ok = put_message(&decoder, message, proto_contents(&all), 1);
 
-    if (!put_message(&decoder, message, in, 1)) {
+    mem_free_rare(decoder.entries);
+    if (!ok) {
         json->size = start;
-        return false;
     }
-    return true;
+    return ok;
 }

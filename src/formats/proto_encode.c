@@ -14,12 +14,19 @@
 
 enum { SLOTS = 512 }; /* fields of all messages that are in each other; more come from the heap */
 
+/* What the JSON has for a field. */
+struct member {
+    yyjson_val *value;                /* NULL = nothing */
+    const struct proto_field *chosen; /* of a oneof's first field: the one that is set */
+};
+
 struct encoder {
     struct json_writer *datum;
     struct err *err;
     const struct proto_message *message; /* whose fields are written now */
-    yyjson_val **slots;
+    struct member *slots;
     size_t used;
+    size_t steps_left; /* proto_steps_max */
 };
 
 static bool put_message(struct encoder *encoder, const struct proto_field *field, yyjson_val *value,
@@ -240,12 +247,12 @@ static bool unknown_field(const struct encoder *encoder, const struct proto_mess
 
 /* The value of each field; NULL = there is none. */
 static bool find_values(const struct encoder *encoder, const struct proto_message *message,
-                        yyjson_val *object, yyjson_val **values)
+                        yyjson_val *object, struct member *values)
 {
     yyjson_obj_iter members = yyjson_obj_iter_with(object);
     uint32_t next = 0; /* mostly the members come in the fields' order */
 
-    memset(values, 0, message->count * sizeof(yyjson_val *));
+    memset(values, 0, message->count * sizeof(*values));
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&members)) != NULL;) {
         const char *text = yyjson_get_str(name);
 
@@ -260,23 +267,21 @@ static bool find_values(const struct encoder *encoder, const struct proto_messag
             }
             return unknown_field(encoder, message, text);
         }
-        if (values[next] != NULL) {
+        if (values[next].value != NULL) {
             return err_set(encoder->err, ERR_CONTENT, 0, "the field '%s' of %s is there twice",
                            message->fields[next].name, message->name);
         }
-        values[next++] = yyjson_obj_iter_get_val(name);
+        values[next++].value = yyjson_obj_iter_get_val(name);
     }
     return true;
 }
 
 static bool put_values(struct encoder *encoder, const struct proto_message *message,
-                       yyjson_val **values, unsigned depth)
+                       struct member *values, unsigned depth)
 {
-    const struct proto_field *chosen = NULL; /* of a oneof */
-
     for (size_t i = 0; i < message->count; i++) {
         const struct proto_field *field = &message->fields[message->order[i]];
-        yyjson_val *value = values[message->order[i]];
+        yyjson_val *value = values[message->order[i]].value;
 
         if (!is_set(field, value)) {
             if (field->required) {
@@ -285,12 +290,16 @@ static bool put_values(struct encoder *encoder, const struct proto_message *mess
             }
             continue;
         }
-        if (chosen != NULL && field->oneof != PROTO_NONE && chosen->oneof == field->oneof) {
-            return err_set(encoder->err, ERR_CONTENT, 0,
-                           "only one of the fields '%s' and '%s' of %s can be set", chosen->name,
-                           field->name, message->name);
+        if (field->oneof != PROTO_NONE) {
+            const struct proto_field *chosen = values[field->oneof].chosen;
+
+            if (chosen != NULL) {
+                return err_set(encoder->err, ERR_CONTENT, 0,
+                               "only one of the fields '%s' and '%s' of %s can be set",
+                               chosen->name, field->name, message->name);
+            }
+            values[field->oneof].chosen = field;
         }
-        chosen = field->oneof == PROTO_NONE ? chosen : field;
         if (!put_field(encoder, field, value, depth)) {
             return false;
         }
@@ -303,10 +312,15 @@ static bool put_object(struct encoder *encoder, const struct proto_message *mess
 {
     const struct proto_message *outer = encoder->message;
     bool fits = message->count <= SLOTS - encoder->used;
-    yyjson_val **values = fits ? encoder->slots + encoder->used
-                               : mem_grow(NULL, message->count, sizeof(yyjson_val *));
+    struct member *values;
     bool ok;
 
+    if (message->count > encoder->steps_left) {
+        return proto_refuse_steps(encoder->err);
+    }
+    encoder->steps_left -= message->count;
+    values =
+        fits ? encoder->slots + encoder->used : mem_grow(NULL, message->count, sizeof(*values));
     encoder->used += fits ? message->count : 0;
     encoder->message = message;
     ok = find_values(encoder, message, object, values) &&
@@ -320,6 +334,37 @@ static bool put_object(struct encoder *encoder, const struct proto_message *mess
     return ok;
 }
 
+/* The NaN or infinity that such an object stands for (proto_put_value_number), or NULL. */
+static yyjson_val *odd_number(yyjson_val *value)
+{
+    yyjson_val *text =
+        yyjson_obj_size(value) == 1 ? yyjson_obj_get(value, PROTO_NUMBER_MEMBER) : NULL;
+    bool is_odd = yyjson_equals_str(text, "NaN") || yyjson_equals_str(text, "Infinity") ||
+                  yyjson_equals_str(text, "-Infinity");
+
+    return is_odd ? text : NULL;
+}
+
+/* The number of the field of google.protobuf.Value that takes this value. */
+static uint32_t value_kind(yyjson_val *value)
+{
+    enum { KIND_NULL = 1, KIND_NUMBER, KIND_STRING, KIND_BOOL, KIND_STRUCT, KIND_LIST };
+
+    if (yyjson_is_null(value)) {
+        return KIND_NULL;
+    }
+    if (yyjson_is_raw(value) || odd_number(value) != NULL) {
+        return KIND_NUMBER;
+    }
+    if (yyjson_is_str(value)) {
+        return KIND_STRING;
+    }
+    if (yyjson_is_bool(value)) {
+        return KIND_BOOL;
+    }
+    return yyjson_is_arr(value) ? KIND_LIST : KIND_STRUCT;
+}
+
 /* The one field that takes such a value: only google.protobuf.Value has several. Errors name the
  * field that the user knows. */
 static bool put_bare(struct encoder *encoder, const struct proto_field *field, yyjson_val *value,
@@ -328,19 +373,12 @@ static bool put_bare(struct encoder *encoder, const struct proto_field *field, y
     const struct proto_message *message = field->message;
     struct proto_field inner = message->fields[0];
 
-    for (size_t i = 0; i < message->count && inner.oneof != PROTO_NONE; i++) {
-        const struct proto_field *one = &message->fields[i];
-        bool list = one->message != NULL && !one->message->fields[0].map;
+    if (inner.oneof != PROTO_NONE) {
+        uint32_t found = proto_numbers_find(&message->by_number, value_kind(value));
+        yyjson_val *odd = odd_number(value);
 
-        if (yyjson_is_null(value)   ? one->enumeration != NULL
-            : yyjson_is_bool(value) ? one->type == PROTO_BOOL
-            : yyjson_is_raw(value)  ? one->type == PROTO_DOUBLE
-            : yyjson_is_str(value)  ? one->type == PROTO_STRING
-            : yyjson_is_arr(value)  ? list
-                                    : one->message != NULL && !list) {
-            inner = *one;
-            break;
-        }
+        inner = found == PROTO_NONE ? inner : message->fields[found];
+        value = odd == NULL ? value : odd;
     }
     inner.name = field->name;
     return put_field(encoder, &inner, value, depth);
@@ -376,6 +414,9 @@ static bool put_any(struct encoder *encoder, const struct proto_field *field, yy
         return unfit(encoder, field, value, "an object with an \"@type\"");
     }
     type = proto_any_type(field->message->proto, yyjson_get_str(url), yyjson_get_len(url));
+    if ((type == NULL || type->form != PROTO_OBJECT) && yyjson_obj_size(value) > 2) {
+        return unfit(encoder, field, value, "only \"@type\" and \"value\" for this type");
+    }
     start = begin_sized(datum, URL);
     json_put(datum, yyjson_get_str(url), yyjson_get_len(url));
     end_sized(datum, start);
@@ -432,8 +473,14 @@ static bool put_message(struct encoder *encoder, const struct proto_field *field
 bool proto_encode(const struct proto_message *message, const char *json, size_t size,
                   struct json_writer *datum, struct err *err)
 {
-    yyjson_val *slots[SLOTS]; /* not cleared: most of them aren't used */
-    struct encoder encoder = {.datum = datum, .err = err, .message = message, .slots = slots};
+    struct member slots[SLOTS]; /* not cleared: most of them aren't used */
+    struct encoder encoder = {
+        .datum = datum,
+        .err = err,
+        .message = message,
+        .slots = slots,
+        .steps_left = proto_steps_max(size),
+    };
     const struct proto_field top = {.name = "value", .message = message};
     size_t start = datum->size;
     yyjson_read_err fault;

@@ -36,6 +36,7 @@ bool proto_take_group(struct proto_bytes *in, struct proto_value *value)
     size_t depth = 1;
 
     value->contents = in->at;
+    value->bits = 0;
     while (in->at < in->end) {
         struct proto_bytes ahead = *in;
         struct proto_value inner;
@@ -46,6 +47,7 @@ bool proto_take_group(struct proto_bytes *in, struct proto_value *value)
         }
         if ((tag & 7) == PROTO_GROUP_BEGIN) {
             if (depth == PROTO_DEPTH_MAX) {
+                value->bits = PROTO_DEPTH_MAX + 1;
                 return false;
             }
             open[depth++] = (uint32_t)(tag >> 3);
@@ -67,17 +69,29 @@ bool proto_take_group(struct proto_bytes *in, struct proto_value *value)
     return false;
 }
 
-bool proto_put_whole(struct json_writer *json, uint64_t bits)
+void proto_put_value_number(struct json_writer *json, uint64_t bits)
 {
+    static const char BEFORE[] = "{\"" PROTO_NUMBER_MEMBER "\":";
     const double most = 9007199254740992; /* above, not every whole number is a double */
     double number;
 
     memcpy(&number, &bits, sizeof(number));
-    if (!(fabs(number) <= most) || trunc(number) != number || (number == 0 && bits != 0)) {
-        return false;
+    if (!isfinite(number)) {
+        json_put(json, BEFORE, strlen(BEFORE));
+        json_put_double(json, number);
+        json_put(json, "}", 1);
+    } else if (fabs(number) > most || trunc(number) != number || (number == 0 && bits != 0)) {
+        json_put_double(json, number);
+    } else {
+        json_put_int(json, (int64_t)number);
     }
-    json_put_int(json, (int64_t)number);
-    return true;
+}
+
+bool proto_refuse_bytes(const struct proto_message *message, struct err *err)
+{
+    return err_set(err, ERR_CONTENT, 0,
+                   "the bytes are no %s: they are cut short, damaged, or another message",
+                   message->name);
 }
 
 const struct proto_message *proto_any_type(const struct proto *proto, const char *url, size_t size)
@@ -96,7 +110,7 @@ static void put_duration(struct json_writer *json, int64_t seconds, int32_t nano
 {
     char digits[FRACTION_DIGITS + 1];
     int size = FRACTION_DIGITS;
-    int32_t fraction = abs(nanos % SECOND_NS);
+    int32_t fraction = abs(nanos);
 
     json_put(json, "-", seconds == 0 && nanos < 0);
     json_put_int(json, seconds);
@@ -119,12 +133,13 @@ static bool put_mask(struct json_writer *json, struct proto_bytes in)
 {
     struct json_writer paths = {0};
     struct proto_value value;
+    size_t count = 0;
     bool ok = true;
 
     while (ok && in.at < in.end) {
         ok = proto_take_value(&in, &value) && (value.number != 1 || value.wire == PROTO_SIZED);
         if (ok && value.number == 1) {
-            json_put(&paths, ",", paths.size > 0);
+            json_put(&paths, ",", count++ > 0);
             json_put(&paths, value.contents, value.bits);
         }
     }
@@ -135,57 +150,78 @@ static bool put_mask(struct json_writer *json, struct proto_bytes in)
 
 enum { DECIMAL_DIGITS = 1000 }; /* that avro_decimal.h can do */
 
-/* Bytes, precision and scale: 12.50. What isn't between 0 and 1000 digits behind the point is no
- * decimal that anybody has. */
-static bool put_decimal(struct json_writer *json, struct proto_bytes in)
+/* Bytes, precision and scale: 12.50. A scale below 0 stands for zeros behind the digits. */
+static bool put_decimal(const struct proto_message *message, struct proto_bytes in,
+                        struct json_writer *json, struct err *err)
 {
     struct proto_value number = {0};
-    struct proto_value scale = {0};
+    int32_t scale = 0;
+    size_t start = json->size;
 
     while (in.at < in.end) {
         struct proto_value value;
 
         if (!proto_take_value(&in, &value) || (value.number == 1 && value.wire != PROTO_SIZED) ||
             (value.number == 3 && value.wire != PROTO_VARINT)) {
-            return false;
+            return proto_refuse_bytes(message, err);
         }
         number = value.number == 1 ? value : number;
-        scale = value.number == 3 ? value : scale;
+        scale = value.number == 3 ? (int32_t)value.bits : scale;
     }
-    if (number.bits > AVRO_DECIMAL_BYTES || scale.bits > DECIMAL_DIGITS) {
-        return false;
+    if (number.bits > AVRO_DECIMAL_BYTES || scale > DECIMAL_DIGITS || scale < -DECIMAL_DIGITS) {
+        return err_set(err, ERR_CONTENT, 0,
+                       "a %s is past the limit of %d digits, or of a scale from -%d to %d",
+                       message->name, DECIMAL_DIGITS, DECIMAL_DIGITS, DECIMAL_DIGITS);
     }
-    avro_put_decimal(json, number.contents, number.bits, (uint32_t)scale.bits);
+    avro_put_decimal(json, number.contents, number.bits, scale < 0 ? 0 : (uint32_t)scale);
+    if (scale < 0 && json->at[start] != '0') {
+        memset(json_room(json, (size_t)-scale), '0', (size_t)-scale);
+        json->size += (size_t)-scale;
+    }
     return true;
 }
 
-bool proto_put_form(enum proto_form form, struct proto_bytes in, struct json_writer *json)
+static bool put_seconds(enum proto_form form, struct proto_bytes in, struct json_writer *json)
 {
-    struct proto_value seconds = {0};
-    struct proto_value nanos = {0};
-    int64_t rest;
+    struct proto_value first = {0};
+    struct proto_value second = {0};
+    int64_t seconds;
+    int32_t nanos;
 
-    if (form == PROTO_FIELD_MASK) {
-        return put_mask(json, in);
-    }
-    if (form == PROTO_DECIMAL) {
-        return put_decimal(json, in);
-    }
-    if (!proto_take_pair(in, PROTO_VARINT, &seconds, PROTO_VARINT, &nanos)) {
+    if (!proto_take_pair(in, PROTO_VARINT, &first, PROTO_VARINT, &second)) {
         return false;
     }
-    rest = (int32_t)nanos.bits;
+    seconds = (int64_t)first.bits;
+    nanos = (int32_t)second.bits;
+    if (nanos <= -SECOND_NS || nanos >= SECOND_NS) {
+        return false;
+    }
     if (form == PROTO_DURATION) {
-        put_duration(json, (int64_t)seconds.bits, (int32_t)rest);
+        /* Both parts have the same sign. */
+        if ((seconds < 0 && nanos > 0) || (seconds > 0 && nanos < 0)) {
+            return false;
+        }
+        put_duration(json, seconds, nanos);
         return true;
     }
-    if (rest < 0 || rest >= SECOND_NS) {
+    if (nanos < 0) {
         return false;
     }
     /* Always nine digits, so that they sort as texts. */
-    json_put_time_parts(json, JSON_TIME_UTC, (int64_t)seconds.bits, (uint32_t)rest,
-                        FRACTION_DIGITS);
+    json_put_time_parts(json, JSON_TIME_UTC, seconds, (uint32_t)nanos, FRACTION_DIGITS);
     return true;
+}
+
+bool proto_put_form(const struct proto_message *message, struct proto_bytes in,
+                    struct json_writer *json, struct err *err)
+{
+    if (message->form == PROTO_DECIMAL) {
+        return put_decimal(message, in, json, err);
+    }
+    if (message->form == PROTO_FIELD_MASK) {
+        return put_mask(json, in) || proto_refuse_bytes(message, err);
+    }
+    return put_seconds(message->form, in, json) || proto_refuse_bytes(message, err);
 }
 
 /* ---- from JSON ---- */

@@ -11,16 +11,22 @@ MUST_CHECK bool proto_take_pair(struct proto_bytes in, enum proto_wire_type firs
                                 struct proto_value *first, enum proto_wire_type second_wire,
                                 struct proto_value *second);
 
-/* A double that is a whole number, as such; false: it isn't one. */
-MUST_CHECK bool proto_put_whole(struct json_writer *json, uint64_t bits);
+/* The number of a google.protobuf.Value, which has one type for all. A whole one stays whole. */
+void proto_put_value_number(struct json_writer *json, uint64_t bits);
+
+/* The name of the one member of an object that stands for a Value's NaN or infinity. */
+#define PROTO_NUMBER_MEMBER "@number"
 
 /* "type.googleapis.com/shop.Order" is shop.Order; NULL = the schema hasn't got that. */
 const struct proto_message *proto_any_type(const struct proto *proto, const char *url, size_t size);
 
 /* Any form that has no fields of the user's: from PROTO_TIMESTAMP on.
- * false: the bytes are no such message. */
-MUST_CHECK bool proto_put_form(enum proto_form form, struct proto_bytes in,
-                               struct json_writer *json);
+ * ERR_CONTENT: the bytes are no such message. */
+MUST_CHECK bool proto_put_form(const struct proto_message *message, struct proto_bytes in,
+                               struct json_writer *json, struct err *err);
+
+/* ERR_CONTENT: the bytes are no such message. Returns false. */
+bool proto_refuse_bytes(const struct proto_message *message, struct err *err);
 
 /* The reverse, of a text or a number as text, with a zero byte behind it. false: it is no such
  * value. */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,34 +18,46 @@ static const enum proto_wire_type WIRES[PROTO_TYPES] = {
     [PROTO_MESSAGE] = PROTO_SIZED,    [PROTO_GROUP] = PROTO_GROUP_BEGIN,
 }; /* the others are varints */
 
+/* A schema may give one of these names to a message with other fields. That is an ordinary one. */
 static enum proto_form form_of(const struct proto_message *message)
 {
+    enum { FORM_FIELDS_MAX = 6 };
     static const struct {
         const char *name;
         enum proto_form form;
+        enum proto_type types[FORM_FIELDS_MAX]; /* of the fields 1, 2 … */
     } FORMS[] = {
-        {"google.protobuf.DoubleValue", PROTO_BARE},
-        {"google.protobuf.FloatValue", PROTO_BARE},
-        {"google.protobuf.Int64Value", PROTO_BARE},
-        {"google.protobuf.UInt64Value", PROTO_BARE},
-        {"google.protobuf.Int32Value", PROTO_BARE},
-        {"google.protobuf.UInt32Value", PROTO_BARE},
-        {"google.protobuf.BoolValue", PROTO_BARE},
-        {"google.protobuf.StringValue", PROTO_BARE},
-        {"google.protobuf.BytesValue", PROTO_BARE},
-        {"google.protobuf.Struct", PROTO_BARE},
-        {"google.protobuf.ListValue", PROTO_BARE},
-        {"google.protobuf.Value", PROTO_BARE},
-        {"google.protobuf.Any", PROTO_ANY},
-        {"google.protobuf.Duration", PROTO_DURATION},
-        {"google.protobuf.Timestamp", PROTO_TIMESTAMP},
-        {"confluent.type.Decimal", PROTO_DECIMAL},
-        {"google.protobuf.FieldMask", PROTO_FIELD_MASK},
-
+        {"google.protobuf.DoubleValue", PROTO_BARE, {PROTO_DOUBLE}},
+        {"google.protobuf.FloatValue", PROTO_BARE, {PROTO_FLOAT}},
+        {"google.protobuf.Int64Value", PROTO_BARE, {PROTO_INT64}},
+        {"google.protobuf.UInt64Value", PROTO_BARE, {PROTO_UINT64}},
+        {"google.protobuf.Int32Value", PROTO_BARE, {PROTO_INT32}},
+        {"google.protobuf.UInt32Value", PROTO_BARE, {PROTO_UINT32}},
+        {"google.protobuf.BoolValue", PROTO_BARE, {PROTO_BOOL}},
+        {"google.protobuf.StringValue", PROTO_BARE, {PROTO_STRING}},
+        {"google.protobuf.BytesValue", PROTO_BARE, {PROTO_BYTES}},
+        {"google.protobuf.Struct", PROTO_BARE, {PROTO_MESSAGE}},
+        {"google.protobuf.ListValue", PROTO_BARE, {PROTO_MESSAGE}},
+        {"google.protobuf.Value",
+         PROTO_BARE,
+         {PROTO_ENUM, PROTO_DOUBLE, PROTO_STRING, PROTO_BOOL, PROTO_MESSAGE, PROTO_MESSAGE}},
+        {"google.protobuf.Any", PROTO_ANY, {PROTO_STRING, PROTO_BYTES}},
+        {"google.protobuf.Duration", PROTO_DURATION, {PROTO_INT64, PROTO_INT32}},
+        {"google.protobuf.Timestamp", PROTO_TIMESTAMP, {PROTO_INT64, PROTO_INT32}},
+        {"confluent.type.Decimal", PROTO_DECIMAL, {PROTO_BYTES, PROTO_UINT32, PROTO_INT32}},
+        {"google.protobuf.FieldMask", PROTO_FIELD_MASK, {PROTO_STRING}},
     };
 
     for (size_t i = 0; message->count > 0 && i < sizeof(FORMS) / sizeof(FORMS[0]); i++) {
-        if (strcmp(message->name, FORMS[i].name) == 0) {
+        bool fits = strcmp(message->name, FORMS[i].name) == 0;
+
+        for (size_t j = 0; fits && j < message->count; j++) {
+            const struct proto_field *field = &message->fields[j];
+
+            fits = field->number <= FORM_FIELDS_MAX &&
+                   field->type == FORMS[i].types[field->number - 1];
+        }
+        if (fits) {
             return FORMS[i].form;
         }
     }
@@ -103,6 +116,36 @@ uint32_t proto_find_type(const struct proto *proto, const char *scope, const cha
     return found;
 }
 
+static bool refuse_type(const struct proto *proto, const struct proto_message *message,
+                        const struct proto_field *field, struct err *err)
+{
+    enum { NAMED_MAX = 5 };
+    struct json_writer missing = {0};
+    size_t count = 0;
+
+    for (size_t i = 0; i < proto->file_count; i++) {
+        const struct proto_file *file = &proto->files[i];
+        const char *before = count == 0 ? "; of its imports these are missing: " : ", ";
+
+        if (file->top == NULL && count <= NAMED_MAX) {
+            const char *name = count++ < NAMED_MAX ? file->name : "and more";
+
+            json_put(&missing, before, strlen(before));
+            json_put(&missing, name, strlen(name));
+        }
+    }
+    json_put(&missing, "", 1);
+    (void)err_set(err, ERR_SETTINGS, 0,
+                  "the field '%s' of %s has the type %s, which isn't in the schema%s%s",
+                  field->name, message->name, field->type_name == NULL ? "\"\"" : field->type_name,
+                  missing.at,
+                  count == 0 ? ""
+                             : "; protoc --include_imports --descriptor_set_out=FILE writes a "
+                               "schema with all its imports");
+    json_writer_deinit(&missing);
+    return false;
+}
+
 static bool link_type(struct proto *proto, const struct proto_message *message,
                       struct proto_field *field, struct err *err)
 {
@@ -116,12 +159,7 @@ static bool link_type(struct proto *proto, const struct proto_message *message,
         type = field->type_name == NULL ? PROTO_NONE
                                         : proto_find_type(proto, message->name, field->type_name);
         if (type == PROTO_NONE) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "the field '%s' of %s has the type %s, which isn't in the schema%s%s",
-                           field->name, message->name,
-                           field->type_name == NULL ? "\"\"" : field->type_name,
-                           proto->missing == NULL ? "" : "; of its imports these are missing: ",
-                           proto->missing == NULL ? "" : proto->missing);
+            return refuse_type(proto, message, field, err);
         }
         if (type >= proto->message_count) {
             field->enumeration = proto->enums[type - proto->message_count];
@@ -132,13 +170,44 @@ static bool link_type(struct proto *proto, const struct proto_message *message,
     }
     field->map = field->repeated && field->message->map_entry;
     if (field->type != PROTO_GROUP) {
-        field->type = field->delimited && !field->map ? PROTO_GROUP : PROTO_MESSAGE;
+        /* A map's entries and their values have sizes, whatever the file's features say. */
+        bool of_map = field->map || message->map_entry;
+
+        field->type = field->delimited && !of_map ? PROTO_GROUP : PROTO_MESSAGE;
     }
     field->presence = true;
     return true;
 }
 
 /* ---- defaults ---- */
+
+/* Can put_default read what the schema says? */
+static bool is_default_known(const struct proto_field *field)
+{
+    const struct proto_text value = field->default_value;
+    char *end = NULL;
+
+    if (value.size == 0 || field->type == PROTO_STRING || field->type == PROTO_BYTES) {
+        return true;
+    }
+    if (field->type == PROTO_BOOL) {
+        return strcmp(value.at, "true") == 0 || strcmp(value.at, "false") == 0;
+    }
+    if (field->type == PROTO_ENUM) {
+        return proto_names_find(&field->enumeration->by_name, value.at, value.size) != PROTO_NONE;
+    }
+    if (field->type == PROTO_DOUBLE || field->type == PROTO_FLOAT) {
+        (void)strtod(value.at, &end);
+        return *end == '\0';
+    }
+    errno = 0;
+    if (field->type == PROTO_UINT64 || field->type == PROTO_FIXED64) {
+        (void)strtoull(value.at, &end, 0);
+    } else {
+        (void)strtoll(value.at, &end, 0);
+    }
+    return errno == 0 && *end == '\0';
+}
 
 static void put_default(struct json_writer *json, const struct proto_field *field)
 {
@@ -163,7 +232,7 @@ static void put_default(struct json_writer *json, const struct proto_field *fiel
         json_put_base64(json, value.at, value.size);
         break;
     case PROTO_ENUM:
-        text = value.at == NULL ? field->enumeration->values[0].name : value.at;
+        text = value.size == 0 ? field->enumeration->values[0].name : text;
         if (field->enumeration->null) {
             json_put(json, "null", 4);
         } else {
@@ -247,6 +316,23 @@ static int compare_numbers(const void *a, const void *b, void *arg)
     return first < second ? -1 : first > second;
 }
 
+/* The decoder and the encoder note at a oneof's first member which one is set. */
+static void link_oneofs(struct proto_message *message)
+{
+    struct proto_numbers firsts;
+
+    proto_numbers_init(&firsts, message->count);
+    for (uint32_t i = 0; i < message->count; i++) {
+        struct proto_field *field = &message->fields[i];
+
+        if (field->oneof != PROTO_NONE) {
+            (void)proto_numbers_add(&firsts, field->oneof, i);
+            field->oneof = proto_numbers_find(&firsts, field->oneof);
+        }
+    }
+    free(firsts.slots);
+}
+
 static bool make_tables(struct proto *proto, struct proto_message *message, struct err *err)
 {
     proto_numbers_init(&message->by_number, message->count);
@@ -300,11 +386,18 @@ static bool link_fields(struct proto *proto, struct proto_message *message, stru
         if (!link_type(proto, message, field, err)) {
             return false;
         }
+        if (!is_default_known(field)) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "the default of the field '%s' of %s isn't of the field's type: %s",
+                           field->name, message->name, field->default_value.at);
+        }
         field->wire = WIRES[field->type];
         field->packed = field->packed && field->repeated && field->wire != PROTO_SIZED &&
                         field->wire != PROTO_GROUP_BEGIN;
         make_texts(proto, field);
     }
+    link_oneofs(message);
+    message->form = form_of(message);
     return true;
 }
 
@@ -327,7 +420,7 @@ static bool link_enum(struct proto_enum *enumeration, struct err *err)
 
 bool proto_link(struct proto *proto, struct err *err)
 {
-    bool ok = collect_types(proto, err);
+    bool ok = proto_check_size(proto, err) && collect_types(proto, err);
 
     for (size_t i = 0; ok && i < proto->enum_count; i++) {
         ok = link_enum(proto->enums[i], err);
@@ -335,7 +428,6 @@ bool proto_link(struct proto *proto, struct err *err)
     for (size_t i = 0; ok && i < proto->message_count; i++) {
         ok = make_tables(proto, proto->messages[i], err);
         proto->messages[i]->map_entry = ok && is_map(proto->messages[i]);
-        proto->messages[i]->form = form_of(proto->messages[i]);
     }
     for (size_t i = 0; ok && i < proto->message_count; i++) {
         ok = link_fields(proto, proto->messages[i], err);

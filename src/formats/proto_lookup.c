@@ -26,15 +26,12 @@ void proto_numbers_init(struct proto_numbers *numbers, size_t count)
 
 bool proto_numbers_add(struct proto_numbers *numbers, uint32_t number, uint32_t index)
 {
-    uint32_t at = number & numbers->mask;
+    struct proto_number_slot *slot = proto_numbers_slot(numbers, number);
 
-    while (numbers->slots[at].place != 0) {
-        if (numbers->slots[at].number == number) {
-            return false;
-        }
-        at = (at + 1) & numbers->mask;
+    if (slot->place != 0) {
+        return false;
     }
-    numbers->slots[at] = (struct proto_number_slot){.number = number, .place = index + 1};
+    *slot = (struct proto_number_slot){.number = number, .place = index + 1};
     return true;
 }
 
@@ -66,7 +63,11 @@ static struct proto_name_slot *slot_of(const struct proto_names *names, const ch
 
 bool proto_names_add(struct proto_names *names, const char *text, uint32_t index)
 {
-    size_t size = strlen(text);
+    return proto_names_add_sized(names, text, strlen(text), index);
+}
+
+bool proto_names_add_sized(struct proto_names *names, const char *text, size_t size, uint32_t index)
+{
     struct proto_name_slot *slot = slot_of(names, text, size);
 
     if (slot->place != 0) {

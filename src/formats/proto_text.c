@@ -3,138 +3,27 @@
  * A registry gives schemas as text, so this reads what protoc reads (proto2, proto3 and editions).
  * It isn't a judge: what no decoder needs (services, extensions, reserved numbers, most options) is
  * passed over. Each function begins at the first token behind the keyword that called for it. */
-#include "formats/proto_tokens.h"
+#include "formats/proto_options.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* An option's name without blanks, and its value. */
-struct option {
-    char name[64];             /* longer ones lose their end: those that we need are short */
-    struct proto_text value;   /* at = NULL: more than a word */
-    struct proto_tokens block; /* stands at the value's `{`; at = NULL: it has none */
-};
-
-static bool option_is(const struct option *option, const char *name)
-{
-    return strcmp(option->name, name) == 0;
-}
-
-static bool value_is(const struct option *option, const char *value)
-{
-    return option->value.at != NULL && strcmp(option->value.at, value) == 0;
-}
-
-static bool take_value(struct proto_tokens *tokens, struct option *option)
-{
-    bool negative = proto_is(tokens, "-");
-    char *kept;
-
-    if (proto_is(tokens, "{")) {
-        option->block = *tokens;
-        return proto_skip_block(tokens);
-    }
-    if (tokens->kind == PROTO_TOKEN_STRING) {
-        return proto_take_string(tokens, &option->value);
-    }
-    if ((negative || proto_is(tokens, "+")) && !proto_next(tokens)) {
-        return false;
-    }
-    if (tokens->kind != PROTO_TOKEN_NAME && tokens->kind != PROTO_TOKEN_NUMBER) {
-        return proto_unexpected(tokens, "an option's value");
-    }
-    kept = proto_keep(tokens->proto, tokens->text - negative, tokens->size + negative);
-    if (negative) {
-        *kept = '-'; /* there may be a blank between */
-    }
-    option->value = (struct proto_text){.at = kept, .size = tokens->size + negative};
-    return proto_next(tokens);
-}
-
-static bool take_option(struct proto_tokens *tokens, struct option *option)
-{
-    size_t size = 0;
-
-    *option = (struct option){0};
-    while (!proto_is(tokens, "=")) {
-        if (tokens->kind != PROTO_TOKEN_NAME && !proto_is(tokens, "(") && !proto_is(tokens, ")")) {
-            return proto_unexpected(tokens, "an option's name");
-        }
-        for (size_t i = 0; i < tokens->size && size < sizeof(option->name) - 1; i++) {
-            option->name[size++] = tokens->text[i];
-        }
-        if (!proto_next(tokens)) {
-            return false;
-        }
-    }
-    return proto_next(tokens) && take_value(tokens, option);
-}
-
-/* What an edition leaves to the schema. */
-static void apply_feature(const struct option *option, struct proto_features *features)
-{
-    static const struct {
-        const char *name, *value;
-        enum proto_feature feature;
-        uint64_t number;
-    } FEATURES[] = {
-        {"features.field_presence", "EXPLICIT", PROTO_PRESENCE, 1},
-        {"features.field_presence", "IMPLICIT", PROTO_PRESENCE, 2},
-        {"features.field_presence", "LEGACY_REQUIRED", PROTO_PRESENCE, 3},
-        {"features.repeated_field_encoding", "PACKED", PROTO_ENCODING, 1},
-        {"features.repeated_field_encoding", "EXPANDED", PROTO_ENCODING, 2},
-        {"features.message_encoding", "LENGTH_PREFIXED", PROTO_FRAMING, 1},
-        {"features.message_encoding", "DELIMITED", PROTO_FRAMING, 2},
-    };
-
-    for (size_t i = 0; i < sizeof(FEATURES) / sizeof(FEATURES[0]); i++) {
-        if (option_is(option, FEATURES[i].name) && value_is(option, FEATURES[i].value)) {
-            proto_feature(features, FEATURES[i].feature, FEATURES[i].number);
-        }
-    }
-}
-
-/* `option NAME = VALUE;` of a file, a message or a oneof. */
-static bool read_option(struct proto_tokens *tokens, struct proto_features *features,
-                        struct option *option)
-{
-    if (!take_option(tokens, option)) {
-        return false;
-    }
-    apply_feature(option, features);
-    return proto_expect(tokens, ";");
-}
-
 /* ---- enums ---- */
-
-/* `[NAME = VALUE, …]`, if there is one. */
-static bool skip_brackets(struct proto_tokens *tokens)
-{
-    struct option option;
-
-    while (proto_is(tokens, "[") || proto_is(tokens, ",")) {
-        if (!proto_next(tokens) || !take_option(tokens, &option)) {
-            return false;
-        }
-        if (proto_is(tokens, "]")) {
-            return proto_next(tokens);
-        }
-    }
-    return true;
-}
 
 static bool read_value(struct proto_tokens *tokens, struct proto_enum *enumeration)
 {
     const char *name;
     int64_t number;
+    struct proto_field unused = {0};
+    struct proto_features features = {0};
 
     if (!proto_take_name(tokens, "an enum's value", &name) || !proto_expect(tokens, "=") ||
         !proto_take_integer(tokens, "its number", INT32_MIN, INT32_MAX, &number)) {
         return false;
     }
-    proto_add_value(enumeration, name, (int32_t)number);
-    return skip_brackets(tokens) && proto_expect(tokens, ";");
+    proto_add_value(tokens->proto, enumeration, name, (int32_t)number);
+    return proto_read_brackets(tokens, &unused, &features) && proto_expect(tokens, ";");
 }
 
 static bool read_enum(struct proto_tokens *tokens, const struct proto_message *parent)
@@ -149,7 +38,10 @@ static bool read_enum(struct proto_tokens *tokens, const struct proto_message *p
     enumeration = proto_add_enum(tokens->proto, parent, name);
     ok = true;
     while (ok && !proto_is(tokens, "}")) {
-        if (proto_is(tokens, "option") || proto_is(tokens, "reserved") || proto_is(tokens, ";")) {
+        const struct proto_tokens next = proto_peek(tokens);
+        const bool is_keyword = proto_is(tokens, "option") || proto_is(tokens, "reserved");
+
+        if ((is_keyword && !proto_is(&next, "=")) || proto_is(tokens, ";")) {
             ok = proto_skip_statement(tokens);
         } else {
             ok = read_value(tokens, enumeration);
@@ -179,63 +71,6 @@ static bool take_type(struct proto_tokens *tokens, struct proto_field *field)
     return proto_take_name(tokens, "a field's type", &field->type_name);
 }
 
-/* Takes each `{ key: "scale", value: "2" }` in a block of confluent.field_meta, up to `end`. */
-static bool read_params(struct proto_tokens block, const char *end, struct proto_field *field)
-{
-    struct proto_text key = {0};
-    struct proto_text value = {0};
-    struct proto_text *named = NULL; /* whose string comes next */
-    bool ok = true;
-
-    while (ok && block.text < end) {
-        if (block.kind == PROTO_TOKEN_STRING && named != NULL) {
-            ok = proto_take_string(&block, named);
-            continue;
-        }
-        if (proto_is(&block, "key")) {
-            named = &key;
-        } else if (proto_is(&block, "value")) {
-            named = &value;
-        } else if (!proto_is(&block, ":")) {
-            named = NULL;
-        }
-        if (proto_is(&block, "}")) {
-            proto_add_param(field, key.at, value.at);
-            key = value = (struct proto_text){0};
-        }
-        ok = proto_next(&block);
-    }
-    return ok;
-}
-
-/* `[NAME = VALUE, …]` behind a field. */
-static bool read_field_options(struct proto_tokens *tokens, struct proto_field *field,
-                               struct proto_features *features)
-{
-    if (!proto_is(tokens, "[")) {
-        return true;
-    }
-    do {
-        struct option option;
-
-        if (!proto_next(tokens) || !take_option(tokens, &option)) {
-            return false;
-        }
-        apply_feature(&option, features);
-        if (option_is(&option, "default")) {
-            field->default_value = option.value;
-        } else if (option_is(&option, "json_name")) {
-            field->json_name = option.value.at;
-        } else if (option_is(&option, "packed")) {
-            features->packed = value_is(&option, "true");
-        } else if (strstr(option.name, "confluent.field_meta)") != NULL &&
-                   option.block.at != NULL && !read_params(option.block, tokens->text, field)) {
-            return false;
-        }
-    } while (proto_is(tokens, ","));
-    return proto_expect(tokens, "]");
-}
-
 static void apply_features(struct proto_field *field, const struct proto_features *features)
 {
     field->presence |= features->presence;
@@ -255,7 +90,7 @@ static bool read_number(struct proto_tokens *tokens, struct proto_field *field,
         return false;
     }
     field->number = (uint32_t)number;
-    return read_field_options(tokens, field, features);
+    return proto_read_brackets(tokens, field, features);
 }
 
 /* `map<KEY, VALUE> NAME = NUMBER;` stands for a message with the fields key and value, and a list
@@ -274,8 +109,9 @@ static bool read_map(struct proto_tokens *tokens, struct proto_message *message,
     }
     entry = proto_add_message(tokens->proto, message, field->name, false);
     entry->map_entry = true;
-    *proto_add_field(entry) = key;
-    *proto_add_field(entry) = value;
+    message->has_map = true;
+    proto_add_field(tokens->proto, entry, &key);
+    proto_add_field(tokens->proto, entry, &value);
     field->type = PROTO_MESSAGE;
     field->repeated = true;
     field->message = entry;
@@ -307,10 +143,12 @@ static bool read_group(struct proto_tokens *tokens, struct proto_message *messag
     return read_number(tokens, field, &own) && read_body(tokens, group, features, depth + 1);
 }
 
-static bool read_field(struct proto_tokens *tokens, struct proto_message *message, uint32_t oneof,
-                       struct proto_features features, unsigned depth)
+/* A group or a map adds its message to `message`; the field is the caller's to add. */
+static bool take_field(struct proto_tokens *tokens, struct proto_message *message,
+                       struct proto_features features, unsigned depth,
+                       struct proto_field *field_out)
 {
-    struct proto_field field = {.oneof = oneof, .presence = oneof != PROTO_NONE};
+    struct proto_field field = {0};
     bool labelled = true;
     bool ok;
 
@@ -340,9 +178,38 @@ static bool read_field(struct proto_tokens *tokens, struct proto_message *messag
     }
     if (ok) {
         apply_features(&field, &features);
-        *proto_add_field(message) = field;
+        *field_out = field;
     }
     return ok;
+}
+
+static bool read_field(struct proto_tokens *tokens, struct proto_message *message, uint32_t oneof,
+                       struct proto_features features, unsigned depth)
+{
+    struct proto_field field;
+
+    if (!take_field(tokens, message, features, depth, &field)) {
+        return false;
+    }
+    field.oneof = oneof;
+    field.presence |= oneof != PROTO_NONE;
+    proto_add_field(tokens->proto, message, &field);
+    return true;
+}
+
+/* Extensions are left out. But a group among them is a message of `scope` like any other. */
+static bool read_extend(struct proto_tokens *tokens, struct proto_message *scope,
+                        struct proto_features features, unsigned depth)
+{
+    const char *name;
+    struct proto_field field;
+    bool ok = proto_take_name(tokens, "a message's name", &name) && proto_expect(tokens, "{");
+
+    while (ok && !proto_is(tokens, "}")) {
+        ok = proto_is(tokens, ";") ? proto_next(tokens)
+                                   : take_field(tokens, scope, features, depth, &field);
+    }
+    return ok && proto_next(tokens);
 }
 
 /* ---- messages ---- */
@@ -351,12 +218,11 @@ static bool read_oneof(struct proto_tokens *tokens, struct proto_message *messag
                        struct proto_features features, unsigned depth)
 {
     const char *name;
-    struct option option;
     bool ok = proto_take_name(tokens, "the oneof's name", &name) && proto_expect(tokens, "{");
 
     while (ok && !proto_is(tokens, "}")) {
         if (proto_is(tokens, "option")) {
-            ok = proto_next(tokens) && read_option(tokens, &features, &option);
+            ok = proto_next(tokens) && proto_read_option(tokens, &features, NULL);
         } else if (proto_is(tokens, ";")) {
             ok = proto_next(tokens);
         } else {
@@ -375,12 +241,25 @@ static bool read_message(struct proto_tokens *tokens, struct proto_message *pare
            read_body(tokens, proto_add_message(tokens->proto, parent, name, true), features, depth);
 }
 
+/* Edition 2024 has `export` or `local` before messages and enums. A type may have these names, too:
+ * `local message = 1;` is a field. */
+static bool is_visibility(const struct proto_tokens *tokens)
+{
+    struct proto_tokens next;
+
+    if (!proto_is(tokens, "export") && !proto_is(tokens, "local")) {
+        return false;
+    }
+    next = proto_peek(tokens);
+    return (proto_is(&next, "message") || proto_is(&next, "enum")) &&
+           proto_peek(&next).kind == PROTO_TOKEN_NAME;
+}
+
 /* `{ … }`, behind the message's name. */
 static bool read_body(struct proto_tokens *tokens, struct proto_message *message,
                       struct proto_features features, unsigned depth)
 {
     uint32_t oneofs = 0;
-    struct option option;
     bool ok = proto_expect(tokens, "{");
 
     if (ok && depth > PROTO_DEPTH_MAX) {
@@ -395,15 +274,14 @@ static bool read_body(struct proto_tokens *tokens, struct proto_message *message
         } else if (proto_is(tokens, "oneof")) {
             ok = proto_next(tokens) && read_oneof(tokens, message, oneofs++, features, depth);
         } else if (proto_is(tokens, "option")) {
-            ok = proto_next(tokens) && read_option(tokens, &features, &option);
-            /* Confluent's registry writes maps so. */
-            message->map_entry |=
-                ok && option_is(&option, "map_entry") && value_is(&option, "true");
+            ok = proto_next(tokens) && proto_read_option(tokens, &features, message);
         } else if (proto_is(tokens, "extend")) {
-            ok = proto_skip_block(tokens);
+            ok = proto_next(tokens) && read_extend(tokens, message, features, depth);
         } else if (proto_is(tokens, "extensions") || proto_is(tokens, "reserved") ||
                    proto_is(tokens, ";")) {
             ok = proto_skip_statement(tokens);
+        } else if (is_visibility(tokens)) {
+            ok = proto_next(tokens);
         } else {
             ok = read_field(tokens, message, PROTO_NONE, features, depth);
         }
@@ -437,16 +315,13 @@ static bool read_syntax(struct proto_tokens *tokens, struct proto_features *feat
                    tokens->file, tokens->line, name.at);
 }
 
-static bool read_import(struct proto_tokens *tokens)
+static bool take_import(struct proto_tokens *tokens, struct proto_text *name_out)
 {
-    struct proto_text name;
-
     if ((proto_is(tokens, "public") || proto_is(tokens, "weak") || proto_is(tokens, "option")) &&
         !proto_next(tokens)) {
         return false;
     }
-    return proto_take_string(tokens, &name) && proto_import(tokens->proto, name.at, tokens->err) &&
-           proto_expect(tokens, ";");
+    return proto_take_string(tokens, name_out) && proto_expect(tokens, ";");
 }
 
 static bool read_package(struct proto_tokens *tokens, struct proto_message *file)
@@ -454,14 +329,53 @@ static bool read_package(struct proto_tokens *tokens, struct proto_message *file
     return proto_take_name(tokens, "the package's name", &file->name) && proto_expect(tokens, ";");
 }
 
+static bool is_syntax(const struct proto_tokens *tokens)
+{
+    return proto_is(tokens, "syntax") || proto_is(tokens, "edition");
+}
+
+/* It begins a statement of a file that ends with a semicolon. */
+static bool is_line(const struct proto_tokens *tokens)
+{
+    return is_syntax(tokens) || proto_is(tokens, "package") || proto_is(tokens, "import") ||
+           proto_is(tokens, "option");
+}
+
+static bool skip_any(struct proto_tokens *tokens)
+{
+    return is_line(tokens) || proto_is(tokens, ";") ? proto_skip_statement(tokens)
+                                                    : proto_skip_block(tokens);
+}
+
+/* A file's package and options count for the messages before them, too. So they are read first.
+ * Files that were put in a row each begin with their syntax, and have their own. */
+static void look_ahead(struct proto_tokens ahead, struct proto_message *file,
+                       struct proto_features *features)
+{
+    struct err ignored; /* the real reading comes to the mistake, and knows more about it */
+    bool has_package = false;
+    bool ok = true;
+
+    ahead.err = &ignored;
+    while (ok && ahead.kind != PROTO_TOKEN_END && !is_syntax(&ahead)) {
+        if (proto_is(&ahead, "option")) {
+            ok = proto_next(&ahead) && proto_read_option(&ahead, features, NULL);
+        } else if (proto_is(&ahead, "package") && !has_package) {
+            ok = proto_next(&ahead) && read_package(&ahead, file);
+            has_package = true;
+        } else {
+            ok = skip_any(&ahead);
+        }
+    }
+}
+
 static bool read_statement(struct proto_tokens *tokens, struct proto_message *file,
                            struct proto_features *features)
 {
-    struct option option;
+    struct proto_text name;
 
-    /* Edition 2024 has these before messages and enums. */
-    if ((proto_is(tokens, "export") || proto_is(tokens, "local")) && !proto_next(tokens)) {
-        return false;
+    if (proto_is(tokens, ";") || is_visibility(tokens)) {
+        return proto_next(tokens);
     }
     if (proto_is(tokens, "message")) {
         return proto_next(tokens) && read_message(tokens, file, *features, 1);
@@ -469,30 +383,44 @@ static bool read_statement(struct proto_tokens *tokens, struct proto_message *fi
     if (proto_is(tokens, "enum")) {
         return proto_next(tokens) && read_enum(tokens, file);
     }
-    if (proto_is(tokens, "syntax") || proto_is(tokens, "edition")) {
-        return proto_next(tokens) && read_syntax(tokens, features);
+    if (is_syntax(tokens)) {
+        if (!proto_next(tokens) || !read_syntax(tokens, features)) {
+            return false;
+        }
+        look_ahead(*tokens, file, features);
+        return true;
     }
     if (proto_is(tokens, "import")) {
-        return proto_next(tokens) && read_import(tokens);
+        return proto_next(tokens) && take_import(tokens, &name) &&
+               proto_import(tokens->proto, name.at, tokens->err);
     }
     if (proto_is(tokens, "package")) {
         return proto_next(tokens) && read_package(tokens, file);
     }
     if (proto_is(tokens, "option")) {
-        return proto_next(tokens) && read_option(tokens, features, &option);
+        return proto_next(tokens) && proto_read_option(tokens, features, NULL);
     }
-    if (proto_is(tokens, "service") || proto_is(tokens, "extend")) {
+    if (proto_is(tokens, "extend")) {
+        return proto_next(tokens) && read_extend(tokens, file, *features, 0);
+    }
+    if (proto_is(tokens, "service")) {
         return proto_skip_block(tokens);
     }
-    return proto_is(tokens, ";") ? proto_next(tokens)
-                                 : proto_unexpected(tokens, "a message, an enum or an import");
+    return proto_unexpected(tokens, "a message, an enum or an import");
+}
+
+/* Before the first token. */
+static struct proto_tokens tokens_of(struct proto *proto, const char *name, const char *text,
+                                     size_t size, struct err *err)
+{
+    return (struct proto_tokens){
+        .proto = proto, .file = name, .at = text, .end = text + size, .line = 1, .err = err};
 }
 
 bool proto_take_text(struct proto *proto, const char *name, const char *text, size_t size,
                      struct err *err)
 {
-    struct proto_tokens tokens = {
-        .proto = proto, .file = name, .at = text, .end = text + size, .line = 1, .err = err};
+    struct proto_tokens tokens = tokens_of(proto, name, text, size, err);
     struct proto_features features;
     struct proto_message *file = proto_add_file(proto, name);
     bool ok;
@@ -501,9 +429,45 @@ bool proto_take_text(struct proto *proto, const char *name, const char *text, si
         return true;
     }
     ok = proto_edition(PROTO_2, &features) && proto_next(&tokens); /* where no syntax is named */
+    if (ok) {
+        look_ahead(tokens, file, &features);
+    }
     while (ok && tokens.kind != PROTO_TOKEN_END) {
         ok = read_statement(&tokens, file, &features);
     }
     proto->file = file;
     return ok;
+}
+
+bool proto_begins_as_text(const char *text, size_t size)
+{
+    struct proto none = {0};
+    struct err ignored;
+    struct proto_tokens tokens = tokens_of(&none, "", text, size, &ignored);
+
+    return proto_next(&tokens) &&
+           (is_line(&tokens) || proto_is(&tokens, "message") || proto_is(&tokens, "enum"));
+}
+
+void proto_text_imports(const char *text, size_t size, void (*found)(void *arg, const char *name),
+                        void *arg)
+{
+    struct proto names = {0}; /* only keeps them */
+    struct err ignored;
+    struct proto_tokens tokens = tokens_of(&names, "", text, size, &ignored);
+    bool ok = proto_next(&tokens);
+
+    while (ok && tokens.kind != PROTO_TOKEN_END) {
+        struct proto_text name;
+
+        if (!proto_is(&tokens, "import")) {
+            ok = skip_any(&tokens);
+            continue;
+        }
+        ok = proto_next(&tokens) && take_import(&tokens, &name);
+        if (ok && proto_own_file(name.at) == NULL) {
+            found(arg, name.at);
+        }
+    }
+    arena_free(&names.texts);
 }

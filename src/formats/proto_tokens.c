@@ -2,6 +2,8 @@
  * reads. */
 #include "formats/proto_tokens.h"
 
+#include "base/text.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -57,11 +59,24 @@ static const char *string_end(const char *at, const char *end)
     return at < end && *at == quote ? at + 1 : NULL;
 }
 
+/* A letter of UTF-8, or one byte that is none. */
+static size_t letter_size(const char *at, const char *end)
+{
+    enum { LETTER_BYTES_MAX = 4 };
+
+    for (size_t size = 1; size <= LETTER_BYTES_MAX && size <= (size_t)(end - at); size++) {
+        if (text_valid(at, size) == size) {
+            return size;
+        }
+    }
+    return 1;
+}
+
 bool proto_next(struct proto_tokens *tokens)
 {
     const char *at;
 
-    if (!skip_blanks(tokens)) {
+    if (!proto_check_size(tokens->proto, tokens->err) || !skip_blanks(tokens)) {
         return false;
     }
     at = tokens->at;
@@ -89,7 +104,7 @@ bool proto_next(struct proto_tokens *tokens)
         }
     } else {
         tokens->kind = PROTO_TOKEN_SIGN;
-        at++;
+        at += letter_size(at, tokens->end);
     }
     tokens->at = at;
     tokens->size = (size_t)(at - tokens->text);
@@ -102,18 +117,54 @@ bool proto_is(const struct proto_tokens *tokens, const char *text)
            memcmp(tokens->text, text, tokens->size) == 0;
 }
 
+struct proto_tokens proto_peek(const struct proto_tokens *tokens)
+{
+    struct proto_tokens next = *tokens;
+
+    /* `err` may be filled, but whoever goes on reading comes to the same mistake. */
+    if (!proto_next(&next)) {
+        next.kind = PROTO_TOKEN_END;
+        next.size = 0;
+    }
+    return next;
+}
+
+enum { SHOWN_MAX = 40, SHOWN_SIZE = 64 };
+
+/* The token in quotes, or its name if it can't be seen or looks like another. */
+static const char *show_token(const struct proto_tokens *tokens, char shown[SHOWN_SIZE])
+{
+    const unsigned char first = (unsigned char)*tokens->text;
+    const bool is_sign = tokens->kind == PROTO_TOKEN_SIGN;
+    const size_t size = tokens->size < SHOWN_MAX ? tokens->size : SHOWN_MAX;
+    const size_t valid = text_valid(tokens->text, size);
+
+    if (is_sign && text_hidden(tokens->text, size) != NULL) {
+        return text_hidden(tokens->text, size);
+    }
+    if (iscntrl(first)) {
+        snprintf(shown, SHOWN_SIZE, "the control character 0x%02X (Ctrl-%c)", first, first ^ 0x40);
+    } else if (valid == 0) {
+        snprintf(shown, SHOWN_SIZE, "the byte 0x%02X, which isn't UTF-8,", first);
+    } else if (is_sign && size == 3 &&
+               memmem("‘’‚“”„", strlen("‘’‚“”„"), tokens->text, 3) != NULL) {
+        snprintf(shown, SHOWN_SIZE, "the curly quote %.3s", tokens->text);
+    } else {
+        snprintf(shown, SHOWN_SIZE, "'%.*s'", (int)valid, tokens->text);
+    }
+    return shown;
+}
+
 bool proto_unexpected(const struct proto_tokens *tokens, const char *wanted)
 {
-    enum { SHOWN_MAX = 40 };
+    char shown[SHOWN_SIZE];
 
     if (tokens->kind == PROTO_TOKEN_END) {
         return err_set(tokens->err, ERR_SETTINGS, 0, "%s:%u: the text ends where %s should be",
                        tokens->file, tokens->line, wanted);
     }
-    return err_set(tokens->err, ERR_SETTINGS, 0, "%s:%u: '%.*s' stands where %s should be",
-                   tokens->file, tokens->line,
-                   (int)(tokens->size < SHOWN_MAX ? tokens->size : SHOWN_MAX), tokens->text,
-                   wanted);
+    return err_set(tokens->err, ERR_SETTINGS, 0, "%s:%u: %s stands where %s should be",
+                   tokens->file, tokens->line, show_token(tokens, shown), wanted);
 }
 
 bool proto_expect(struct proto_tokens *tokens, const char *text)
@@ -129,11 +180,22 @@ bool proto_expect(struct proto_tokens *tokens, const char *text)
 
 bool proto_take_name(struct proto_tokens *tokens, const char *wanted, const char **name_out)
 {
+    struct json_writer name = {0};
+    bool ends_with_dot;
+    bool ok;
+
     if (tokens->kind != PROTO_TOKEN_NAME) {
         return proto_unexpected(tokens, wanted);
     }
-    *name_out = proto_keep(tokens->proto, tokens->text, tokens->size);
-    return proto_next(tokens);
+    /* Blanks and comments may stand beside a name's dots. */
+    do {
+        json_put(&name, tokens->text, tokens->size);
+        ends_with_dot = tokens->text[tokens->size - 1] == '.';
+        ok = proto_next(tokens);
+    } while (ok && tokens->kind == PROTO_TOKEN_NAME && (ends_with_dot || *tokens->text == '.'));
+    *name_out = proto_keep(tokens->proto, name.at, name.size);
+    json_writer_deinit(&name);
+    return ok;
 }
 
 bool proto_take_integer(struct proto_tokens *tokens, const char *wanted, int64_t min, int64_t max,

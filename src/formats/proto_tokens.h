@@ -30,6 +30,9 @@ MUST_CHECK bool proto_next(struct proto_tokens *tokens);
 
 bool proto_is(const struct proto_tokens *tokens, const char *text);
 
+/* The token behind the current one. Where that is a mistake, the text seems to end. */
+struct proto_tokens proto_peek(const struct proto_tokens *tokens);
+
 /* "FILE:3: 'x' stands where … should be". Returns false. */
 bool proto_unexpected(const struct proto_tokens *tokens, const char *wanted);
 

@@ -19,6 +19,30 @@ char *proto_keep(struct proto *proto, const void *text, size_t size)
     return arena_copy(&proto->texts, text, size);
 }
 
+static void count_part(struct proto *proto, const char *name)
+{
+    proto->part_count++;
+    if (strlen(name) > PROTO_NAME_BYTES_MAX) {
+        proto->long_name = name;
+    }
+}
+
+bool proto_check_size(const struct proto *proto, struct err *err)
+{
+    enum { SHOWN_MAX = 40 };
+
+    if (proto->long_name != NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "the name %.*s… is longer than the limit of %d bytes",
+                       err_fit(proto->long_name, SHOWN_MAX), proto->long_name,
+                       PROTO_NAME_BYTES_MAX);
+    }
+    return proto->part_count <= PROTO_PARTS_MAX ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "the schema has more than the limit of %d files, messages, fields, enums and "
+                   "values of enums",
+                   PROTO_PARTS_MAX);
+}
+
 /* The name with that of what it stands in. */
 static const char *full_name(struct proto *proto, const struct proto_message *parent,
                              const char *name)
@@ -28,6 +52,7 @@ static const char *full_name(struct proto *proto, const struct proto_message *pa
     const char *kept = proto_keep(proto, joined, strlen(joined));
 
     free(joined);
+    count_part(proto, kept);
     return kept;
 }
 
@@ -50,65 +75,69 @@ struct proto_message *proto_add_message(struct proto *proto, struct proto_messag
         message->index = parent->nested_count;
         parent->nested[parent->nested_count++] = message;
     }
+    if (listed && parent->has_map) {
+        while (parent->parent != NULL) {
+            parent = parent->parent;
+        }
+        parent->is_index_unsure = true;
+    }
     return message;
 }
 
-static struct proto_file *find_file(const struct proto *proto, const char *name)
+/* The file with this name. A new one has no top yet. */
+static struct proto_file *note_file(struct proto *proto, const char *name)
 {
-    for (size_t i = 0; i < proto->file_count; i++) {
-        if (strcmp(proto->files[i].name, name) == 0) {
-            return &proto->files[i];
+    const uint32_t count = (uint32_t)proto->file_count;
+    uint32_t found =
+        count == 0 ? PROTO_NONE : proto_names_find(&proto->file_names, name, strlen(name));
+
+    if (found != PROTO_NONE) {
+        return &proto->files[found];
+    }
+    /* The table can't grow, so it is made anew whenever the array grows. */
+    if ((count & (count - 1)) == 0) {
+        free(proto->file_names.slots);
+        proto_names_init(&proto->file_names, 2 * (size_t)count);
+        for (uint32_t i = 0; i < count; i++) {
+            (void)proto_names_add(&proto->file_names, proto->files[i].name, i);
         }
     }
-    return NULL;
+    proto->files = one_more(proto->files, count, sizeof(*proto->files));
+    proto->files[count] = (struct proto_file){.name = proto_keep(proto, name, strlen(name))};
+    (void)proto_names_add(&proto->file_names, proto->files[count].name, count);
+    proto->file_count++;
+    proto->part_count++;
+    return &proto->files[count];
 }
 
 struct proto_message *proto_add_file(struct proto *proto, const char *name)
 {
-    const struct proto_file *there = find_file(proto, name);
-    struct proto_message *top;
+    struct proto_file *file = note_file(proto, name);
 
-    if (there != NULL) {
-        proto->file = there->top;
+    if (file->top != NULL) {
+        proto->file = file->top;
         return NULL;
     }
-    top = proto_add_message(proto, NULL, "", false);
-    proto->files = one_more(proto->files, proto->file_count, sizeof(*proto->files));
-    proto->files[proto->file_count++] = (struct proto_file){
-        .name = proto_keep(proto, name, strlen(name)),
-        .top = top,
-    };
-    return top;
+    file->top = proto_add_message(proto, NULL, "", false);
+    return file->top;
 }
 
 bool proto_import(struct proto *proto, const char *name, struct err *err)
 {
     const char *own = proto_own_file(name);
 
-    if (find_file(proto, name) != NULL) {
-        return true;
-    }
-    if (own != NULL) {
+    if (note_file(proto, name)->top == NULL && own != NULL) {
         return proto_take_text(proto, name, own, strlen(own), err);
     }
-    if (proto->missing == NULL || strstr(proto->missing, name) == NULL) {
-        char *all = mem_print("%s%s%s", proto->missing == NULL ? "" : proto->missing,
-                              proto->missing == NULL ? "" : ", ", name);
-
-        proto->missing = proto_keep(proto, all, strlen(all));
-        free(all);
-    }
-    return true;
+    return proto_check_size(proto, err);
 }
 
-struct proto_field *proto_add_field(struct proto_message *message)
+void proto_add_field(struct proto *proto, struct proto_message *message,
+                     const struct proto_field *field)
 {
-    struct proto_field *field;
-
     message->fields = one_more(message->fields, message->count, sizeof(*message->fields));
-    field = &message->fields[message->count++];
-    *field = (struct proto_field){.oneof = PROTO_NONE};
-    return field;
+    message->fields[message->count++] = *field;
+    count_part(proto, field->name);
 }
 
 void proto_add_param(struct proto_field *field, const char *key, const char *value)
@@ -136,8 +165,10 @@ struct proto_enum *proto_add_enum(struct proto *proto, const struct proto_messag
     return enumeration;
 }
 
-void proto_add_value(struct proto_enum *enumeration, const char *name, int32_t number)
+void proto_add_value(struct proto *proto, struct proto_enum *enumeration, const char *name,
+                     int32_t number)
 {
+    count_part(proto, name);
     enumeration->values =
         one_more(enumeration->values, enumeration->count, sizeof(*enumeration->values));
     enumeration->values[enumeration->count++] =
@@ -156,16 +187,21 @@ bool proto_edition(int64_t edition, struct proto_features *features_out)
     return true;
 }
 
-void proto_feature(struct proto_features *features, uint64_t feature, uint64_t value)
+bool proto_feature(struct proto_features *features, uint64_t feature, uint64_t value)
 {
     if (feature == PROTO_PRESENCE) { /* explicit, implicit, required */
         features->presence = value != 2;
         features->required = value == 3;
-    } else if (feature == PROTO_ENCODING) { /* packed, expanded */
+        return value >= 1 && value <= 3;
+    }
+    if (feature == PROTO_ENCODING) { /* packed, expanded */
         features->packed = value != 2;
     } else if (feature == PROTO_FRAMING) { /* with its size, or between two tags */
         features->delimited = value == 2;
+    } else {
+        return true;
     }
+    return value == 1 || value == 2;
 }
 
 void proto_free(struct proto *proto)
@@ -194,6 +230,7 @@ void proto_free(struct proto *proto)
     free(proto->messages);
     free(proto->enums);
     free(proto->files);
+    free(proto->file_names.slots);
     free(proto->types.slots);
     arena_free(&proto->texts);
     free(proto);

@@ -15,6 +15,8 @@
 enum {
     PROTO_DEPTH_MAX = 100, /* messages in messages, as Google's libraries have it */
     PROTO_FIELD_NUMBER_MAX = (1 << 29) - 1,
+    PROTO_PARTS_MAX = 1000000,   /* files, messages, fields, enums and their values, together */
+    PROTO_NAME_BYTES_MAX = 1000, /* of a type with its package and outer messages, or of a field */
 };
 
 /* With the numbers of descriptor.proto. */
@@ -65,7 +67,7 @@ struct proto_field {
     const char *type_name;           /* NULL = a type without a name */
     struct proto_text default_value; /* a number, a name, or the string itself; at = NULL: none */
     uint32_t number;
-    uint32_t oneof; /* PROTO_NONE = in no oneof */
+    uint32_t oneof; /* PROTO_NONE = in none; proto_link makes it its first member's index */
     enum proto_type type;
     bool repeated;
     bool required;
@@ -117,6 +119,8 @@ struct proto_message {
     struct proto_field *fields;
     size_t count;
     bool map_entry;
+    bool has_map;         /* a `map<…>` was read in it */
+    bool is_index_unsure; /* of a file's top: proto_index_is_unsure */
 
     enum proto_form form;
     struct proto_numbers by_number;
@@ -132,10 +136,14 @@ struct proto {
     size_t enum_count;
     struct proto_file {
         const char *name;
-        struct proto_message *top; /* a message without fields, in which the others are nested */
+        /* A message without fields, in which the others are nested. NULL = the file is imported,
+         * but missing. */
+        struct proto_message *top;
     } * files;
     size_t file_count;
-    const char *missing;              /* imports that aren't there, with commas; NULL = all are */
+    struct proto_names file_names;
+    size_t part_count;
+    const char *long_name;            /* one that is too long; NULL = none is */
     const struct proto_message *file; /* the last one's top */
     struct proto_names types;         /* messages, then enums */
 };
@@ -162,8 +170,8 @@ bool proto_import(struct proto *proto, const char *name, struct err *err);
 struct proto_message *proto_add_message(struct proto *proto, struct proto_message *parent,
                                         const char *name, bool listed);
 
-/* Until the next one is added. */
-struct proto_field *proto_add_field(struct proto_message *message);
+void proto_add_field(struct proto *proto, struct proto_message *message,
+                     const struct proto_field *field);
 
 /* One of the `params` in the option confluent.field_meta. The field borrows `value`. Both texts may
  * be NULL. */
@@ -171,7 +179,11 @@ void proto_add_param(struct proto_field *field, const char *key, const char *val
 
 struct proto_enum *proto_add_enum(struct proto *proto, const struct proto_message *parent,
                                   const char *name);
-void proto_add_value(struct proto_enum *enumeration, const char *name, int32_t number);
+void proto_add_value(struct proto *proto, struct proto_enum *enumeration, const char *name,
+                     int32_t number);
+
+/* Readers ask before each part that they add. ERR_SETTINGS: the schema is past a limit. */
+MUST_CHECK bool proto_check_size(const struct proto *proto, struct err *err);
 
 /* A text that lives as long as the schema. */
 char *proto_keep(struct proto *proto, const void *text, size_t size);
@@ -182,12 +194,22 @@ enum proto_feature { PROTO_PRESENCE = 1, PROTO_ENCODING = 3, PROTO_FRAMING = 5 }
 
 /* false: a later edition than we know, or none. */
 bool proto_edition(int64_t edition, struct proto_features *features_out);
-void proto_feature(struct proto_features *features, uint64_t feature, uint64_t value);
+
+/* false: it is one of the three features, with a value that we don't know. */
+MUST_CHECK bool proto_feature(struct proto_features *features, uint64_t feature, uint64_t value);
 
 MUST_CHECK bool proto_take_text(struct proto *proto, const char *name, const char *text,
                                 size_t size, struct err *err);
 
-/* A FileDescriptorProto or a FileDescriptorSet. */
+/* Its first word is one that a .proto text begins with. */
+bool proto_begins_as_text(const char *text, size_t size);
+
+/* For proto_imports. */
+void proto_text_imports(const char *text, size_t size, void (*found)(void *arg, const char *name),
+                        void *arg);
+
+/* A FileDescriptorProto or a FileDescriptorSet. The first call looks at the outer fields only. */
+bool proto_is_descriptor(const uint8_t *bytes, size_t size);
 MUST_CHECK bool proto_take_descriptors(struct proto *proto, const char *name, const uint8_t *bytes,
                                        size_t size, struct err *err);
 

@@ -3,9 +3,27 @@
 #ifndef PROTO_WIRE_H
 #define PROTO_WIRE_H
 
+#include "formats/decoded.h"
 #include "formats/proto_types.h"
 
 enum { PROTO_VARINT_BYTES_MAX = 10 };
+
+/* Each field of a message costs a step, also one that isn't set and leaves no trace. So two bytes
+ * can cost as much as the schema has fields. A record of `size` bytes may take so many steps. */
+enum { PROTO_STEPS_A_BYTE = 4 }; /* of the largest JSON */
+
+static inline size_t proto_steps_max(size_t size)
+{
+    return PROTO_STEPS_A_BYTE * decoded_bytes_max(size);
+}
+
+static inline bool proto_refuse_steps(struct err *err)
+{
+    return err_set(err, ERR_CONTENT, 0,
+                   "its messages have too many fields, set or not: the limit is %d million plus %d "
+                   "for each byte",
+                   (int)(proto_steps_max(0) / 1000000), PROTO_STEPS_A_BYTE * DECODED_TIMES);
+}
 
 /* What hasn't been read yet. */
 struct proto_bytes {
@@ -55,7 +73,8 @@ static inline bool proto_take_fixed(struct proto_bytes *in, size_t size, uint64_
     return true;
 }
 
-/* Takes a group's contents; `in` stands behind its first tag. */
+/* Takes a group's contents; `in` stands behind its first tag. false: it is damaged, or
+ * too deep; then value->bits is above PROTO_DEPTH_MAX. */
 bool proto_take_group(struct proto_bytes *in, struct proto_value *value);
 
 /* Takes the number of the next field, and how its value is written. */

@@ -1,13 +1,14 @@
 /* Fuzzes records in Protobuf. Whatever the bytes are,
  *
  *   - they are refused with a message of one line, and nothing is written;
- *   - or they become JSON that a parser takes. What the encoder makes of it, if it does, is decoded
- *     to the same JSON.
+ *   - or they become JSON that a parser takes, within the limit, and no object has a name twice.
+ *     What the encoder makes of it, if it does, is decoded to the same JSON.
  *
  * A Duration isn't among them: it is a number, whose last digits may get lost.
  *
  * By itself (libFuzzer): clang -fsanitize=fuzzer,address with the library's sources; in tests
  * tests/fuzz/replay.c runs the corpus. */
+#include "formats/decoded.h"
 #include "formats/proto.h"
 
 #include <assert.h>
@@ -30,6 +31,8 @@ static const char SCHEMA[] =
     "  optional google.protobuf.Struct r = 17; optional google.protobuf.Any s = 18;"
     "  optional google.protobuf.Int64Value t = 19; optional google.protobuf.FieldMask u = 20;"
     "  optional confluent.type.Decimal v = 21; optional group W = 22 { optional All x = 1; }"
+    "  optional google.protobuf.Value q = 16;"
+    "  oneof z { bool aa = 24; google.protobuf.NullValue ab = 25; }"
     "  repeated E y = 23; enum E { ONE = 1; TWO = 2; } }";
 
 static bool decode(const struct proto_message *message, const void *bytes, size_t size,
@@ -39,7 +42,24 @@ static bool decode(const struct proto_message *message, const void *bytes, size_
     bool ok = proto_decode(message, bytes, size, json, &err);
 
     assert(ok || (err.kind == ERR_CONTENT && strlen(err.text) > 10 && json->size == 0));
+    assert(json->size <= decoded_bytes_max(size));
     return ok;
+}
+
+static void check_names(yyjson_val *value)
+{
+    yyjson_obj_iter members = yyjson_obj_iter_with(value);
+    yyjson_arr_iter items = yyjson_arr_iter_with(value);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&members)) != NULL;) {
+        yyjson_val *member = yyjson_obj_iter_get_val(name);
+
+        assert(yyjson_obj_getn(value, yyjson_get_str(name), yyjson_get_len(name)) == member);
+        check_names(member);
+    }
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        check_names(item);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -58,9 +78,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     message = proto_named(proto, NULL);
     if (decode(message, data, size, &json)) {
-        yyjson_doc *doc = yyjson_read(json.at, json.size, 0);
+        yyjson_doc *doc = yyjson_read(json.at, json.size, YYJSON_READ_NUMBER_AS_RAW);
 
         assert(doc != NULL);
+        check_names(yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
         if (proto_encode(message, json.at, json.size, &datum, &err)) {
             assert(decode(message, datum.at, datum.size, &again));

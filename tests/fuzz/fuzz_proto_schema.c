@@ -5,12 +5,18 @@
  * tests/fuzz/replay.c runs the corpus. */
 #include "field_check.h"
 
+#include "formats/decoded.h"
 #include "formats/proto.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_import(void *size, const char *name)
+{
+    assert(strlen(name) < *(const size_t *)size);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -21,6 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct json_writer out = {0};
 
     assert(proto != NULL || (err.kind == ERR_SETTINGS && strlen(err.text) > 10));
+    proto_imports(&file, check_import, &size);
+    assert(proto == NULL || !proto_index_is_unsure(proto) || memmem(data, size, "map", 3) != NULL);
     if (message != NULL) {
         struct field_type type = {0};
 
@@ -31,6 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             !proto_decode(message, data, size, &out, &err)) {
             assert(err.kind == ERR_CONTENT);
         }
+        assert(out.size <= decoded_bytes_max(0) + decoded_bytes_max(size));
         json_writer_reset(&out);
         if (!proto_encode(message, "{}", 2, &out, &err)) {
             assert(err.kind == ERR_CONTENT);

@@ -216,9 +216,76 @@ static void damaged_bytes_are_refused(void **state)
                    "more than 100 messages are in each other, the last one a shop.Order.Line");
     /* Groups that only open. */
     memset(deep, 0x4b, sizeof(deep));
-    assert_refused(
-        named(proto, "Order.Line"), deep, sizeof(deep),
-        "the bytes are no shop.Order.Line: they are cut short, damaged, or another message");
+    assert_refused(named(proto, "Order.Line"), deep, sizeof(deep),
+                   "more than 100 groups are in each other, in a shop.Order.Line");
+    proto_free(proto);
+}
+
+static void the_last_entry_with_a_key_counts(void **state)
+{
+    struct proto *proto = schema("message A { map<string, int32> m = 1; map<int32, A> n = 2; }");
+
+    (void)state;
+    assert_decoded(named(proto, NULL),
+                   BYTES("\x0a\x05\x0a\x01k\x10\x01\x0a\x05\x0a\x01l\x10\x02"
+                         "\x0a\x05\x0a\x01k\x10\x03"),
+                   "{\"m\":{\"l\":2,\"k\":3},\"n\":{}}");
+    /* The key 0, left out and written. The map inside has keys of its own. */
+    assert_decoded(named(proto, NULL), BYTES("\x12\x00\x12\x08\x08\x00\x12\x04\x12\x00\x12\x00"),
+                   "{\"m\":{},\"n\":{\"0\":{\"m\":{},\"n\":{\"0\":{\"m\":{},\"n\":{}}}}}}");
+    proto_free(proto);
+}
+
+static void a_member_of_a_oneof_begins_anew_after_another(void **state)
+{
+    struct proto *proto =
+        schema("message A { oneof o { A a = 1; int32 b = 2; } optional int32 c = 3; }");
+
+    (void)state;
+    assert_decoded(named(proto, NULL), BYTES("\x0a\x02\x18\x07\x10\x01\x0a\x00"), "{\"a\":{}}");
+    proto_free(proto);
+}
+
+static void a_scale_below_zero_stands_for_zeros(void **state)
+{
+    struct proto *proto = schema("import 'confluent/type/decimal.proto';");
+    const struct proto_message *decimal = named(proto, "confluent.type.Decimal");
+
+    (void)state;
+    assert_decoded(decimal, BYTES("\x0a\x01\x01\x18\xfd\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
+                   "1000");
+    assert_decoded(decimal, BYTES("\x0a\x01\xf4\x18\xff\xff\xff\xff\x0f"), "-120");
+    assert_decoded(decimal, BYTES("\x18\xfd\xff\xff\xff\x0f"), "0");
+    assert_refused(decimal, BYTES("\x18\xe9\x07"),
+                   "a confluent.type.Decimal is past the limit of 1000 digits, or of a scale from "
+                   "-1000 to 1000");
+    proto_free(proto);
+}
+
+static void a_duration_with_two_signs_is_refused(void **state)
+{
+    struct proto *proto = schema("import 'google/protobuf/duration.proto';");
+
+    (void)state;
+    assert_refused(named(proto, "google.protobuf.Duration"),
+                   BYTES("\x08\x01\x10\xff\xff\xff\xff\x0f"),
+                   "the bytes are no google.protobuf.Duration: they are cut short, damaged, or "
+                   "another message");
+    proto_free(proto);
+}
+
+static void a_value_keeps_its_kind_on_the_way_through_json(void **state)
+{
+    static const char NUMBER[] = "\x11\x00\x00\x00\x00\x00\x00\xf0\x7f";
+    static const char TEXT[] = "\x1a\x08Infinity";
+    struct proto *proto = schema("import 'google/protobuf/struct.proto';");
+    const struct proto_message *value = named(proto, "google.protobuf.Value");
+
+    (void)state;
+    assert_decoded(value, BYTES(NUMBER), "{\"@number\":\"Infinity\"}");
+    assert_encoded(value, "{\"@number\":\"Infinity\"}", BYTES(NUMBER));
+    assert_decoded(value, BYTES(TEXT), "\"Infinity\"");
+    assert_encoded(value, "\"Infinity\"", BYTES(TEXT));
     proto_free(proto);
 }
 
@@ -232,6 +299,11 @@ int main(void)
         cmocka_unit_test(proto2_has_groups_and_defaults_of_its_own),
         cmocka_unit_test(the_last_value_counts_and_messages_add_up),
         cmocka_unit_test(damaged_bytes_are_refused),
+        cmocka_unit_test(the_last_entry_with_a_key_counts),
+        cmocka_unit_test(a_member_of_a_oneof_begins_anew_after_another),
+        cmocka_unit_test(a_scale_below_zero_stands_for_zeros),
+        cmocka_unit_test(a_duration_with_two_signs_is_refused),
+        cmocka_unit_test(a_value_keeps_its_kind_on_the_way_through_json),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -324,6 +324,25 @@ static void any_message_comes_back(void **state)
     proto_free(proto);
 }
 
+static void nothing_that_was_chosen_gets_lost(void **state)
+{
+    static const char ONEOF[] = "{\"a\":1,\"b\":2,\"c\":3}";
+    static const char ANY[] = "{\"d\":{\"@type\":\"x/Other\",\"value\":\"\",\"note\":1}}";
+    struct proto *proto = schema("import 'google/protobuf/any.proto'; message A {"
+                                 "  oneof x { int32 a = 1; int32 c = 3; } oneof y { int32 b = 2; }"
+                                 "  optional google.protobuf.Any d = 4; }");
+    struct json_writer datum = {0};
+    struct err err = {0};
+
+    (void)state;
+    assert_false(proto_encode(named(proto, NULL), BYTES(ONEOF), &datum, &err));
+    assert_string_equal(err.text, "only one of the fields 'a' and 'c' of A can be set");
+    assert_false(proto_encode(named(proto, NULL), BYTES(ANY), &datum, &err));
+    assert_non_null(strstr(err.text, "wants only \"@type\" and \"value\""));
+    json_writer_deinit(&datum);
+    proto_free(proto);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +351,7 @@ int main(void)
         cmocka_unit_test(what_does_not_fit_is_named),
         cmocka_unit_test(a_required_field_must_be_there),
         cmocka_unit_test(any_message_comes_back),
+        cmocka_unit_test(nothing_that_was_chosen_gets_lost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

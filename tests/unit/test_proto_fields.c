@@ -119,7 +119,7 @@ static void a_message_inside_itself_has_no_type(void **state)
     (void)state;
     assert_made(type_of(HEAD "message M { M a = 1; repeated M b = 2; map<string, M> c = 3; }"),
                 "{a:any,b:[any]!,c:<any>!}!");
-    assert_made(type_of("package google.protobuf; message BoolValue { optional BoolValue v = 1; }"),
+    assert_made(type_of("package google.protobuf; message Struct { optional Struct v = 1; }"),
                 "any");
     assert_made(type_of("package google.protobuf; message Struct { repeated Struct v = 1; }"),
                 "[any]!");

@@ -100,10 +100,30 @@ static void what_is_wrong_is_named_with_its_line(void **state)
         {"message A { B b = 1; }", "the field 'b' of A has the type B, which isn't in the schema"},
         {"import 'b.proto'; import 'c.proto'; message A { B b = 1; }",
          "the field 'b' of A has the type B, which isn't in the schema; of its imports these are "
-         "missing: b.proto, c.proto"},
+         "missing: b.proto, c.proto; protoc --include_imports --descriptor_set_out=FILE writes a "
+         "schema with all its imports"},
         {"message A {} message A {}", "the schema defines A twice"},
         {"message A { int32 a = 1; int32 b = 1; }",
          "another field of A has the number or the name of 'b'"},
+        {"\nmessage A {}\n\x1a", "shop.proto:3: the control character 0x1A (Ctrl-Z) stands where a "
+                                 "message, an enum or an import should be"},
+        {"message A { int32\xc2\xa0x = 1; }",
+         "shop.proto:1: a non-breaking space stands where the field's name should be"},
+        {"syntax = “proto3”;",
+         "shop.proto:1: the curly quote “ stands where a string in quotes should be"},
+        {"message Köln {}", "shop.proto:1: 'ö' stands where '{' should be"},
+        {"message K\xf6ln {}",
+         "shop.proto:1: the byte 0xF6, which isn't UTF-8, stands where '{' should be"},
+        {"\n\x07x.proto\x22\x05\x0a", "shop.proto: the compiled schema is damaged: it ends too "
+                                      "early, or has bytes that mean nothing"},
+        {"option features.field_presence = NEVER;",
+         "shop.proto:1: the feature field_presence = NEVER isn't known here"},
+        {"option features = { byte_order: BIG };",
+         "shop.proto:1: the feature byte_order = BIG isn't known here"},
+        {"message A { optional int32 a = 1 [default = ten]; }",
+         "the default of the field 'a' of A isn't of the field's type: ten"},
+        {"message A { optional E a = 1 [default = Y]; enum E { X = 1; } }",
+         "the default of the field 'a' of A isn't of the field's type: Y"},
         {"enum E {}", "the enum E has no values"},
     };
     char deep[4096] = "";
@@ -250,6 +270,150 @@ static void indexes_say_which_message_follows(void **state)
     proto_free(proto);
 }
 
+static void every_form_of_the_language_is_read(void **state)
+{
+    static const struct {
+        const char *text, *bytes, *json;
+    } CASES[] = {
+        {"edition = '2023'; option features = { enum_type: OPEN, [pb.java] { x: 1 } "
+         "field_presence: IMPLICIT }; message A { int32 a = 1; }",
+         "", "{\"a\":0}"},
+        {"edition = '2023'; message A { int32 a = 1 [features = { field_presence: 2 }]; }", "",
+         "{\"a\":0}"},
+        {"edition = '2023'; message A { int32 a = 1; } option features.field_presence = IMPLICIT;"
+         "option features.(pb.go).api_level = API_OPEN;",
+         "", "{\"a\":0}"},
+        {"edition = '2024'; export message A { local enum E { X = 0; Y = 1; } E a = 1; }",
+         "\x08\x01", "{\"a\":\"Y\"}"},
+        {"message A { local message = 1; } enum local { reserved = 1; }", "\x08\x01",
+         "{\"message\":\"reserved\"}"},
+        {"message A { optional .B\n.C . /* */ E a = 1; } message B { message C { enum E { Y = 1; } "
+         "} }",
+         "\x08\x01", "{\"a\":\"Y\"}"},
+        {"message A { p.E a = 1; } enum E { Y = 1; } package p;", "\x08\x01", "{\"a\":\"Y\"}"},
+        {"\n// \x1b\nmessage A { int32 a = 1; }", "\x08\x01", "{\"a\":1}"},
+        /* Two files in a row. */
+        {"syntax = 'proto3'; package p; message A { int32 n = 2; q.B b = 1; }"
+         "syntax = 'proto2'; package q; message B { optional int32 n = 1; }",
+         "\x0a\x02\x10\x01", "{\"n\":0,\"b\":{}}"},
+        /* Only its name is that of a time. */
+        {"package google.protobuf; message Timestamp { optional sint64 seconds = 1; }", "\x08\x01",
+         "{\"seconds\":-1}"},
+        {"import 'google/protobuf/api.proto'; message A { google.protobuf.Option a = 1; }",
+         "\x0a\x03\x0a\x01x", "{\"a\":{\"name\":\"x\"}}"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        struct proto *proto = schema(CASES[i].text);
+
+        assert_decoded(named(proto, NULL), CASES[i].bytes, strlen(CASES[i].bytes), CASES[i].json);
+        proto_free(proto);
+    }
+}
+
+static void note_import(void *names, const char *name)
+{
+    json_put(names, name, strlen(name));
+    json_put(names, " ", 1);
+}
+
+static void the_imports_that_need_a_file_are_listed(void **state)
+{
+    static const char TEXT[] = "syntax = 'proto3'; import 'a.proto'; // import 'no.proto';\n"
+                               "import 'google/protobuf/type.proto'; message A { B import = 1; }"
+                               "import public 'b/' 'c.proto';";
+    struct json_writer names = {0};
+
+    (void)state;
+    proto_imports(&(struct schema_file){"shop.proto", BYTES(TEXT)}, note_import, &names);
+    proto_imports(&(struct schema_file){"old.desc", BYTES(COMPILED)}, note_import, &names);
+    assert_written(&names, BYTES("a.proto b/c.proto "));
+    json_writer_deinit(&names);
+}
+
+/* Compiles a FileDescriptorProto from its JSON, with the descriptor.proto that is built in. */
+static struct proto *compiled(const char *json, struct err *err)
+{
+    struct proto *own = schema("import 'google/protobuf/descriptor.proto';");
+    struct json_writer bytes = {0};
+    struct proto *proto;
+
+    if (!proto_encode(named(own, "google.protobuf.FileDescriptorProto"), json, strlen(json), &bytes,
+                      err)) {
+        fail_msg("%s", err->text);
+    }
+    proto = proto_new(&(struct schema_file){"f", bytes.at, bytes.size}, 1, err);
+    json_writer_deinit(&bytes);
+    proto_free(own);
+    return proto;
+}
+
+static void a_map_has_sizes_also_where_messages_are_delimited(void **state)
+{
+    struct err err = {0};
+    struct proto *proto = compiled(
+        "{\"name\":\"f\",\"syntax\":\"editions\",\"edition\":\"EDITION_2023\","
+        "\"options\":{\"features\":{\"message_encoding\":\"DELIMITED\"}},\"message_type\":["
+        "{\"name\":\"M\",\"field\":[{\"name\":\"m\",\"number\":1,\"label\":3,\"type_name\":\"E\"}],"
+        "\"nested_type\":[{\"name\":\"E\",\"options\":{\"map_entry\":true},\"field\":["
+        "{\"name\":\"key\",\"number\":1,\"type\":5},{\"name\":\"value\",\"number\":2,\"type_name\":"
+        "\"N\"}]},"
+        "{\"name\":\"N\",\"field\":[{\"name\":\"a\",\"number\":1,\"type\":5}]}]}]}",
+        &err);
+
+    (void)state;
+    assert_non_null(proto);
+    assert_decoded(named(proto, NULL), BYTES("\x0a\x06\x08\x01\x12\x02\x08\x05"),
+                   "{\"m\":{\"1\":{\"a\":5}}}");
+    assert_encoded(named(proto, NULL), "{\"m\":{\"1\":{\"a\":5}}}",
+                   BYTES("\x0a\x06\x08\x01\x12\x02\x08\x05"));
+    /* The entry has a place in a compiled schema's indexes. */
+    assert_index(proto, "M.N", BYTES("\x04\x00\x02"));
+    assert_false(proto_index_is_unsure(proto));
+    proto_free(proto);
+}
+
+static void what_a_compiled_schema_has_is_understood_or_refused(void **state)
+{
+    static const struct {
+        const char *json, *reason;
+    } CASES[] = {
+        {"{\"name\":\"f\",\"syntax\":\"proto4\"}", "its syntax or edition isn't known"},
+        {"{\"name\":\"f\",\"syntax\":\"editions\"}", "its syntax or edition isn't known"},
+        {"{\"edition\":1000,\"options\":{\"features\":{\"field_presence\":4}}}",
+         "the value 4 of the feature 1 isn't known"},
+        {"{\"message_type\":[{\"name\":\"A\",\"field\":[{\"name\":\"a\",\"number\":1,\"type\":5,"
+         "\"label\":4}]}]}",
+         "a field that can't be read"},
+    };
+    static const char CUT_OPTIONS[] = "\x0a\x01x\x42\x02\x92\x03";
+    struct err err = {0};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        assert_null(compiled(CASES[i].json, &err));
+        assert_non_null(strstr(err.text, CASES[i].reason));
+    }
+    assert_null(proto_new(&(struct schema_file){"f", BYTES(CUT_OPTIONS)}, 1, &err));
+    assert_string_equal(err.text, "f: the compiled schema is damaged: options that can't be read");
+}
+
+static void a_text_tells_when_serializers_count_its_messages_differently(void **state)
+{
+    struct proto *before = schema("message A { map<string, string> tags = 1; message B {} }");
+    struct proto *behind =
+        schema("message A { message B {} map<string, string> tags = 1; }"
+               "message C { extend A { optional group G = 9 {} } message D {} }");
+
+    (void)state;
+    assert_true(proto_index_is_unsure(before));
+    assert_false(proto_index_is_unsure(behind));
+    assert_index(behind, "C.D", BYTES("\x04\x02\x02"));
+    proto_free(before);
+    proto_free(behind);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +425,11 @@ int main(void)
         cmocka_unit_test(a_compiled_schema_is_the_same),
         cmocka_unit_test(a_damaged_compiled_schema_is_refused),
         cmocka_unit_test(indexes_say_which_message_follows),
+        cmocka_unit_test(every_form_of_the_language_is_read),
+        cmocka_unit_test(the_imports_that_need_a_file_are_listed),
+        cmocka_unit_test(a_map_has_sizes_also_where_messages_are_delimited),
+        cmocka_unit_test(what_a_compiled_schema_has_is_understood_or_refused),
+        cmocka_unit_test(a_text_tells_when_serializers_count_its_messages_differently),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
