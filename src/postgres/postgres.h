@@ -9,6 +9,7 @@
  *     ERR_TEMPORARY   The server is away, is only a standby, or has a deadlock. Try again.
  *     ERR_CONTENT     A row is refused. The transaction can go on from a savepoint.
  *     ERR_SETTINGS    libpq is missing, the address is wrong, or the first log-in is refused.
+ *                     A pooler allows no transactions.
  *     ERR_DECISION    Anything else, such as a missing permission. The same holds.
  *
  * After any other error call postgres_disconnect, which also ends the transaction. Main
@@ -39,7 +40,7 @@ bool postgres_is_connected(const struct postgres *postgres);
 const char *postgres_name(const struct postgres *postgres);
 
 /* Runs the statements, and frees the text. The rows of the last one that gives rows stay until the
- * next call. */
+ * next call. A COMMIT that succeeds is also on the synchronous standbys. */
 MUST_CHECK bool postgres_run(struct postgres *postgres, char *sql, struct err *err);
 int postgres_row_count(const struct postgres *postgres);
 const char *postgres_text(const struct postgres *postgres, int row, int column); /* null is "" */
@@ -66,6 +67,10 @@ size_t postgres_refused_line(const struct postgres *postgres);
 /* The last error may be that of a value which its column can't take, and doesn't name the
  * column. */
 bool postgres_may_be_value(const struct postgres *postgres);
+
+/* The last error was ERR_DECISION, but has the code for all that has no other: XX000. Poolers use
+ * it for trouble that passes. */
+bool postgres_may_pass(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);

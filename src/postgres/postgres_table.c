@@ -1,5 +1,6 @@
 #include "postgres/postgres_table.h"
 
+#include "base/log.h"
 #include "table/script.h"
 
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
@@ -9,6 +10,7 @@ struct postgres_table {
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* 0 = it must be asked for */
     bool is_used;          /* since then */
+    bool is_unsafe;        /* the log has said so */
 };
 
 /* Goes from each column's type through domains and arrays, to the type that all is made of.
@@ -71,10 +73,18 @@ struct postgres_table {
     "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
     "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)))"
 
-/* A row for each name of the array, in its order. */
+/* The table or a partition of it, if its rows don't share the fate of oncesink_job. */
+#define UNSAFE_SQL                                                                                 \
+    "SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class WHERE "               \
+    "oid = ANY (family) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1"
+
+enum { TABLES_JSON, TABLES_UNSAFE_PART, TABLES_IS_FOREIGN };
+
+/* A row for each name of the array, in its order. COLUMNS_SQL is put in later: a C compiler
+ * needn't take so long a text. */
 #define TABLES_SQL                                                                                 \
     "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
-    " 'database', true, 'id', c.oid::bigint, 'columns', (" COLUMNS_SQL "),"                        \
+    " 'database', true, 'id', c.oid::bigint, 'columns', (%s),"                                     \
     " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
     " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
     " 'judges', " JUDGES_SQL ","                                                                   \
@@ -82,13 +92,14 @@ struct postgres_table {
     " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
     " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
-    "  extract(timezone FROM timestamptz '2000-07-01') = 0) END "                                  \
+    "  extract(timezone FROM timestamptz '2000-07-01') = 0) END, part, is_foreign "                \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
     "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
     "LATERAL (SELECT c.oid || ARRAY (SELECT relid::oid FROM pg_partition_tree(c.oid)) AS family,"  \
     " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
     "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f "                                         \
+    "LEFT JOIN LATERAL (" UNSAFE_SQL ") unsafe ON true "                                           \
     "ORDER BY place"
 
 void postgres_tables_deinit(struct postgres_tables *tables)
@@ -128,6 +139,27 @@ static bool table_take(struct postgres_table *table, const char *json, struct er
                    table->asked);
 }
 
+static void table_warn_of_unsafe(struct postgres_table *table, const struct postgres *postgres,
+                                 int row)
+{
+    const char *part = postgres_text(postgres, row, TABLES_UNSAFE_PART);
+    bool was_unsafe = table->is_unsafe;
+
+    table->is_unsafe = part[0] != '\0';
+    if (!table->is_unsafe || was_unsafe) {
+        return;
+    }
+    if (postgres_is_true(postgres, row, TABLES_IS_FOREIGN)) {
+        log_warning("%s is a foreign table, which commits apart from oncesink_job: after a crash "
+                    "it may get rows twice. Let output.database name the server that has the table",
+                    part);
+    } else {
+        log_warning("the table %s is UNLOGGED: a crash or a failover of PostgreSQL empties it, and "
+                    "the job won't notice. To keep its rows: ALTER TABLE %s SET LOGGED",
+                    part, part);
+    }
+}
+
 /* One query asks for all that are in use, since to plan it takes longer than to run it. It reads
  * few rows, however large the planner takes them to be. */
 static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
@@ -146,13 +178,15 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
             free(name);
         }
     }
-    ok = postgres_run(postgres, mem_print("SET LOCAL jit = off; " TABLES_SQL, names.at), err);
+    ok = postgres_run(postgres,
+                      mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL, names.at), err);
     json_writer_deinit(&names);
     for (size_t i = 0; ok && i < tables->count; i++) {
         struct postgres_table *table = &tables->items[i];
 
         if (table_is_due(table, now_ms)) {
-            ok = table_take(table, postgres_text(postgres, row++, 0), err);
+            table_warn_of_unsafe(table, postgres, row);
+            ok = table_take(table, postgres_text(postgres, row++, TABLES_JSON), err);
             table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
             table->is_used = false;
         }

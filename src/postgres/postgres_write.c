@@ -10,6 +10,7 @@
  * So a row is refused only by its own error, with the rows before it in the table. */
 #include "postgres/postgres_writing.h"
 
+#include "base/log.h"
 #include "base/text.h"
 #include "table/row.h"
 
@@ -30,9 +31,48 @@ struct part {
     bool may_be_value; /* postgres_may_be_value */
 };
 
-bool postgres_write_begin(struct postgres *postgres, struct err *err)
+/* A staged batch can't get smaller, so with a time limit it might never be written. Only newer
+ * servers have transaction_timeout. postgres_on_notice needs the warnings. */
+#define WRITE_BEGIN_SQL                                                                            \
+    "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
+    "SELECT to_json(now()) #>> '{}', CASE WHEN current_setting('transaction_timeout', true) "      \
+    "<> '0' THEN set_config('transaction_timeout', '0', true) END; "                               \
+    "SAVEPOINT rows; SAVEPOINT part"
+
+/* Of the role's sessions that are changing oncesink_job, those that fit a condition. */
+#define END_OLD_SQL                                                                                \
+    "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "                     \
+    "WHERE datname = current_database() AND usename = session_user AND %s = %s AND pid IN "        \
+    "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
+    "mode = 'RowExclusiveLock') OFFSET 0) old"
+
+bool postgres_write_begin(struct postgres *postgres, struct postgres_moment *begun_out,
+                          struct err *err)
 {
-    return postgres_run(postgres, mem_text("SAVEPOINT rows; SAVEPOINT part"), err);
+    if (!postgres_run(postgres, mem_text(WRITE_BEGIN_SQL), err)) {
+        return false;
+    }
+    snprintf(begun_out->text, sizeof(begun_out->text), "%s", postgres_text(postgres, 0, 0));
+    return true;
+}
+
+/* An earlier process's transaction is known by the job's name. That isn't used later on, or two
+ * copies of a job could end each other's transactions for ever. */
+bool postgres_write_end_old(struct postgres *postgres, const char *job,
+                            const struct postgres_moment *begun, struct err *err)
+{
+    bool is_own = begun->text[0] != '\0';
+    char *value = postgres_quote_text(is_own ? begun->text : job);
+    bool ok = postgres_run(
+        postgres, mem_print(END_OLD_SQL, is_own ? "xact_start" : "application_name", value), err);
+
+    free(value);
+    if (ok && postgres_row_count(postgres) > 0) {
+        log_notice("the job has ended the transaction that its last connection left open in the "
+                   "database");
+    }
+    /* Without the permission for this, the job waits for the lock, and says so. */
+    return ok || err->kind == ERR_DECISION;
 }
 
 bool postgres_write_anew(struct postgres *postgres, struct err *err)

@@ -2,8 +2,11 @@
 PostgreSQL are killed. All of them equal what an independent program computes.
 
 CI: 8 kills of the job, a restart and a kill of PostgreSQL, 60,000 orders. ONCESINK_FULL=1: 30, 5 and 5, 500,000.
+
+The second test fails over to a synchronous standby. CI: 3 kills and one failover; ONCESINK_FULL=1: 24 and 4.
 """
 
+import contextlib
 import random
 import time
 
@@ -11,7 +14,7 @@ import pytest
 
 from job import MODES
 from orders import PARTITIONS, PIPELINE, SHOPS, cents, is_bad
-from postgres import Postgres
+from postgres import OWNER, Database, Pooler, Postgres
 
 MOMENTS = ["stage-after-commit", "database-after-rows", "database-before-commit", "database-after-commit",
            "deliver-middle", "settle-before-commit", "settle-after-commit", "anywhere"]
@@ -24,6 +27,12 @@ TABLES = f"""CREATE TABLE orders (id text, cents int CHECK (cents <= {CENTS_MAX}
 TO_DATABASE = """
 INSERT INTO db.orders (id, cents) SELECT value ->> 'id', value ->> 'cents' FROM batch;
 INSERT INTO db.last (shop, part, id) SELECT value ->> 'shop', partition, value ->> 'id' FROM batch;
+"""
+# The same as `last`, but some orders delete their row.
+KEPT_TABLE = "CREATE TABLE kept (LIKE last INCLUDING ALL)"
+TO_KEPT = """
+INSERT INTO db.kept (shop, part, id, oncesink_deletes)
+SELECT value ->> 'shop', partition, value ->> 'id', (value ->> 'cents') % 3 = 0 FROM batch;
 """
 
 
@@ -92,3 +101,49 @@ def test_kills_leave_topics_and_tables_as_one(new_orders, full, mode):
         refused = assert_database_complete(job, database, count)
         job.assert_complete(count, refused=refused)
         print(f"\n{mode}: {kills} kills, {outages} restarts and kills of PostgreSQL within {before} orders; {len(refused)} rows refused")
+
+
+def fail_over(job, primary, standby, pooler):
+    """The worst way: the primary has committed a batch that the standby lacks, and shows it after a restart."""
+    standby.stop()
+    job.service.start(ready=False)
+    primary.await_commit_in_wait()
+    primary.stop()
+    primary.start()
+    primary.await_commit_in_wait()
+    primary.kill()
+    before = job.settled()
+    standby.start().promote()
+    if pooler:
+        pooler.lead_to(standby)
+    await_settled(job, before + 1)
+    job.service.kill()
+
+
+@pytest.mark.parametrize("way", ["direct", "pooled"])
+def test_a_failover_to_a_synchronous_standby_leaves_each_row_once(new_orders, full, way):
+    kills, failovers, count, batch = (6, 4, 300_000, 3000) if full else (3, 1, 20_000, 800)
+    draw = random.Random(way)
+    with contextlib.ExitStack() as stack:
+        primary = stack.enter_context(Postgres())
+        primary.create("shop").run(f"{TABLES}; {KEPT_TABLE}")
+        pooler = stack.enter_context(Pooler(primary)) if way == "pooled" else None
+        job = new_orders(pipeline=PIPELINE + TO_DATABASE + TO_KEPT, **{
+            "on.bad.record": "set-aside", "batch.interval.ms": 50, "batch.max.records": batch, "recovery.settle.ms": 200})
+        job.feed(count)
+        for _ in range(failovers):
+            standby = stack.enter_context(Postgres(standby_of=primary))
+            both = f"postgresql://{OWNER}@127.0.0.1:{standby.port},127.0.0.1:{primary.port}/shop"
+            job.service.settings["output.database"] = pooler.address("shop") if pooler else both
+            for moment in ["database-after-commit", *draw.sample(MOMENTS[:-1], kills - 1)]:
+                kill_job(job, moment, draw)
+            fail_over(job, primary, standby, pooler)
+            primary = standby
+        job.service.start()
+        await_settled(job, count)
+        job.service.stop()
+        database = Database(primary, "shop")
+        job.assert_complete(count, refused=assert_database_complete(job, database, count))
+        last = database.rows("SELECT * FROM last")
+        kept = sorted(row for row in last if cents(int(row[2][2:])) % 3 != 0)
+        assert 0 < len(kept) < len(last) and sorted(database.rows("SELECT * FROM kept")) == kept

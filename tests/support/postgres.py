@@ -6,6 +6,12 @@
         shop.rows("SELECT * FROM t")        # [(1,), …], with the types of JSON
         server.kill(); server.start()       # as after a crash: same port, same data
 
+    with Postgres() as primary, Postgres(standby_of=primary) as standby, Pooler(primary) as pooler:
+        pooler.address("shop")              # of that database, through PgBouncer
+        primary.kill(); standby.promote(); pooler.lead_to(standby)
+
+ONCESINK_POSTGRES=newest takes conda-forge's PostgreSQL in place of Debian's.
+
 Its owner logs in without a password; any other role needs one.
 """
 
@@ -19,7 +25,7 @@ import subprocess
 import tempfile
 import time
 
-from kafka import die_with_parent, free_ports
+from kafka import cache_dir, die_with_parent, free_ports
 
 OWNER = "owner"
 READY_S_MAX = STOP_S_MAX = 120
@@ -27,6 +33,12 @@ AS_USER = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.ge
 
 
 def postgres_program(name):
+    if os.environ.get("ONCESINK_POSTGRES") == "newest":
+        # The user postgres can't read root's cache.
+        program = (pathlib.Path("/var/cache/oncesink") if AS_USER else cache_dir()) / "postgres" / "bin" / name
+        if not program.exists():
+            raise RuntimeError(f"no {program}: run tools/setup full")
+        return str(program)
     found = sorted(pathlib.Path("/usr/lib/postgresql").glob(f"*/bin/{name}"))
     if not found:
         raise RuntimeError("no PostgreSQL: run tools/setup test")
@@ -53,6 +65,12 @@ class Database:
     def rows(self, query):
         lines = self.run(f"SELECT row_to_json(t) FROM ({query}) t").split("\n")[:-1]
         return [tuple(json.loads(line).values()) for line in lines]
+
+    def await_rows(self, query, expected):
+        deadline = time.monotonic() + READY_S_MAX
+        while (found := self.rows(query)) != expected:
+            assert time.monotonic() < deadline, (query, found)
+            time.sleep(0.05)
 
     def types(self):
         """{"SCHEMA.TABLE": {column: its type}} of all tables."""
@@ -86,7 +104,9 @@ class Database:
 
 
 class Postgres:
-    def __init__(self, **settings):
+    def __init__(self, standby_of=None, **settings):
+        """standby_of: a server whose commits shall wait for this one."""
+        self.primary = standby_of
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="oncesink-postgres-"))
         self.data, self.log_path = self.dir / "data", self.dir / "postgres.log"
         self.port, = free_ports(1)
@@ -97,11 +117,32 @@ class Postgres:
     def __enter__(self):
         if AS_USER:
             shutil.chown(self.dir, AS_USER["user"])
-        subprocess.run([postgres_program("initdb"), "--no-sync", "--no-locale", "--encoding=UTF8", "-U", OWNER, self.data],
-                       check=True, capture_output=True, cwd=self.dir, timeout=READY_S_MAX, **AS_USER)
-        (self.data / "pg_hba.conf").write_text(f"host all {OWNER} 127.0.0.1/32 trust\n"
+        if self.primary:
+            return self._follow()
+        self._run("initdb", "--no-sync", "--no-locale", "--encoding=UTF8", "-U", OWNER, self.data)
+        (self.data / "pg_hba.conf").write_text(f"host all,replication {OWNER} 127.0.0.1/32 trust\n"
                                                "host all all 127.0.0.1/32 scram-sha-256\n")
         return self.start()
+
+    def _run(self, program, *arguments):
+        subprocess.run([postgres_program(program), *arguments], check=True, capture_output=True, cwd=self.dir,
+                       timeout=READY_S_MAX, **AS_USER)
+
+    def _follow(self):
+        primary = self.primary.admin
+        self._run("pg_basebackup", "--no-sync", "--checkpoint=fast", "--write-recovery-conf", "-d", primary.address,
+                  "-D", self.data)
+        self.start()
+        primary.run("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()")
+        primary.await_rows("SELECT sync_state FROM pg_stat_replication", [("sync",)])
+        return self
+
+    def promote(self):
+        assert self.admin.rows(f"SELECT pg_promote(true, {READY_S_MAX})") == [(True,)]
+
+    def await_commit_in_wait(self):
+        """Returns when a COMMIT waits for the standby."""
+        self.admin.await_rows("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'", [(True,)])
 
     def __exit__(self, *exception):
         if self.process.poll() is None:
@@ -142,3 +183,53 @@ class Postgres:
     def create(self, name):
         self.admin.run(f'CREATE DATABASE "{name}"')
         return Database(self, name)
+
+
+class Pooler:
+    """Debian's PgBouncer before a server. It asks the owner for PASSWORD."""
+    PASSWORD = "through-the-pool"
+
+    def __init__(self, server, **settings):
+        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="oncesink-pgbouncer-"))
+        self.file, self.log_path = self.dir / "pgbouncer.ini", self.dir / "pgbouncer.log"
+        self.port, = free_ports(1)
+        self.server, self.process = server, None
+        # Each transaction gets another connection, and finds nothing there that an earlier one has left.
+        self.settings = {"listen_addr": "127.0.0.1", "listen_port": self.port, "unix_socket_dir": "",
+                         "auth_type": "scram-sha-256", "auth_file": self.dir / "users", "pool_mode": "transaction",
+                         "min_pool_size": 3, "server_round_robin": 1, "server_reset_query_always": 1,
+                         "server_login_retry": 1, **settings}
+
+    def _write_settings(self):
+        self.file.write_text(f"[databases]\n* = host=127.0.0.1 port={self.server.port}\n[pgbouncer]\n"
+                             + "".join(f"{name} = {value}\n" for name, value in self.settings.items()))
+
+    def __enter__(self):
+        program = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
+        if not program:
+            raise RuntimeError("no PgBouncer: run tools/setup test")
+        if AS_USER:
+            shutil.chown(self.dir, AS_USER["user"])
+        (self.dir / "users").write_text(f'"{OWNER}" "{self.PASSWORD}"\n')
+        self._write_settings()
+        with self.log_path.open("ab") as log:
+            self.process = subprocess.Popen([program, self.file], stdout=log, stderr=log, cwd=self.dir,
+                                            preexec_fn=die_with_parent, **AS_USER)
+        deadline = time.monotonic() + READY_S_MAX
+        while "process up" not in self.log_path.read_text():
+            assert self.process.poll() is None and time.monotonic() < deadline, self.log_path.read_text()
+            time.sleep(0.02)
+        return self
+
+    def __exit__(self, *exception):
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.dir)
+
+    def address(self, name, password=PASSWORD):
+        return Database(self, name).address_for(f"{OWNER}:{password}")
+
+    def lead_to(self, server):
+        self.server = server
+        self._write_settings()
+        self.process.send_signal(signal.SIGHUP)

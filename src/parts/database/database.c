@@ -1,7 +1,7 @@
 /* One batch is one transaction of PostgreSQL:
  *
  *     the job's row is locked and read (D1)
- *       ├─ it has this batch: nothing is to do
+ *       ├─ it has this batch: COMMIT, which waits until the standbys have it, too
  *       ├─ it has the batch before:
  *       │    the rows ─► the ledger's disk has the batch (D2), and the refused rows (D4) ─► COMMIT
  *       └─ anything else: the job stops (D3)
@@ -23,12 +23,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { PAUSE_MS = 200 };
+enum {
+    PAUSE_MS = 200,
+    DOUBTS_MAX = 10, /* tries after an error that may pass (postgres_may_pass) */
+};
 
 struct database {
     struct job *job;
     struct postgres *postgres;
     struct postgres_tables tables;
+    struct postgres_moment begun; /* of the last transaction for a batch */
 };
 
 struct database *database_new(struct job *job)
@@ -90,6 +94,7 @@ static bool database_connect(struct database *database, struct err *err)
               postgres_job_read(postgres, runtime->config->job_name, false, &found, err) &&
               database_compare(database, &found, &is_there, err) &&
               (found.has_table || postgres_job_make_table(postgres, err)) &&
+              postgres_write_end_old(postgres, runtime->config->job_name, &database->begun, err) &&
               (strcmp(before, postgres_name(postgres)) == 0 ||
                runtime_transaction(runtime, database_note_name, database, err));
 
@@ -110,31 +115,31 @@ static struct database_columns database_columns(struct database *database)
                                      .wall_ms = clock_wall_ms(&database->job->runtime.clock)};
 }
 
-/* True: try again. `is_stale`: the attempt has used a connection that may have ended long ago, and
- * what it knew of the tables a second ago. */
-static bool database_may_go_on(bool is_stale, struct wait *wait, struct err *err)
-{
-    if (err->kind == ERR_CONTENT) {
-        err->kind = ERR_DECISION; /* no row is why */
-    }
-    if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
-        return true;
-    }
-    return err->kind == ERR_TEMPORARY && wait_pause(wait, PAUSE_MS, err);
-}
-
 static bool database_persist(struct database *database,
                              bool (*attempt)(struct database *database, struct err *err),
                              const struct patience *patience, struct err *err)
 {
     bool is_stale = postgres_is_connected(database->postgres);
+    int doubts = 0;
     struct wait wait;
 
     wait_init(&wait, patience);
     for (; !attempt(database, err); is_stale = false) {
         postgres_disconnect(database->postgres);
         postgres_tables_doubt(&database->tables);
-        if (!database_may_go_on(is_stale, &wait, err)) {
+        if (err->kind == ERR_CONTENT) {
+            err->kind = ERR_DECISION; /* no row is why */
+        }
+        /* An old connection may be dead, or its columns stale: try once more at once. */
+        if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
+            continue;
+        }
+        /* Only time tells whether such an error passes. */
+        if (err->kind == ERR_DECISION && postgres_may_pass(database->postgres) &&
+            doubts++ < DOUBTS_MAX) {
+            err->kind = ERR_TEMPORARY;
+        }
+        if (err->kind != ERR_TEMPORARY || !wait_pause(&wait, PAUSE_MS, err)) {
             return false;
         }
     }
@@ -242,7 +247,7 @@ static bool database_write_rows(struct database *database, struct database_refus
 {
     struct postgres *postgres = database->postgres;
 
-    if (!postgres_write_begin(postgres, err) || !database_write_tables(database, refused, err)) {
+    if (!database_write_tables(database, refused, err)) {
         return false;
     }
     if (postgres_write_end(postgres, err)) {
@@ -271,11 +276,14 @@ static bool database_write(struct database *database, struct err *err)
     postgres_wait_with(postgres, patience, database_read_next, job);
     if (!database_reach(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, &found, err) ||
+        !postgres_write_begin(postgres, &database->begun, err) ||
         !database_compare(database, &found, &is_there, err)) {
         return false;
     }
+    /* The batch can be read before a synchronous standby has it. This transaction has changed the
+     * job's row, so its COMMIT waits for the standby, which gets the batch first. */
     if (is_there) {
-        return postgres_run(postgres, mem_text("ROLLBACK"), err);
+        return postgres_run(postgres, mem_text("COMMIT"), err);
     }
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&

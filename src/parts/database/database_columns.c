@@ -114,6 +114,11 @@ bool database_columns_run(struct postgres *postgres, const struct target *target
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
 
+/* A batch is staged for the new table, so a crash of the server must not take the table back. */
+#define CREATE_BEGIN_SQL                                                                           \
+    "BEGIN; SELECT set_config('synchronous_commit', 'on', true) "                                  \
+    "WHERE current_setting('synchronous_commit') = 'off'"
+
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
                                struct err *err)
 {
@@ -126,7 +131,7 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
         return database_columns_refuse(targets, target, err);
     }
     statement = target_statement(targets, target);
-    ok = postgres_run(columns->postgres, mem_text("BEGIN"), err) &&
+    ok = postgres_run(columns->postgres, mem_text(CREATE_BEGIN_SQL), err) &&
          database_columns_run(columns->postgres, target, statement, err) &&
          postgres_run(columns->postgres, mem_text("COMMIT"), err);
     if (ok) {

@@ -1,0 +1,185 @@
+/* An error of PostgreSQL passes by itself, is the fault of a row, or needs a person. Its SQLSTATE
+ * mostly tells which. Some codes have several meanings: then the place in the server's source that
+ * has raised the error tells. Unlike the message, that is the same in each language. */
+#include "postgres/postgres_internal.h"
+
+#include "base/log.h"
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { DETAIL_SHOWN = 300 }; /* bytes of it in a message */
+
+/* Accepts a field that the result doesn't have. */
+static bool field_begins(const PGresult *result, int field, const char *beginning)
+{
+    const char *text = pq.PQresultErrorField(result, field);
+
+    return text != NULL && strncmp(text, beginning, strlen(beginning)) == 0;
+}
+
+bool postgres_lost(const struct postgres *postgres, struct err *err)
+{
+    const char *words = pq.PQerrorMessage(postgres->connection);
+
+    err_set(err, ERR_TEMPORARY, 0, "PostgreSQL: %.*s", (int)strcspn(words, "\n"), words);
+    text_clean(err->text, sizeof(err->text));
+    return false;
+}
+
+/* Triggers and functions may raise any code, also one of their own. So the list has what is not
+ * a row's fault, and all else is. The first line that fits counts. */
+static enum err_kind error_kind_of_code(const PGresult *result)
+{
+    static const struct {
+        const char *begins;
+        enum err_kind kind;
+    } KINDS[] = {
+        {"08", ERR_TEMPORARY},    /* the connection */
+        {"0A", ERR_DECISION},     /* not supported */
+        {"0B", ERR_DECISION},     /* a transaction can't begin */
+        {"0L", ERR_DECISION},     /* a grantor */
+        {"0P", ERR_DECISION},     /* a role */
+        {"2200H", ERR_DECISION},  /* a sequence is used up: each row would be refused */
+        {"25006", ERR_TEMPORARY}, /* a standby */
+        {"25P03", ERR_TEMPORARY}, /* our transaction was idle for too long */
+        {"25P04", ERR_TEMPORARY}, /* transaction_timeout */
+        {"25", ERR_DECISION},     /* the transaction's state */
+        {"26", ERR_DECISION},     /* a prepared statement */
+        {"28", ERR_DECISION},     /* a log-in */
+        {"2B", ERR_DECISION},     /* objects that depend on another */
+        {"2D", ERR_DECISION},     /* a trigger commits */
+        {"3B", ERR_DECISION},     /* a savepoint */
+        {"3D", ERR_DECISION},     /* a database's name */
+        {"3F", ERR_DECISION},     /* a schema's name */
+        {"40", ERR_TEMPORARY},    /* a deadlock */
+        {"42", ERR_DECISION},     /* a permission, a name, the syntax */
+        {"53400", ERR_DECISION},  /* temp_file_limit: fewer rows may stay below it */
+        {"53", ERR_TEMPORARY},    /* disk, memory, connections */
+        {"55P03", ERR_TEMPORARY}, /* lock_timeout */
+        {"55", ERR_DECISION},     /* an object's state */
+        {"57", ERR_TEMPORARY},    /* it ends, or somebody has cancelled the statement */
+        {"58", ERR_TEMPORARY},    /* its files */
+        {"72", ERR_TEMPORARY},    /* the snapshot is too old */
+        {"F0", ERR_DECISION},     /* its settings */
+        {"HV", ERR_DECISION},     /* a foreign table */
+        {"XX", ERR_DECISION},     /* an internal error, or damage */
+    };
+
+    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++) {
+        if (field_begins(result, PG_DIAG_SQLSTATE, KINDS[i].begins)) {
+            return KINDS[i].kind;
+        }
+    }
+    return ERR_CONTENT;
+}
+
+static enum err_kind error_kind(const PGresult *result, bool names_column)
+{
+    enum err_kind kind = error_kind_of_code(result);
+
+    /* PgBouncer has one code for all its errors. This one stays until its pool_mode changes. */
+    if (field_begins(result, PG_DIAG_MESSAGE_PRIMARY, "transaction blocks not allowed")) {
+        return ERR_SETTINGS;
+    }
+    /* The session ends, whatever the code is. Poolers don't send the field that isn't localized. */
+    if (field_begins(result, PG_DIAG_SEVERITY_NONLOCALIZED, "FATAL") ||
+        field_begins(result, PG_DIAG_SEVERITY_NONLOCALIZED, "PANIC") ||
+        field_begins(result, PG_DIAG_SEVERITY, "FATAL")) {
+        return ERR_TEMPORARY;
+    }
+    if (kind != ERR_DECISION) {
+        return kind;
+    }
+    /* Some types have other codes for a value that they can't read. */
+    if (names_column || field_begins(result, PG_DIAG_SOURCE_FILE, "tsquery") ||
+        field_begins(result, PG_DIAG_SOURCE_FILE, "tsvector")) {
+        return ERR_CONTENT;
+    }
+    /* A policy of row security refuses a row with the code of a missing permission. */
+    if (field_begins(result, PG_DIAG_SOURCE_FUNCTION, "ExecWithCheckOptions")) {
+        return ERR_CONTENT;
+    }
+    /* A trigger's RAISE is its verdict on the row. An internal error is none. */
+    if (field_begins(result, PG_DIAG_SOURCE_FUNCTION, "exec_stmt_raise") &&
+        !field_begins(result, PG_DIAG_SQLSTATE, "XX")) {
+        return ERR_CONTENT;
+    }
+    return ERR_DECISION;
+}
+
+/* The context of an error in a COPY is "COPY t, line 7, column a: …", in the server's language.
+ * Returns what follows the number. */
+static const char *postgres_read_context(struct postgres *postgres, const char *context)
+{
+    const char *at = context == NULL ? NULL : strstr(context, "COPY");
+    char *rest;
+
+    at = at == NULL ? NULL : strchr(at, ',');
+    if (at == NULL) {
+        return "";
+    }
+    postgres->refused_line = strtoul(at + strcspn(at, "0123456789"), &rest, 10);
+    return rest[0] == ',' ? rest + strspn(rest, ", ") : "";
+}
+
+bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct err *err)
+{
+    const char *state = pq.PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    const char *words = pq.PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+    const char *detail = pq.PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
+    const char *hint = pq.PQresultErrorField(result, PG_DIAG_MESSAGE_HINT);
+    const char *column =
+        postgres_read_context(postgres, pq.PQresultErrorField(result, PG_DIAG_CONTEXT));
+    enum err_kind kind;
+
+    if (state == NULL || words == NULL) { /* libpq's own */
+        return postgres_lost(postgres, err);
+    }
+    kind = error_kind(result, column[0] != '\0');
+    postgres->may_pass = strcmp(state, "XX000") == 0;
+    postgres->may_be_value =
+        column[0] == '\0' &&
+        (kind == ERR_DECISION || strncmp(state, "22", 2) == 0 || strcmp(state, "42601") == 0);
+    /* The hint tells what ends the wait. */
+    if (kind == ERR_TEMPORARY && hint != NULL) {
+        detail = hint;
+    } else if (column[0] != '\0' || detail == NULL) {
+        detail = column;
+    }
+    err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(words, DETAIL_SHOWN), words,
+            detail[0] == '\0' ? "" : " (", err_fit(detail, DETAIL_SHOWN), detail,
+            detail[0] == '\0' ? "" : ")");
+    text_clean(err->text, sizeof(err->text));
+    return false;
+}
+
+size_t postgres_refused_line(const struct postgres *postgres)
+{
+    return postgres->refused_line;
+}
+
+bool postgres_may_be_value(const struct postgres *postgres)
+{
+    return postgres->may_be_value;
+}
+
+bool postgres_may_pass(const struct postgres *postgres)
+{
+    return postgres->may_pass;
+}
+
+/* A COMMIT that is cancelled while it waits for a standby succeeds, with only this warning. */
+void postgres_on_notice(void *arg, const PGresult *notice)
+{
+    struct postgres *postgres = arg;
+    const char *words = pq.PQresultErrorField(notice, PG_DIAG_MESSAGE_PRIMARY);
+
+    if (field_begins(notice, PG_DIAG_SOURCE_FUNCTION, "SyncRepWaitForLSN")) {
+        postgres->lacks_standby = true;
+    }
+    if (words != NULL) {
+        log_debug("PostgreSQL: %.*s", (int)strcspn(words, "\n"), words);
+    }
+}

@@ -1,0 +1,72 @@
+/* What the files behind postgres.h share:
+ *
+ *     postgres.c           libpq, waiting, statements
+ *     postgres_connect.c   which server is taken, and the log-in
+ *     postgres_error.c     what the server's errors mean
+ *
+ * Main thread. */
+#ifndef POSTGRES_INTERNAL_H
+#define POSTGRES_INTERNAL_H
+
+#include "postgres/postgres.h"
+
+#include <libpq-fe.h>
+
+/* clang-format off */
+#define LIBPQ_FUNCTIONS(X)                                                                         \
+    X(PQconninfoParse) X(PQconninfoFree) X(PQconnectStartParams) X(PQconnectPoll) X(PQfinish)      \
+    X(PQstatus) X(PQsocket) X(PQerrorMessage) X(PQconnectionNeedsPassword) X(PQsetErrorVerbosity)  \
+    X(PQsetNoticeReceiver) X(PQsetnonblocking) X(PQdb) X(PQhost) X(PQport) X(PQsendQuery)          \
+    X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus)                      \
+    X(PQresultErrorField) X(PQntuples) X(PQgetvalue) X(PQclear) X(PQputCopyData) X(PQputCopyEnd)   \
+    X(PQsendQueryParams) X(PQsendQueryPrepared) X(PQenterPipelineMode) X(PQexitPipelineMode)       \
+    X(PQpipelineSync) X(PQconninfo) X(PQhostaddr)
+/* clang-format on */
+
+/* What we call of libpq. */
+struct libpq {
+#define LIBPQ_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
+    LIBPQ_FUNCTIONS(LIBPQ_MEMBER)
+    bool is_loaded;
+};
+
+extern struct libpq pq;
+
+enum { POSTGRES_NAME_SIZE = 256 };
+
+struct postgres {
+    const struct config *config;
+    struct patience patience;
+    int (*meanwhile)(void *arg);
+    void *arg;
+
+    PGconn *connection; /* NULL = none */
+    PGresult *rows;
+    size_t refused_line;
+    bool may_be_value;  /* of the last error */
+    bool may_pass;      /* the same */
+    bool lacks_standby; /* the last statement has committed, but no standby has confirmed it */
+    char *prepared;     /* the text of the last postgres_send; NULL = all are finished */
+    size_t unflushed;   /* bytes of them */
+    char name[POSTGRES_NAME_SIZE];
+};
+
+/* ---- postgres.c ---- */
+
+/* Fills `pq`, unless that is done. */
+MUST_CHECK bool postgres_load(struct err *err);
+
+/* Waits until the socket is ready for `events`. */
+MUST_CHECK bool postgres_await(struct postgres *postgres, short events, const struct wait *wait,
+                               struct err *err);
+
+/* ---- postgres_error.c ---- */
+
+/* Both fill `err`, and return false: for a connection that is lost, and for an error's result. */
+bool postgres_lost(const struct postgres *postgres, struct err *err);
+bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct err *err);
+
+/* For PQsetNoticeReceiver. `arg` is the struct postgres. */
+void postgres_on_notice(void *arg, const PGresult *notice);
+
+#endif
