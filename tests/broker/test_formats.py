@@ -2,11 +2,16 @@
 serializers have written, and what its deserializers read of those that the job writes."""
 
 import json
+import re
+import shutil
+import ssl
 import subprocess
 import time
 
 import pytest
 
+from debezium import Apicurio
+from provider import openssl
 from registry import Registry
 from serializers import Serializers
 from service import SLOWNESS, Service, program
@@ -95,6 +100,28 @@ PROTO_ORDER = {"shop": "Oslo", "cents": "9007199254740993", "lines": [{"sku": "t
                "tags": {"weight": "300"}, "counter": 7, "photo": "AP8="}
 PROTO_SEEN = {**PROTO_ORDER, "cents": 9007199254740993, "tags": {"weight": 300}, "kind": "WEB"}
 
+# The second message inside another: in the descriptor, a map's entry is the first.
+PAID = {"kind": "protobuf", "message": "shop.Event.Paid", "schema": """syntax = "proto3"; package shop;
+    message Event {
+      map<string, string> tags = 1;
+      message Paid { int64 cents = 1; }
+      message Refund { int64 lost = 1; }
+    }""", "file": {"name": "event.proto", "package": "shop", "syntax": "proto3", "messageType": [{
+        "name": "Event",
+        "field": [proto_field("tags", 1, "MESSAGE", "LABEL_REPEATED", typeName=".shop.Event.TagsEntry")],
+        "nestedType": [
+            {"name": "TagsEntry", "options": {"mapEntry": True}, "field": [
+                proto_field("key", 1, "STRING"), proto_field("value", 2, "STRING")]},
+            {"name": "Paid", "field": [proto_field("cents", 1, "INT64")]},
+            {"name": "Refund", "field": [proto_field("lost", 1, "INT64")]}]}]}}
+
+PRICED = {"kind": "protobuf", "message": "shop.Priced", "imports": [{
+    "name": "money.proto", "package": "shop", "syntax": "proto3",
+    "messageType": [{"name": "Money", "field": [proto_field("cents", 1, "INT32")]}]}], "file": {
+        "name": "priced.proto", "package": "shop", "syntax": "proto3", "dependency": ["money.proto"],
+        "messageType": [{"name": "Priced", "field": [
+            proto_field("shop", 1, "STRING"), proto_field("price", 2, "MESSAGE", typeName=".shop.Money")]}]}}
+
 FORMATS = {"json": (JSON, JSON_ORDER, JSON_ORDER, JSON_LATER),
            "avro": (AVRO, AVRO_ORDER, AVRO_SEEN, AVRO_LATER),
            "protobuf": (PROTO, PROTO_ORDER, PROTO_SEEN, PROTO_LATER)}
@@ -164,6 +191,105 @@ def test_sql_reads_and_writes_what_confluents_serializers_do(new_job, confluent,
         record["value"].pop("coupon", None)
         assert record["value"] == order
     assert job.rows("SELECT path FROM oncesink_schema ORDER BY 1")
+
+
+def test_a_real_registry_serves_each_format(new_job, topics):
+    """Apicurio answers with a Protobuf descriptor as it was registered. The first record of each output is the
+    serializer's own, and has registered the schema. That comes first, as Apicurio gives a schema the type of the first
+    subject that has it."""
+    priced = {"shop": "Oslo", "price": {"cents": 12}}
+    cases = {"avro": (AVRO, AVRO_ORDER, AVRO_SEEN), "json": (JSON, JSON_ORDER, JSON_ORDER),
+             "protobuf": (PROTO, PROTO_ORDER, PROTO_SEEN), "references": (PRICED, priced, priced)}
+    with Apicurio() as real, Serializers(topics.bootstrap, real.confluent_url) as confluent:
+        job = new_job(TABLE + """INSERT INTO output (topic, value)
+                                 SELECT key, json_set(value, '$.shop', 'Bergen') FROM batch WHERE key IS NOT NULL;""",
+                      **{"schema.registry.url": real.confluent_url, "output.value.format": "registry",
+                         "on.bad.record": "set-aside"})
+        topics("create_topics", topics={f"{job.output}-{name}": {"partitions": 1} for name in cases})
+        for name, (schema, order, _) in cases.items():
+            confluent.write(f"{job.output}-{name}", schema, [{"value": order}])
+            confluent.write(job.input, schema, [{"key": f"{job.output}-{name}", "value": order}])
+        for topic in (job.output, job.input):
+            confluent.write(topic, PAID, [{"value": {"cents": 7}}])
+        confluent.write(job.input, None, [{"value": "\0\0\0\0c{}"}])
+        assert job.run("--until-end") == 0, job.log_tail()
+        assert seen(job) == [expected for _, _, expected in cases.values()] + [{"cents": 7}]
+        assert "schema 99" in job.one("SELECT reason FROM set_aside_records")[0]
+        for name, (schema, order, _) in cases.items():
+            sent = confluent.read(f"{job.output}-{name}", 2, value=schema)
+            assert [record["value"] for record in sent] == [order, {**order, "shop": "Bergen"}]
+        job.settings["schema.registry.url"] = real.url
+        assert job.run("--until-end") == 78 and "doesn't answer as a schema registry" in job.log(), job.log_tail()
+
+
+def test_a_nested_message_is_counted_as_its_serializer_did(new_job, confluent, registry):
+    """Also while the registry is away."""
+    job = new_job(TABLE)
+    for count in (1, 2):
+        confluent.write(job.input, PAID, [{"value": {"cents": 7}}])
+        if count == 2:
+            registry.pause()
+        assert job.run("--until-end") == 0, job.log_tail()
+        assert seen(job) == count * [{"cents": 7}]
+
+
+def test_an_id_that_is_given_out_again_stops_the_job(new_job, confluent, registry):
+    """The command in its message lets it go on."""
+    job = new_job(TABLE)
+    for fields in (["id", "cents"], ["cents", "id"]):
+        registry.forget()
+        registry.register(f"{job.input}-value", {"type": "record", "name": "Order", "fields": [
+            {"name": name, "type": "long"} for name in fields]})
+        data = "".join(chr(2 * {"id": 7, "cents": 12}[name]) for name in fields)
+        confluent.write(job.input, None, [{"value": "\0\0\0\0\1" + data}])
+        code = job.run("--until-end")
+    assert code == 77 and len(seen(job)) == 1, job.log_tail()
+    subprocess.run(re.search('sqlite3 .*"', job.log())[0], shell=True, check=True, timeout=60)
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert seen(job) == 2 * [{"id": 7, "cents": 12}]
+
+
+def test_a_schema_that_was_not_understood_is_not_kept(new_job, confluent, registry):
+    job = new_job(TABLE)
+    confluent.write(job.input, JSON, [{"value": JSON_ORDER}])
+    registry.answers["/schemas/ids/1"] = 200, {"schema": "no schema"}
+    assert job.run("--until-end") == 77, job.log_tail()
+    assert job.rows("SELECT path FROM oncesink_schema") == []
+    registry.answers.clear()
+    assert job.run("--until-end") == 0, job.log_tail()
+
+
+def test_a_renewed_password_and_certificate_are_read_after_a_refusal(new_job, topics, tmp_path):
+    def renew(name):
+        """A certificate for 127.0.0.1 that is its own authority."""
+        openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+                f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", tmp_path / "key", "-out",
+                tmp_path / name)
+        tls.load_cert_chain(tmp_path / name, tmp_path / "key")
+
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    password, authority = tmp_path / "password", tmp_path / "authority"
+    renew("old")
+    shutil.copy(tmp_path / "old", authority)
+    password.write_text("old-secret")
+    with Registry(login="job:old-secret", tls=tls) as locked, Serializers(topics.bootstrap, locked) as plain:
+        job = new_job(TABLE, **{"schema.registry.url": locked.url, "schema.registry.ssl.ca.location": authority,
+                                "basic.auth.user.info": f"job:${{file:{password}}}"})
+        locked.register(f"{job.input}-value", JSON["schema"], "JSON")
+        job.start()
+        renew("new")
+        locked.user_info = "job:new-secret"
+        plain.write(job.input, None, [{"value": "\0\0\0\0\1{}"}])
+        job.await_log("certificate.*; trying again")
+        asked = len(locked.asked)
+        shutil.copy(tmp_path / "new", authority)
+        while len(locked.asked) == asked:       # with the old password
+            assert job.running() and time.monotonic() - job.began < 120 * SLOWNESS, job.log_tail()
+            time.sleep(0.05)
+        password.write_text("new-secret")
+        await_seen(job, 1)
+        assert "-secret" not in job.log()
+        job.stop()
 
 
 def test_keys_and_ids_in_headers(new_job, confluent):

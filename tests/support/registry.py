@@ -7,6 +7,9 @@ latest of a subject, a log-in.
 
 Protobuf: `texts` has the text of each schema that is registered as a descriptor, in base64. As real registries do, it
 answers with the text, unless somebody asks for the descriptor.
+
+`answers` has what it says in place of its own answer: (status, JSON or bytes) by the question, with or without its
+query.
 """
 
 import base64
@@ -15,19 +18,22 @@ import http.server
 import json
 import re
 import threading
+import urllib.parse
 import uuid
 
 TYPE = "application/vnd.schemaregistry.v1+json"
 
 
 class Registry:
-    def __init__(self, login=None):
+    def __init__(self, login=None, tls=None):
+        """`tls`: an ssl.SSLContext."""
         self.user_info = login
-        self.login = login and "Basic " + base64.b64encode(login.encode()).decode()
+        self.tls = tls
         self.schemas = []       # by id, from 1 on
         self.subjects = {}      # ids by version, from 1 on
         self.asked = []         # paths
         self.texts = {}
+        self.answers = {}
         self._server = None
         self._port = 0
 
@@ -40,7 +46,7 @@ class Registry:
 
     @property
     def url(self):
-        return f"http://127.0.0.1:{self._port}"
+        return f"{'https' if self.tls else 'http'}://127.0.0.1:{self._port}"
 
     def go_on(self):
         registry = self
@@ -57,7 +63,9 @@ class Registry:
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", self._port), Handler)
         self._server.daemon_threads = True
         self._port = self._server.server_address[1]
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+        if self.tls:
+            self._server.socket = self.tls.wrap_socket(self._server.socket, server_side=True)
+        threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True).start()
 
     def pause(self):
         if self._server:
@@ -65,10 +73,14 @@ class Registry:
             self._server.server_close()
             self._server = None
 
-    def register(self, subject, schema, kind="AVRO", references=()):
-        """Returns the schema's id."""
+    def forget(self):
+        """As if it was set up anew."""
+        self.schemas, self.subjects = [], {}
+
+    def register(self, subject, schema, kind="AVRO", references=(), **more):
+        """Returns the schema's id. `more`: other fields of its answers."""
         schema = schema if isinstance(schema, str) else json.dumps(schema)
-        entry = {"schema": self.texts.get(schema, schema)}
+        entry = {"schema": self.texts.get(schema, schema), **more}
         entry |= {"schemaType": kind} if kind != "AVRO" else {}
         entry |= {"references": list(references)} if references else {}
         if entry not in self.schemas:
@@ -87,13 +99,17 @@ class Registry:
         size = int(request.headers.get("content-length") or 0)
         body = json.loads(request.rfile.read(size)) if size else None
         self.asked.append(request.path)
-        if self.login and request.headers.get("authorization") != self.login:
+        path = request.path.split("?")[0]
+        login = self.user_info and "Basic " + base64.b64encode(self.user_info.encode()).decode()
+        if login and request.headers.get("authorization") != login:
             status, said = 401, {"error_code": 401, "message": "Unauthorized"}
+        elif given := self.answers.get(request.path) or self.answers.get(path):
+            status, said = given
         else:
-            status, said = self._find(request.path.split("?")[0], body)
+            status, said = self._find(urllib.parse.unquote(path), body)
             if "format=serialized" in request.path and said.get("schemaType") == "PROTOBUF":
                 said["schema"] = next(key for key, text in self.texts.items() if text == said["schema"])
-        said = json.dumps(said).encode()
+        said = said if isinstance(said, bytes) else json.dumps(said).encode()
         request.send_response(status)
         request.send_header("content-type", TYPE)
         request.send_header("content-length", str(len(said)))

@@ -9,8 +9,10 @@ test` makes in ~/.cache/oncesink/serializers:
 
 A schema is {"kind": "avro" | "json" | "protobuf", "schema": ...}; None: the bytes are text, or JSON if it isn't text
 that is written. With "bare", nothing in front of the data names the schema. Of Protobuf there are also "file", a
-FileDescriptorProto as JSON, and "message". What JSON can't say is {"$decimal": "1.50"}, {"$time": ISO}, {"$date": ISO},
-{"$bytes": HEX}.
+FileDescriptorProto as JSON, "message", and perhaps "imports", the files that it needs. What JSON can't say is
+{"$decimal": "1.50"}, {"$time": ISO}, {"$date": ISO}, {"$bytes": HEX}.
+
+The registry is one of registry.py, or the address of a real one.
 """
 
 import base64
@@ -28,9 +30,9 @@ READ_S_MAX = 60
 
 class Serializers:
     def __init__(self, bootstrap, registry):
-        self.registry = registry
-        self.arguments = [str(CACHE / "serializers" / "bin" / "python"), __file__, bootstrap, registry.url,
-                          registry.user_info or ""]
+        self.registry = None if isinstance(registry, str) else registry
+        where = [registry.url, registry.user_info or ""] if self.registry else [registry, ""]
+        self.arguments = [str(CACHE / "serializers" / "bin" / "python"), __file__, bootstrap, *where]
         self.process = None
 
     def __enter__(self):
@@ -49,7 +51,7 @@ class Serializers:
 
     def _name(self, *schemas):
         for schema in schemas:
-            if schema and schema["kind"] == "protobuf":
+            if self.registry and schema and schema["kind"] == "protobuf":
                 self.registry.texts[self._ask(descriptor=schema["file"])] = schema["schema"]
 
     def register(self, topic, value, key=None):
@@ -128,7 +130,8 @@ class Codec:
             self.reader = JSONDeserializer(json.dumps(schema["schema"]), schema_registry_client=client)
         else:
             pool = descriptor_pool.DescriptorPool()
-            pool.Add(descriptor_of(schema["file"]))
+            for file in (*schema.get("imports", ()), schema["file"]):
+                pool.Add(descriptor_of(file))
             message = message_factory.GetMessageClass(pool.FindMessageTypeByName(schema["message"]))
             self.writer = ProtobufSerializer(message, client, conf=how)
             self.reader = ProtobufDeserializer(message, {}, client)

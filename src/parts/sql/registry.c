@@ -1,34 +1,53 @@
 /* Each question is a child process's (web/fetch.h). While it is under way the job's tasks are
- * alive, as with a question to brokers.
+ * alive, as with a question to brokers. The child reads certificates and keys anew each time.
  *
- *     kept in the ledger? ─► asked ─┬─► 200: kept
- *                                   ├─► 404: asked once more, as another node of the registry may
- *                                   │   not know it yet; then it isn't there
- *                                   ├─► the log-in is refused: at the start this ends the process
- *                                   └─► away: the next address, until one answers */
+ *     asked ─┬─► 200, and what a registry answers
+ *            ├─► 404 with a registry's own code: asked once more, as another node of the registry
+ *            │   may not know it yet; then it isn't there
+ *            ├─► refused, or no registry's answer: at the start this ends the process. Later the
+ *            │   secrets are read again, and it is waited for.
+ *            └─► away: the next address, until one answers */
 #include "parts/sql/registry.h"
 
-#include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/wait.h"
+#include "config/config_renew.h"
 #include "web/fetch.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <yyjson.h>
 
 enum {
     ASK_MS = 10000,
     TELL_MS = 1500,
     PAUSE_MS = 500,
-    RENEW_MS = 3000, /* so long it is asked for what was kept */
     SAID_SIZE = 200,
 };
 
+enum {
+    HTTP_OK = 200,
+    HTTP_REFUSED = 400, /* and higher */
+    HTTP_NO_LOGIN = 401,
+    HTTP_FORBIDDEN = 403,
+    HTTP_NOT_FOUND = 404,
+    HTTP_TIMEOUT = 408,
+    HTTP_SLOWER = 429,
+    HTTP_FAULT = 500, /* and higher */
+};
+
+struct asking {
+    const char *path;
+    enum registry_question question;
+    bool is_list; /* its answer; else that is a schema */
+    const struct patience *patience;
+};
+
 struct registry {
-    const struct config_registry *settings;
+    const struct config *config;
     struct ledger *ledger;
     struct runtime *runtime;
     size_t turn;       /* which of the addresses is asked */
@@ -40,8 +59,7 @@ struct registry *registry_new(const struct config *config, struct ledger *ledger
 {
     struct registry *registry = mem_zero(sizeof(*registry));
 
-    *registry =
-        (struct registry){.settings = &config->registry, .ledger = ledger, .runtime = runtime};
+    *registry = (struct registry){.config = config, .ledger = ledger, .runtime = runtime};
     return registry;
 }
 
@@ -56,7 +74,7 @@ void registry_free(struct registry *registry)
 static struct bytes address_of(const struct registry *registry)
 {
     static const char BETWEEN[] = ", ";
-    const char *list = registry->settings->url;
+    const char *list = registry->config->registry.url;
     struct bytes address = {0};
     size_t count = 0;
 
@@ -87,7 +105,7 @@ static void next_address(struct registry *registry)
 static bool ask(struct registry *registry, const char *path, const struct patience *patience,
                 struct fetch_answer *answer_out, struct err *err)
 {
-    const struct config_registry *settings = registry->settings;
+    const struct config_registry *settings = &registry->config->registry;
     struct bytes address = address_of(registry);
     char *url = mem_print("%.*s/%s", (int)address.size, address.at, path);
     struct fetch_request request = {
@@ -138,145 +156,200 @@ static int64_t read_refusal(const struct fetch_answer *answer, char said[SAID_SI
     return code;
 }
 
-/* The registry has answered something. */
-static bool judge(struct registry *registry, const char *path, const struct fetch_answer *answer,
-                  struct err *err)
+/* ERR_CONTENT: the registry doesn't have it. ERR_SETTINGS: somebody has to mend something. */
+static bool refusal_judge(const struct registry *registry, const struct asking *asking,
+                          const struct fetch_answer *answer, struct err *err)
 {
-    enum { OK = 200, NO_LOGIN = 401, FORBIDDEN = 403, NOT_FOUND = 404, SLOWER = 429, FAULT = 500 };
     struct bytes address = address_of(registry);
-    /* While the job runs, somebody may mend it at the registry. */
-    enum err_kind refused = registry->has_answered ? ERR_TEMPORARY : ERR_SETTINGS;
+    long status = answer->status;
     char said[SAID_SIZE];
-    int64_t code;
+    int64_t code = read_refusal(answer, said);
 
-    if (answer->status == OK) {
-        registry->has_answered = true;
-        return true;
+    if (status == HTTP_SLOWER || status == HTTP_TIMEOUT || status >= HTTP_FAULT) {
+        return err_set(err, ERR_TEMPORARY, 0, "the schema registry %.*s can't answer %s now (%s)",
+                       (int)address.size, address.at, asking->path, said);
     }
-    code = read_refusal(answer, said);
-    if (answer->status == NO_LOGIN || answer->status == FORBIDDEN) {
-        return err_set(err, refused, 0,
+    /* A registry's own codes are 40401, 40403, …. A wrong path gets 404, or no code. */
+    if ((status == HTTP_NOT_FOUND && code / 100 == HTTP_NOT_FOUND) ||
+        (asking->question == REGISTRY_OPTIONAL && status >= HTTP_REFUSED &&
+         status != HTTP_NO_LOGIN)) {
+        return err_set(err, ERR_CONTENT, (int)status, "the schema registry doesn't have %s (%s)",
+                       asking->path, said);
+    }
+    if (status == HTTP_NO_LOGIN || status == HTTP_FORBIDDEN) {
+        return err_set(err, ERR_SETTINGS, 0,
                        "the schema registry %.*s refuses the log-in for %s (%s): look at "
                        "schema.registry.basic.auth.user.info",
-                       (int)address.size, address.at, path, said);
+                       (int)address.size, address.at, asking->path, said);
     }
-    if (answer->status == NOT_FOUND && code != 0) {
-        return err_set(err, ERR_CONTENT, 0, "the schema registry doesn't have %s (%s)", path, said);
-    }
-    if (answer->status == SLOWER || answer->status >= FAULT) {
-        return err_set(err, ERR_TEMPORARY, 0, "the schema registry %.*s can't answer %s now (%s)",
-                       (int)address.size, address.at, path, said);
-    }
-    return err_set(err, refused, 0,
+    return err_set(err, ERR_SETTINGS, 0,
                    "%.*s doesn't answer as a schema registry does (%s to %s): look at "
                    "schema.registry.url",
-                   (int)address.size, address.at, said, path);
+                   (int)address.size, address.at, said, asking->path);
+}
+
+/* NULL: it isn't what a registry answers, but a proxy's page, for example. */
+static yyjson_doc *answer_read(const char *text, size_t size, bool is_list)
+{
+    yyjson_doc *doc = yyjson_read(text, size, YYJSON_READ_NOFLAG);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+
+    if (is_list ? yyjson_is_arr(root) : yyjson_is_str(yyjson_obj_get(root, "schema"))) {
+        return doc;
+    }
+    yyjson_doc_free(doc);
+    return NULL;
+}
+
+static yyjson_doc *asking_try(struct registry *registry, const struct asking *asking,
+                              struct err *err)
+{
+    struct fetch_answer answer = {0};
+    yyjson_doc *doc = NULL;
+
+    if (!ask(registry, asking->path, asking->patience, &answer, err)) {
+        /* Asking again doesn't make a schema smaller. */
+        if (err->kind == ERR_SETTINGS && !asking->is_list &&
+            strstr(err->text, "the answer is larger than") != NULL) {
+            err->kind = ERR_CONTENT;
+        }
+        return NULL;
+    }
+    if (answer.status == HTTP_OK) {
+        doc = answer_read(answer.body, answer.size, asking->is_list);
+    }
+    if (doc == NULL) {
+        refusal_judge(registry, asking, &answer, err);
+    }
+    free(answer.body);
+    return doc;
 }
 
 /* ---- until it is answered ---- */
 
-static bool ask_until_answered(struct registry *registry, const char *path,
-                               const struct patience *patience, char **answer_out, struct err *err)
+static yyjson_doc *asking_run(struct registry *registry, const struct asking *asking,
+                              struct err *err)
 {
     bool was_missing = false;
     struct wait wait;
 
-    wait_init(&wait, patience);
+    wait_init(&wait, asking->patience);
     for (;;) {
-        struct fetch_answer answer = {0};
+        yyjson_doc *doc = asking_try(registry, asking, err);
+        bool may_come;
 
-        if (ask(registry, path, patience, &answer, err) && judge(registry, path, &answer, err)) {
+        if (doc != NULL) {
+            registry->has_answered = true;
             wait_succeeded(&wait, "the schema registry");
-            *answer_out = answer.body;
-            return true;
+            return doc;
         }
-        free(answer.body);
-        if (err->kind != ERR_TEMPORARY && (err->kind != ERR_CONTENT || was_missing)) {
+        if (err->kind == ERR_SETTINGS) {
+            bool is_renewed = config_renew_secrets(registry->config, CONFIG_TO_REGISTRY);
+
+            /* The settings were right, so somebody may mend it: here, or at the registry. */
+            if (is_renewed || registry->has_answered) {
+                err->kind = ERR_TEMPORARY;
+            }
+        }
+        may_come = err->kind == ERR_CONTENT && err->cause == HTTP_NOT_FOUND && !was_missing;
+        if (err->kind != ERR_TEMPORARY && !may_come) {
             wait_over();
-            return false;
+            return NULL;
         }
-        was_missing = err->kind == ERR_CONTENT;
+        was_missing |= may_come;
         next_address(registry);
         if (!wait_pause(&wait, PAUSE_MS, err)) {
-            return false;
+            return NULL;
         }
     }
 }
 
-struct keeping {
-    struct registry *registry;
-    const char *path, *answer;
-};
-
-static bool keep(void *arg, struct err *err)
+bool registry_ask(struct registry *registry, const char *path, enum registry_question question,
+                  const struct patience *patience, yyjson_doc **answer_out, struct err *err)
 {
-    const struct keeping *keeping = arg;
-    struct runtime *runtime = keeping->registry->runtime;
+    struct asking asking = {.path = path, .question = question, .patience = patience};
 
-    return ledger_answer_put(runtime->ledger, keeping->registry->settings->url, keeping->path,
-                             keeping->answer, clock_wall_ms(&runtime->clock), err);
-}
-
-static bool ask_and_keep(struct registry *registry, const char *path,
-                         const struct patience *patience, char **answer_out, struct err *err)
-{
-    struct keeping keeping = {.registry = registry, .path = path};
-    char *answer;
-
-    if (!ask_until_answered(registry, path, patience, &answer, err)) {
-        return false;
-    }
-    keeping.answer = answer;
-    if (registry->runtime != NULL && !runtime_transaction(registry->runtime, keep, &keeping, err)) {
-        free(answer);
-        return false;
-    }
-    *answer_out = answer;
-    return true;
-}
-
-bool registry_get(struct registry *registry, const char *path, enum registry_age age,
-                  const struct patience *patience, char **answer_out, struct err *err)
-{
-    char *kept = NULL;
-    struct patience short_one;
-
-    if (registry->ledger != NULL &&
-        !ledger_answer_find(registry->ledger, registry->settings->url, path, &kept, err)) {
-        return false;
-    }
-    if (kept != NULL && (age == REGISTRY_KEPT || patience == NULL)) {
-        *answer_out = kept;
-        return true;
-    }
-    if (patience == NULL) {
-        return err_set(err, ERR_TEMPORARY, 0, "the schema registry must be asked for %s", path);
-    }
-    if (kept == NULL) {
-        return ask_and_keep(registry, path, patience, answer_out, err);
-    }
-    short_one = *patience;
-    short_one.timeout_ms = RENEW_MS;
-    if (ask_and_keep(registry, path, &short_one, answer_out, err)) {
-        free(kept);
-        return true;
-    }
-    if (err->kind != ERR_TEMPORARY) {
-        free(kept);
-        return false;
-    }
-    log_notice("%s; going on with its answer of an earlier time to %s", err->text, path);
-    *answer_out = kept;
-    return true;
+    *answer_out = asking_run(registry, &asking, err);
+    return *answer_out != NULL;
 }
 
 bool registry_check(struct registry *registry, const struct patience *patience, struct err *err)
 {
-    char *answer;
+    struct asking types = {.path = "schemas/types",
+                           .question = REGISTRY_OPTIONAL,
+                           .is_list = true,
+                           .patience = patience};
+    /* An old registry doesn't know that question. It shows itself by its code for "not found". */
+    struct asking none = {.path = "schemas/ids/0", .patience = patience};
+    yyjson_doc *doc = asking_run(registry, &types, err);
 
-    if (!ask_until_answered(registry, "schemas/types", patience, &answer, err)) {
-        return err->kind == ERR_CONTENT; /* an older one: it has answered */
+    if (doc == NULL && err->kind == ERR_CONTENT) {
+        doc = asking_run(registry, &none, err);
     }
-    free(answer);
+    if (doc == NULL && err->kind != ERR_CONTENT) {
+        return false;
+    }
+    yyjson_doc_free(doc);
+    registry->has_answered = true;
     return true;
+}
+
+/* ---- in the ledger ---- */
+
+struct keeping {
+    const struct registry *registry;
+    const struct registry_answer *answers;
+    size_t count;
+};
+
+static bool keeping_put(void *arg, struct err *err)
+{
+    const struct keeping *keeping = arg;
+    const struct registry *registry = keeping->registry;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < keeping->count; i++) {
+        char *text = yyjson_write(keeping->answers[i].doc, YYJSON_WRITE_NOFLAG, NULL);
+
+        assert(text != NULL);
+        ok = ledger_answer_put(registry->runtime->ledger, registry->config->registry.url,
+                               keeping->answers[i].key, text,
+                               clock_wall_ms(&registry->runtime->clock), err);
+        free(text);
+    }
+    return ok;
+}
+
+bool registry_keep(struct registry *registry, const struct registry_answer *answers, size_t count,
+                   struct err *err)
+{
+    struct keeping keeping = {.registry = registry, .answers = answers, .count = count};
+
+    return registry->runtime == NULL ||
+           runtime_transaction(registry->runtime, keeping_put, &keeping, err);
+}
+
+bool registry_recall(struct registry *registry, const char *key, yyjson_doc **answer_out,
+                     struct err *err)
+{
+    char *text = NULL;
+
+    if (registry->ledger != NULL &&
+        !ledger_answer_find(registry->ledger, registry->config->registry.url, key, &text, err)) {
+        return false;
+    }
+    *answer_out = text == NULL ? NULL : answer_read(text, strlen(text), false);
+    free(text);
+    return true;
+}
+
+char *registry_forget_command(const struct registry *registry)
+{
+    char *path = text_shell_word(registry->config->ledger_path);
+    /* The table has the columns of PostgreSQL's tables, too. */
+    char *command =
+        mem_print("sqlite3 %s \"DELETE FROM oncesink_schema WHERE registry LIKE 'http%%'\"", path);
+
+    free(path);
+    return command;
 }

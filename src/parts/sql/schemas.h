@@ -12,23 +12,25 @@ struct schemas {
     struct registry *registry; /* borrowed */
     struct named_schema *items;
     size_t count;
-    size_t last; /* that was found */
+    size_t last_key, last_value; /* the items that were found last */
+    struct compiled_schema *compiled;
+    int64_t away_until_ms; /* CLOCK_MONOTONIC: until then kept schemas aren't compared */
 };
 
 void schemas_deinit(struct schemas *schemas);
 
 /* The schema that the key or the value of a record of `topic` names. `patience` NULL: without
  * asking the registry. Valid until schemas_deinit: records borrow its types, so no schema is ever
- * dropped or replaced.
+ * dropped.
  *
  * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
- * Others are registry_get's. */
+ * ERR_DECISION: the ledger has kept another schema for this id. Others are registry_ask's. */
 MUST_CHECK bool schemas_named(struct schemas *schemas, const struct framing *framing,
                               const char *topic, bool is_key, const struct patience *patience,
                               struct schema **schema_out, struct err *err);
 
 /* The latest schema of a subject, fetched now: the caller frees it. *id_out: its id. ERR_DECISION:
- * there is none, or it can't be used. */
+ * there is none, or it can't be used, as when a rule of it encrypts fields. */
 MUST_CHECK bool schemas_latest(struct schemas *schemas, const char *subject,
                                const struct patience *patience, struct schema **schema_out,
                                uint32_t *id_out, struct err *err);
