@@ -133,7 +133,7 @@ static bool postgres_take_results(struct postgres *postgres, struct err *err)
     wait_init(&wait, &postgres->patience);
     postgres->refused_line = 0;
     for (bool more = ok; more;) {
-        PGresult *result;
+        PGresult *result = NULL;
         ExecStatusType status;
         struct err trouble;
 
@@ -242,7 +242,7 @@ bool postgres_finish(struct postgres *postgres, struct err *err)
     }
     wait_init(&wait, &postgres->patience);
     while (status != PGRES_PIPELINE_SYNC) {
-        PGresult *result;
+        PGresult *result = NULL;
 
         if (!postgres_next_result(postgres, &wait, &result, err)) {
             return false;
