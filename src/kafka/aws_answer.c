@@ -10,15 +10,27 @@
 #include <strings.h>
 #include <yyjson.h>
 
+enum { PART_KIB_MAX = 64 }; /* a session's token has some KiB */
+
+static bool check_part(const char *name, const char *text, struct err *err)
+{
+    if (text == NULL || *text == '\0') {
+        return err_set(err, ERR_SETTINGS, 0, "there is no %s in the answer", name);
+    }
+    return strlen(text) <= (size_t)PART_KIB_MAX * 1024 ||
+           err_set(err, ERR_SETTINGS, 0, "the answer's %s is larger than %d KiB", name,
+                   PART_KIB_MAX);
+}
+
 /* Takes the four texts, of which NULL isn't there. */
 static bool take(const char *key_id, const char *secret, const char *session, const char *expires,
                  struct aws_credentials *credentials_out, struct err *err)
 {
     int64_t expires_ms = INT64_MAX;
 
-    if (key_id == NULL || secret == NULL) {
-        return err_set(err, ERR_SETTINGS, 0, "there is no %s in the answer",
-                       key_id == NULL ? "AccessKeyId" : "SecretAccessKey");
+    if (!check_part("AccessKeyId", key_id, err) || !check_part("SecretAccessKey", secret, err) ||
+        (session != NULL && !check_part("SessionToken", session, err))) {
+        return false;
     }
     if (expires != NULL && !config_time_rfc3339(expires, &expires_ms)) {
         return err_set(err, ERR_SETTINGS, 0, "'%.40s' isn't a time, as Expiration has to be",

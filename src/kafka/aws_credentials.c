@@ -191,7 +191,9 @@ static bool take_profile(const struct search *search, const char *profile, int d
     bool done;
 
     if (depth == PROFILES_MAX) {
-        done = err_set(err, ERR_SETTINGS, 0, "source_profile leads in a circle");
+        done = err_set(err, ERR_SETTINGS, 0,
+                       "source_profile leads in a circle, or through more than %d profiles",
+                       PROFILES_MAX);
     } else if (arn != NULL) {
         done = take_role(search, profile, arn, depth, credentials_out, err);
     } else {

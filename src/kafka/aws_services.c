@@ -47,19 +47,60 @@ static bool ask(const struct fetch_request *request, char **body_out, struct err
     return false;
 }
 
+/* The caller frees it; NULL = an error. A second line of the token would be a header of its own. */
+static char *token_header(const char *name, const char *token, struct err *err)
+{
+    char *trimmed = text_trimmed(token);
+    char *header = NULL;
+
+    if (strchr(trimmed, '\n') != NULL) {
+        err_set(err, ERR_SETTINGS, 0, "the token for the header %s has several lines", name);
+    } else {
+        header = mem_print("%s: %s", name, trimmed);
+    }
+    free(trimmed);
+    return header;
+}
+
 /* ── roles: STS ──────────────────────────────────────────────────────────────────────────────── */
 
-/* Without a '/' at its end. The caller frees it. */
-static char *sts_endpoint(const char *region)
+static bool is_web_address(const char *address)
 {
-    const char *set = aws_variable("AWS_ENDPOINT_URL_STS");
+    const char *host = NULL;
+
+    if (strncasecmp(address, "https://", strlen("https://")) == 0) {
+        host = address + strlen("https://");
+    } else if (strncasecmp(address, "http://", strlen("http://")) == 0) {
+        host = address + strlen("http://");
+    }
+    return host != NULL && strcspn(host, "/:") > 0 && strpbrk(host, "?# ") == NULL;
+}
+
+/* Without a '/' at its end. The caller frees it; NULL = an error. Without a scheme libcurl would
+ * send tokens in the clear. */
+static char *sts_endpoint(const char *region, struct err *err)
+{
+    const char *variable =
+        aws_variable("AWS_ENDPOINT_URL_STS") != NULL ? "AWS_ENDPOINT_URL_STS" : "AWS_ENDPOINT_URL";
+    const char *set = aws_variable(variable);
+    char shown[FETCH_SHOWN_SIZE];
     char *endpoint;
 
-    set = set != NULL ? set : aws_variable("AWS_ENDPOINT_URL");
+    if (set != NULL && !is_web_address(set)) {
+        fetch_shown(set, shown);
+        err_set(err, ERR_SETTINGS, 0, "%s must be as https://HOST or http://HOST:PORT, not '%s'",
+                variable, shown);
+        return NULL;
+    }
+    if (!aws_token_is_region(region)) {
+        err_set(err, ERR_SETTINGS, 0,
+                "AWS_REGION must be the name of a region, as in eu-central-1, not '%.40s'", region);
+        return NULL;
+    }
     endpoint = set != NULL ? mem_text(set)
                            : mem_print("https://sts.%s.amazonaws.com%s", region,
                                        strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
-    for (size_t size = strlen(endpoint); size > 0 && endpoint[size - 1] == '/'; size--) {
+    for (size_t size = strlen(endpoint); endpoint[size - 1] == '/'; size--) {
         endpoint[size - 1] = '\0';
     }
     return endpoint;
@@ -107,16 +148,16 @@ static bool read_token(const char *path, char **token_out, struct err *err)
 bool aws_services_web_identity(const struct aws_role *role, const char *token_file,
                                struct aws_credentials *credentials_out, struct err *err)
 {
+    char *endpoint = sts_endpoint(role->region, err);
     char *token;
-    char *endpoint;
     char *texts[3];
     char *body;
     bool done;
 
-    if (!read_token(token_file, &token, err)) {
+    if (endpoint == NULL || !read_token(token_file, &token, err)) {
+        free(endpoint);
         return false;
     }
-    endpoint = sts_endpoint(role->region);
     texts[0] = aws_encode(role->arn);
     texts[1] = aws_encode(session_name(role));
     texts[2] = aws_encode(token);
@@ -140,7 +181,12 @@ bool aws_services_web_identity(const struct aws_role *role, const char *token_fi
 bool aws_services_role(const struct aws_role *role, const struct aws_credentials *source,
                        struct aws_credentials *credentials_out, struct err *err)
 {
-    char *endpoint = sts_endpoint(role->region);
+    char *endpoint = sts_endpoint(role->region, err);
+
+    if (endpoint == NULL) {
+        return false;
+    }
+
     char *arn = aws_encode(role->arn);
     char *name = aws_encode(session_name(role));
     char *id = role->external_id != NULL ? aws_encode(role->external_id) : NULL;
@@ -183,24 +229,30 @@ bool aws_services_container(struct aws_credentials *credentials_out, struct err 
     char *token = mem_text(aws_variable(CONTAINER_TOKEN));
     char *header = NULL;
     char *body = NULL;
-    bool done =
-        aws_answer_is_private(uri) ||
-        err_set(err, ERR_SETTINGS, 0, "%s leads to another machine without TLS: %s. Use https",
-                CONTAINER_URI, uri);
+    const char *variable = path != NULL ? CONTAINER_PATH : CONTAINER_URI;
+    char shown[FETCH_SHOWN_SIZE];
+    bool done;
 
+    fetch_shown(uri, shown);
+    done = aws_answer_is_private(uri) ||
+           err_set(err, ERR_SETTINGS, 0, "%s leads to another machine without TLS: %s. Use https",
+                   variable, shown);
     if (done && token_file != NULL) {
         free(token);
         token = NULL;
         done = read_token(token_file, &token, err);
     }
+    if (done && token != NULL) {
+        header = token_header("Authorization", token, err);
+        done = header != NULL;
+    }
     if (done) {
-        header = token != NULL ? mem_print("Authorization: %s", token) : NULL;
         done = ask(&(struct fetch_request){.url = uri,
                                            .accept = "application/json",
                                            .headers = header,
                                            .timeout_ms = NEAR_MS},
                    &body, err) &&
-               (aws_answer_json(body, credentials_out, err) || err_wrap(err, "%s", CONTAINER_URI));
+               (aws_answer_json(body, credentials_out, err) || err_wrap(err, "%s", variable));
     }
     free(body);
     free(header);
@@ -247,7 +299,10 @@ bool aws_services_instance(struct aws_credentials *credentials_out, struct err *
                       err)) {
         goto out;
     }
-    header = mem_print("X-aws-ec2-metadata-token: %s", token);
+    header = token_header("X-aws-ec2-metadata-token", token, err);
+    if (header == NULL) {
+        goto out;
+    }
     if (!ask_instance(NULL, ROLES, header, &role, err)) {
         if (err->cause == NOT_FOUND) {
             err_set(err, ERR_SETTINGS, 0, "this instance has no role");

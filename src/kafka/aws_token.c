@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 
+#include <assert.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
@@ -85,7 +86,9 @@ static void sign(const struct aws_question *question, const char *secret, const 
 char *aws_sign(const struct aws_question *question, const struct aws_credentials *credentials,
                int64_t now_ms)
 {
-    const char *host = strstr(question->endpoint, "://") + 3;
+    const char *scheme_end = strstr(question->endpoint, "://");
+    const char *host;
+    const char *path;
     time_t now = (time_t)(now_ms / 1000);
     struct tm utc;
     char time[] = "YYYYMMDDThhmmssZ";
@@ -98,6 +101,9 @@ char *aws_sign(const struct aws_question *question, const struct aws_credentials
     char *request;
     char *address;
 
+    assert(scheme_end != NULL);
+    host = scheme_end + strlen("://");
+    path = host + strcspn(host, "/");
     strftime(time, sizeof(time), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
     scope = mem_print("%.8s/%s/%s/aws4_request", time, question->region, question->service);
     who = mem_print("%s/%s", credentials->key_id, scope);
@@ -109,7 +115,8 @@ char *aws_sign(const struct aws_question *question, const struct aws_credentials
                   "&X-Amz-Expires=%d%s%s&X-Amz-SignedHeaders=host",
                   question->query, credential, time, TOKEN_S,
                   session != NULL ? "&X-Amz-Security-Token=" : "", session != NULL ? session : "");
-    request = mem_print("GET\n/\n%s\nhost:%s\n\nhost\n" EMPTY_HASH, query, host);
+    request = mem_print("GET\n%s/\n%s\nhost:%.*s\n\nhost\n" EMPTY_HASH, path, query,
+                        (int)(path - host), host);
     sign(question, credentials->secret, time, scope, request, hex);
     address = mem_print("%s/?%s&X-Amz-Signature=%s", question->endpoint, query, hex);
     free(scope);
@@ -166,13 +173,21 @@ char *aws_token_region(const char *brokers)
     static const char *const BEFORE[] = {".kafka.", ".kafka-serverless."};
 
     for (size_t i = 0; i < sizeof(BEFORE) / sizeof(BEFORE[0]); i++) {
-        const char *found = strstr(brokers, BEFORE[i]);
-        const char *region = found != NULL ? found + strlen(BEFORE[i]) : "";
-        size_t size = strcspn(region, ".:,");
+        /* The cluster's own name comes before, and may be `kafka`. */
+        for (const char *at = brokers; (at = strstr(at, BEFORE[i])) != NULL; at++) {
+            const char *region = at + strlen(BEFORE[i]);
+            size_t size = strcspn(region, ".:,");
 
-        if (size > 0 && strncmp(region + size, ".amazonaws.com", strlen(".amazonaws.com")) == 0) {
-            return mem_print("%.*s", (int)size, region);
+            if (size > 0 &&
+                strncmp(region + size, ".amazonaws.com", strlen(".amazonaws.com")) == 0) {
+                return mem_print("%.*s", (int)size, region);
+            }
         }
     }
     return NULL;
+}
+
+bool aws_token_is_region(const char *text)
+{
+    return *text != '\0' && text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-")] == '\0';
 }

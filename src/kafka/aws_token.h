@@ -4,6 +4,7 @@
 #ifndef AWS_TOKEN_H
 #define AWS_TOKEN_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Texts on the heap. */
@@ -17,7 +18,7 @@ struct aws_credentials {
 void aws_credentials_deinit(struct aws_credentials *credentials);
 
 struct aws_question {
-    const char *endpoint; /* https://HOST or https://HOST:PORT, and nothing behind it */
+    const char *endpoint; /* https://HOST[:PORT][/PATH] or http://…, without '/' at its end */
     const char *service;  /* as its signatures name it */
     const char *region;
     /* NAME=VALUE, with '&' between two, in the order of their names, of which none is above
@@ -41,5 +42,8 @@ char *aws_token_new(const char *region, const struct aws_credentials *credential
  * b-1.orders.abc123.c2.kafka.eu-central-1.amazonaws.com:9098; NULL = there is none in them. The
  * caller frees it. */
 char *aws_token_region(const char *brokers);
+
+/* It has the form of a region's name, so that it can be a part of a host's name. */
+bool aws_token_is_region(const char *text);
 
 #endif

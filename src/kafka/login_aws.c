@@ -34,6 +34,12 @@ bool login_aws(const struct login_settings *settings, struct login_token *token_
                         "in which AWS region is the cluster? bootstrap.servers doesn't tell: set "
                         "aws.region, for example eu-central-1");
 
+    if (done && !aws_token_is_region(region)) {
+        done = err_set(err, ERR_SETTINGS, 0,
+                       "'%.40s' isn't the name of an AWS region: set aws.region, for example "
+                       "eu-central-1",
+                       region);
+    }
     done = done &&
            aws_credentials_find(login_setting(settings, "aws.profile"), region, &credentials, err);
     now_ms = CLOCK_SYSTEM.wall_ms(NULL);

@@ -24,8 +24,11 @@ enum {
     TIMEOUT_MS = 30000,
     LIFE_UNKNOWN_S = 300, /* shorter than any provider's */
     LIFE_S_MAX = 30 * 24 * 3600,
-    WORDS_SIZE = 512, /* of what a provider says */
+    WORDS_SIZE = 512,    /* of what a provider says */
+    TOKEN_KIB_MAX = 512, /* brokers take no larger log-in (sasl.server.max.receive.size) */
     HTTP_OK = 200,
+    HTTP_BAD_REQUEST = 400,
+    HTTP_UNAUTHORIZED = 401,
     HTTP_TIMEOUT = 408,
     HTTP_TOO_MANY = 429,
     HTTP_SERVER_ERROR = 500,
@@ -102,15 +105,17 @@ static bool is_token(const char *text)
 bool login_oauth_read(const char *text, int64_t now_ms, struct login_token *token_out,
                       struct err *err)
 {
-    yyjson_doc *document = text[0] == '{' ? yyjson_read(text, strlen(text), 0) : NULL;
+    const bool is_json = text[strspn(text, " \t\r\n")] == '{';
+    yyjson_doc *document = is_json ? yyjson_read(text, strlen(text), 0) : NULL;
     yyjson_val *root = yyjson_doc_get_root(document);
-    const char *token =
-        text[0] == '{' ? yyjson_get_str(yyjson_obj_get(root, "access_token")) : text;
+    const char *token = is_json ? yyjson_get_str(yyjson_obj_get(root, "access_token")) : text;
     double life_s = LIFE_UNKNOWN_S;
     bool good = token != NULL && is_token(token);
 
     if (!good) {
         err_set(err, ERR_SETTINGS, 0, "there is no token in it: neither a JWT nor an access_token");
+    } else if (strlen(token) > (size_t)TOKEN_KIB_MAX * 1024) {
+        good = err_set(err, ERR_SETTINGS, 0, "the token is larger than %d KiB", TOKEN_KIB_MAX);
     } else if (!read_number(root, "expires_in", &life_s) && read_expiry(token, &life_s)) {
         life_s -= (double)now_ms / 1000;
     }
@@ -134,18 +139,25 @@ static int64_t wall_ms(void)
     return (int64_t)time(NULL) * 1000;
 }
 
-/* A provider may repeat what it was asked. */
-static void hide(char words[WORDS_SIZE], const char *secret)
+/* A provider may repeat what it was asked: the secret in either of its forms. */
+static void hide_secret(const char *text, const char *secret, char words[WORDS_SIZE])
 {
-    char *found = secret[0] != '\0' ? strstr(words, secret) : NULL;
+    static const char HIDDEN[] = "[hidden]";
+    char *encoded = aws_encode(secret);
+    size_t size = 0;
 
-    if (found != NULL) {
-        char *rest = mem_text(found + strlen(secret));
+    while (*text != '\0' && size + sizeof(HIDDEN) < WORDS_SIZE) {
+        const char *form = strncmp(text, encoded, strlen(encoded)) == 0 ? encoded : secret;
 
-        hide(rest, secret);
-        snprintf(found, WORDS_SIZE - (size_t)(found - words), "[hidden]%s", rest);
-        free(rest);
+        if (*form != '\0' && strncmp(text, form, strlen(form)) == 0) {
+            size += (size_t)snprintf(words + size, WORDS_SIZE - size, "%s", HIDDEN);
+            text += strlen(form);
+        } else {
+            words[size++] = *text++;
+        }
     }
+    words[size] = '\0';
+    free(encoded);
 }
 
 /* What the provider says in its answer, in a line; no secret is in it. */
@@ -156,16 +168,17 @@ static void describe_answer(const struct fetch_answer *answer, const char *secre
     yyjson_val *root = yyjson_doc_get_root(document);
     const char *error = yyjson_get_str(yyjson_obj_get(root, "error"));
     const char *more = yyjson_get_str(yyjson_obj_get(root, "error_description"));
+    char *said;
 
     if (error != NULL) {
-        snprintf(words, WORDS_SIZE, "%s%s%s", error, more != NULL ? ": " : "",
-                 more != NULL ? more : "");
+        said = mem_print("%s%s%s", error, more != NULL ? ": " : "", more != NULL ? more : "");
     } else {
-        snprintf(words, WORDS_SIZE, "%s", answer->size > 0 ? answer->body : "nothing more");
+        said = mem_text(answer->size > 0 ? answer->body : "nothing more");
     }
     yyjson_doc_free(document);
-    hide(words, secret);
+    hide_secret(said, secret, words);
     text_clean(words, WORDS_SIZE);
+    free(said);
 }
 
 static bool read_answer(const struct fetch_answer *answer, const char *url, const char *secret,
@@ -186,19 +199,52 @@ static bool read_answer(const struct fetch_answer *answer, const char *url, cons
                    "%s gives no token (HTTP %ld): %s", shown, answer->status, words);
 }
 
+/* RFC 6749, 2.3.1 wants the client's id and secret form-encoded, but many providers take them only
+ * as they are. So that comes first, and the other form after a refusal. */
+static bool ask_in_both_forms(struct fetch_request request, const char *id, const char *secret,
+                              struct fetch_answer *answer, struct err *err)
+{
+    char *encoded_id = aws_encode(id);
+    char *encoded_secret = aws_encode(secret);
+    char *plain = mem_print("%s:%s", id, secret);
+    char *encoded = mem_print("%s:%s", encoded_id, encoded_secret);
+    bool done;
+
+    request.user_password = plain;
+    done = fetch(&request, answer, err);
+    if (done && (answer->status == HTTP_UNAUTHORIZED || answer->status == HTTP_BAD_REQUEST) &&
+        strcmp(plain, encoded) != 0) {
+        struct fetch_answer second = {.body = NULL};
+
+        request.user_password = encoded;
+        done = fetch(&request, &second, err);
+        /* A 400 for the first form may tell of another fault, such as the scope. */
+        if (done && second.status != HTTP_UNAUTHORIZED) {
+            free(answer->body);
+            *answer = second;
+        } else {
+            free(second.body);
+        }
+    }
+    free(encoded);
+    free(plain);
+    free(encoded_secret);
+    free(encoded_id);
+    return done;
+}
+
 static bool ask_provider(const struct login_settings *settings, struct login_token *token_out,
                          struct err *err)
 {
     const char *url = login_setting(settings, ENDPOINT);
     const char *secret = login_setting(settings, "sasl.oauthbearer.client.secret");
     const char *scope = login_setting(settings, "sasl.oauthbearer.scope");
-    char *user = mem_print("%s:%s", login_setting(settings, "sasl.oauthbearer.client.id"), secret);
+    const char *id = login_setting(settings, "sasl.oauthbearer.client.id");
     char *encoded = aws_encode(scope != NULL ? scope : "");
     char *body =
         mem_print("grant_type=client_credentials%s%s", scope != NULL ? "&scope=" : "", encoded);
     const struct fetch_request request = {
         .url = url,
-        .user_password = user,
         .content_type = "application/x-www-form-urlencoded",
         .accept = "application/json",
         .body = body,
@@ -206,12 +252,12 @@ static bool ask_provider(const struct login_settings *settings, struct login_tok
         .timeout_ms = TIMEOUT_MS,
     };
     struct fetch_answer answer = {.body = NULL};
-    bool done = fetch(&request, &answer, err) && read_answer(&answer, url, secret, token_out, err);
+    bool done = ask_in_both_forms(request, id, secret, &answer, err) &&
+                read_answer(&answer, url, secret, token_out, err);
 
     free(answer.body);
     free(body);
     free(encoded);
-    free(user);
     return done;
 }
 

@@ -322,12 +322,40 @@ static void what_is_away_or_busy_is_told_from_what_is_wrong(void **state)
     free(busy);
 }
 
+static void what_the_environment_says_is_checked_before_it_is_used(void **state)
+{
+    const char *const ADDRESSES[] = {world.address + strlen("http://"), "http://", "https:///"};
+    char *uri = mem_print("%s/container", world.address);
+
+    (void)state;
+    write_file("keys",
+               "[own]\naws_access_key_id = SOURCE\naws_secret_access_key = s\n"
+               "role_arn = arn:aws:iam::1:role/copy\nsource_profile = own\n"
+               "[pod]\nrole_arn = a\nweb_identity_token_file = identity\n",
+               0600);
+    write_file("identity", "a/token", 0600);
+    setenv("AWS_SHARED_CREDENTIALS_FILE", "keys", 1);
+    setenv("AWS_REGION", "eu north", 1);
+    assert_refused("own", ERR_SETTINGS, "AWS_REGION must be the name of a region");
+    unsetenv("AWS_REGION");
+    for (size_t i = 0; i < sizeof(ADDRESSES) / sizeof(ADDRESSES[0]); i++) {
+        setenv("AWS_ENDPOINT_URL_STS", ADDRESSES[i], 1);
+        assert_refused("own", ERR_SETTINGS, "AWS_ENDPOINT_URL_STS must be as https://HOST");
+        assert_refused("pod", ERR_SETTINGS, "AWS_ENDPOINT_URL_STS must be as https://HOST");
+    }
+    setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", uri, 1);
+    setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN", "in-file\nmore", 1);
+    assert_refused(NULL, ERR_SETTINGS, "has several lines");
+    free(uri);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_first_place_that_has_credentials_wins, set_up),
         cmocka_unit_test_setup(a_profile_gives_keys_a_program_or_a_role, set_up),
         cmocka_unit_test_setup(what_is_away_or_busy_is_told_from_what_is_wrong, set_up),
+        cmocka_unit_test_setup(what_the_environment_says_is_checked_before_it_is_used, set_up),
     };
 
     (void)argc;

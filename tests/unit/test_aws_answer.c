@@ -1,9 +1,12 @@
 /* Credentials are taken from what services and programs answer, and a refusal keeps its reason. */
 #include "kafka/aws_answer.h"
 
+#include "base/mem.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -86,6 +89,23 @@ static void what_lacks_a_part_is_refused_without_its_secrets(void **state)
     }
 }
 
+static void a_part_is_neither_empty_nor_huge(void **state)
+{
+    char *huge = mem_print("<AccessKeyId>A</AccessKeyId><SecretAccessKey>s</SecretAccessKey>"
+                           "<SessionToken>%0*d</SessionToken>",
+                           64 * 1024 + 1, 0);
+    struct aws_credentials credentials;
+    struct err err;
+
+    (void)state;
+    assert_false(aws_answer_xml(huge, &credentials, &err));
+    assert_non_null(strstr(err.text, "SessionToken is larger than 64 KiB"));
+    assert_false(aws_answer_xml("<AccessKeyId></AccessKeyId><SecretAccessKey>s</SecretAccessKey>",
+                                &credentials, &err));
+    assert_non_null(strstr(err.text, "no AccessKeyId"));
+    free(huge);
+}
+
 static void a_refusal_keeps_its_reason(void **state)
 {
     static const struct {
@@ -142,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(credentials_are_read_in_each_form),
         cmocka_unit_test(what_lacks_a_part_is_refused_without_its_secrets),
+        cmocka_unit_test(a_part_is_neither_empty_nor_huge),
         cmocka_unit_test(a_refusal_keeps_its_reason),
         cmocka_unit_test(only_an_address_that_nobody_else_can_read_is_private),
     };

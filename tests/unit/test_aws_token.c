@@ -185,6 +185,7 @@ static void the_region_is_in_the_names_of_the_brokers(void **state)
         {"b-1.a.abc123.c2.kafka.eu-central-1.amazonaws.com:9098,b-2.a", "eu-central-1"},
         {"boot-abc.c1.kafka-serverless.us-east-1.amazonaws.com:9098", "us-east-1"},
         {"b-1.a.abc123.c2.kafka.cn-north-1.amazonaws.com.cn:9098", "cn-north-1"},
+        {"b-1.kafka.abc123.c2.kafka.eu-west-1.amazonaws.com:9098", "eu-west-1"},
         {"b-1.kafka.example.com:9098", ""},
         {"b-1.kafka.", ""},
         {"", ""},

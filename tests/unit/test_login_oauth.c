@@ -62,6 +62,7 @@ static void a_token_that_says_nothing_is_soon_replaced(void **state)
     assert_token("ya29.opaque-token", "ya29.opaque-token", 300000);
     assert_token("a.!.b", "a.!.b", 300000);
     assert_token("a.e30.b", "a.e30.b", 300000); /* {} */
+    assert_token("\n {\"access_token\": \"a\"}", "a", 300000);
     assert_token("a..b", "a..b", 300000);
 }
 
@@ -88,6 +89,15 @@ static void one_that_has_expired_is_refused(void **state)
     assert_none("{\"access_token\": \"" JWT "\", \"expires_in\": 0}", NOW_S, "expired already");
 }
 
+static void a_token_is_no_larger_than_brokers_take(void **state)
+{
+    static char huge[512 * 1024 + 2];
+
+    (void)state;
+    memset(huge, 'a', sizeof(huge) - 1);
+    assert_none(huge, NOW_S, "larger than 512 KiB");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +106,7 @@ int main(void)
         cmocka_unit_test(a_token_that_says_nothing_is_soon_replaced),
         cmocka_unit_test(what_is_no_token_is_refused),
         cmocka_unit_test(one_that_has_expired_is_refused),
+        cmocka_unit_test(a_token_is_no_larger_than_brokers_take),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
