@@ -45,6 +45,19 @@ bool config_login_has(const char *name)
     return false;
 }
 
+bool config_login_is_tls(const char *name)
+{
+    static const char *const BEGINNINGS[] = {"ssl.ca.", "ssl.certificate.", "ssl.crl.", "ssl.key.",
+                                             "ssl.keystore."};
+
+    for (size_t i = 0; i < sizeof(BEGINNINGS) / sizeof(BEGINNINGS[0]); i++) {
+        if (strncmp(name, BEGINNINGS[i], strlen(BEGINNINGS[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *config_login_value(const struct config_kafka *setting)
 {
     bool is_aws = strcmp(setting->value, AWS_MSK_IAM) == 0 &&

@@ -17,6 +17,9 @@ extern const struct config_login_name CONFIG_LOGIN_NAMES[];
 /* `name` may have no prefix. */
 bool config_login_has(const char *name);
 
+/* The setting holds or names a key or certificates for TLS with brokers, or is their password. */
+bool config_login_is_tls(const char *name);
+
 /* The value for librdkafka of a setting that it gets. */
 const char *config_login_value(const struct config_kafka *setting);
 

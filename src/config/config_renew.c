@@ -69,12 +69,42 @@ static bool is_login(const struct config_kafka *setting)
            strcmp(setting->name, "sasl.password") == 0 || config_login_has(setting->name);
 }
 
+bool config_renew_has_tls(const struct config *config, const struct config *fresh)
+{
+    bool is_new = false;
+
+    for (size_t i = 0; i < config->kafka_count; i++) {
+        const struct config_kafka *setting = &config->kafka[i];
+
+        if (config_login_is_tls(setting->name) &&
+            config_client_find(fresh, setting->client, setting->name) == NULL) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < fresh->kafka_count; i++) {
+        const struct config_kafka *now = &fresh->kafka[i];
+        const char *before = config_client_own(config, now->client, now->name);
+
+        if (!config_login_is_tls(now->name)) {
+            continue;
+        }
+        if (before == NULL) {
+            return false;
+        }
+        is_new |= strcmp(before, now->value) != 0;
+    }
+    return is_new;
+}
+
 static void renew_clients(struct config *config, struct config *fresh, bool *login_out)
 {
+    const bool has_tls = config_renew_has_tls(config, fresh);
+
     for (size_t i = 0; i < fresh->kafka_count; i++) {
         struct config_kafka *now = &fresh->kafka[i];
         struct config_kafka *setting = config_client_find(config, now->client, now->name);
-        bool is_live = setting != NULL && is_login(now);
+        bool is_live =
+            setting != NULL && (is_login(now) || (has_tls && config_login_is_tls(now->name)));
 
         if (is_live) { /* another file may have the same secret today */
             renew_swap(&setting->source, &now->source, sizeof(setting->source));
@@ -102,7 +132,8 @@ void config_renew(struct config *config, struct config *fresh, bool *login_out)
     }
     renew_clients(config, fresh, login_out);
     if (!*login_out && getenv("CREDENTIALS_DIRECTORY") != NULL &&
-        config_client_value(config, "sasl.password") != NULL) {
+        (config_client_value(config, "sasl.password") != NULL ||
+         config->database_password != NULL || config->registry.user_info != NULL)) {
         log_notice("a password that systemd gives to the service is read at its start: restart the "
                    "service for a new one");
     }
@@ -199,8 +230,11 @@ bool config_renew_secrets(const struct config *config, enum config_login_to to)
     switch (to) {
     case CONFIG_TO_KAFKA:
         for (size_t i = 0; i < own->kafka_count; i++) {
-            if (own->kafka[i].source != NULL && is_login(&own->kafka[i])) {
-                is_new |= renew_client_secret(own, &own->kafka[i]);
+            struct config_kafka *setting = &own->kafka[i];
+
+            if (setting->source != NULL &&
+                (is_login(setting) || config_login_is_tls(setting->name))) {
+                is_new |= renew_client_secret(own, setting);
             }
         }
         break;

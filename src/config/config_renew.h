@@ -9,6 +9,10 @@
  * log-in to Kafka has changed. `fresh` stays the caller's, to be freed. */
 void config_renew(struct config *config, struct config *fresh, bool *login_out);
 
+/* Would config_renew take other keys or certificates for brokers from `fresh`? They fit together,
+ * so it takes none if one of their settings was added or left out. */
+bool config_renew_has_tls(const struct config *config, const struct config *fresh);
+
 enum config_login_to { CONFIG_TO_KAFKA, CONFIG_TO_DATABASE, CONFIG_TO_REGISTRY };
 
 /* After a refused log-in: reads the files again that its settings name with ${file:PATH}. Returns

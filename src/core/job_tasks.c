@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "config/config_renew.h"
 #include "kafka/client.h"
+#include "kafka/login_files.h"
 #include "parts/held/held.h"
 
 /* ---- signals ---- */
@@ -15,10 +16,14 @@ static void reload_settings(struct job *job)
     const struct job_options *options = job->options;
     struct config *fresh = NULL;
     bool login = false;
+    size_t count;
     struct err err;
 
-    if (!options->read_again(options->arg, &fresh, &err)) {
+    if (!options->read_again(options->arg, &fresh, &err) ||
+        (config_renew_has_tls(options->config, fresh) &&
+         !client_renew_tls(fresh, true, &count, &err))) {
         log_error("SIGHUP: the settings stay as they were: %s", err.text);
+        config_free(fresh);
         return;
     }
     log_notice("SIGHUP: the settings were read again");
@@ -26,6 +31,7 @@ static void reload_settings(struct job *job)
     if (login) {
         client_renew_login(options->config);
     }
+    login_files_read_tls(options->config);
     log_set_level((enum log_level)options->config->log_level);
     log_set_format((enum log_format)options->config->log_format);
     config_free(fresh);
@@ -65,6 +71,20 @@ static bool step_stop(void *arg, struct err *err)
     const struct job *job = arg;
 
     return !stop_forced(&job->runtime.loop.stop) || err_set(err, ERR_FORCED, 0, "stopped at once");
+}
+
+/* ---- the log-in ---- */
+
+static void watch_login(void *arg)
+{
+    login_files_watch(((struct job *)arg)->options->config);
+}
+
+static bool step_login(void *arg, struct err *err)
+{
+    (void)err;
+    watch_login(arg);
+    return true;
 }
 
 /* ---- status ---- */
@@ -155,10 +175,12 @@ void job_tasks_add_first(struct job *job)
 {
     static const struct loop_task TASKS[] = {
         {.name = "signals", .step = step_signals, .alive = serve_signals, .fd = fd_signals},
+        {.name = "login", .step = step_login, .alive = watch_login},
         {.name = "status", .step = step_status, .alive = alive_status},
     };
 
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
+    watch_login(job);
 }
 
 void job_tasks_add(struct job *job)

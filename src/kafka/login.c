@@ -12,15 +12,16 @@
 #include <assert.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 enum {
-    EXTENSIONS_MAX = 32, /* names and values */
-    PAUSE_MS_MIN = 500,  /* after a failure; doubled with each */
+    PAUSE_MS_MIN = 500, /* after a failure; doubled with each */
     PAUSE_MS_MAX = 8000,
     REFUSED_PAUSE_MS = 10000, /* a token that is refused isn't replaced sooner */
+    REFUSAL_MS = 45000,       /* librdkafka tells of the same refusal only every 30 s */
 };
 
 /* librdkafka would ask for a new token itself, when its client is polled. It never has to. */
@@ -63,6 +64,8 @@ static struct login logins[SIDES];
 static struct member *members;
 static size_t member_count;
 static bool is_running;
+
+static atomic_int_least64_t refused_until_ms; /* wait_now_ms */
 
 /* ---- settings ---- */
 
@@ -108,11 +111,11 @@ static void free_settings(struct login_settings *settings)
 
 /* Names and values of sasl.oauthbearer.extensions, which config_login.c has checked. They belong to
  * `copy`. */
-static size_t split_extensions(char *copy, const char *parts_out[EXTENSIONS_MAX])
+static size_t split_extensions(char *copy, const char **parts_out)
 {
     size_t count = 0;
 
-    for (char *part; count + 1 < EXTENSIONS_MAX && (part = strsep(&copy, ",")) != NULL;) {
+    for (char *part; (part = strsep(&copy, ",")) != NULL;) {
         char *value = strchr(part, '=');
 
         if (value != NULL) {
@@ -129,11 +132,12 @@ static bool give_token(const struct login *login, rd_kafka_t *client, char *text
 {
     const char *extensions = login_setting(login->settings, "sasl.oauthbearer.extensions");
     char *copy = mem_text(extensions);
-    const char *parts[EXTENSIONS_MAX];
+    const char **parts = mem_array(copy == NULL ? 1 : strlen(copy) + 1, sizeof(*parts));
     size_t count = split_extensions(copy, parts);
     rd_kafka_resp_err_t code = rd_kafka_oauthbearer_set_token(client, login->token, FOR_EVER_MS,
                                                               "oncesink", parts, count, text, size);
 
+    free(parts);
     free(copy);
     return code == RD_KAFKA_RESP_ERR_NO_ERROR;
 }
@@ -186,13 +190,13 @@ static bool get_token(const struct login_settings *settings, struct login_token 
 static bool share_token(enum side side, const struct login_token *token, struct err *err)
 {
     struct login *login = &logins[side];
+    int64_t use_ms = token->life_ms * 3 / 4; /* for the last quarter the next one may be late */
     char text[256];
 
     free(login->token);
     login->token = token->text;
     login->pause_ms = PAUSE_MS_MIN;
-    /* For a quarter of the token's life the next one may be late. */
-    login->due_ms = wait_now_ms() + token->life_ms * 3 / 4;
+    login->due_ms = wait_now_ms() + (use_ms > PAUSE_MS_MIN ? use_ms : PAUSE_MS_MIN);
     for (size_t i = 0; i < member_count; i++) {
         if (members[i].side == side && !give_token(login, members[i].client, text, sizeof(text))) {
             free(login->token);
@@ -226,6 +230,7 @@ static void renew_token(enum side side)
     }
     done = done && share_token(side, &token, &err);
     if (!done) {
+        atomic_store(&refused_until_ms, wait_now_ms() + REFUSAL_MS);
         login->due_ms = wait_now_ms() + login->pause_ms;
         login->pause_ms =
             2 * login->pause_ms < PAUSE_MS_MAX ? 2 * login->pause_ms : (int64_t)PAUSE_MS_MAX;
@@ -333,10 +338,16 @@ void login_refused(enum side side)
 {
     struct login *login = &logins[side];
 
+    atomic_store(&refused_until_ms, wait_now_ms() + REFUSAL_MS);
     pthread_mutex_lock(&lock);
     if (login->token != NULL && login->due_ms > login->got_ms + REFUSED_PAUSE_MS) {
         login->due_ms = login->got_ms + REFUSED_PAUSE_MS;
         pthread_cond_signal(&changed);
     }
     pthread_mutex_unlock(&lock);
+}
+
+bool login_is_refused(void)
+{
+    return wait_now_ms() < atomic_load(&refused_until_ms);
 }

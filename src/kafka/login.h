@@ -44,7 +44,10 @@ void login_leave(const rd_kafka_t *client);
 /* The settings have changed: the next token is got with them, and at once. Main thread. */
 void login_renew(const struct config *config);
 
-/* A broker has refused the token. It may have been revoked, so a new one is got. */
+/* A broker has refused the log-in. A token may have been revoked, so a new one is got. */
 void login_refused(enum side side);
+
+/* A log-in was refused, or no token could be had, and that may still be so. Any thread. */
+bool login_is_refused(void);
 
 #endif

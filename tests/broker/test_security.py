@@ -125,6 +125,15 @@ def test_a_job_gets_in_and_stays_in_while_tokens_and_log_ins_expire(secured, new
     assert SECRET not in job.service.log()
 
 
+@pytest.mark.parametrize("decodes", [False, True])
+def test_a_secret_is_sent_in_the_form_that_the_provider_takes(secured, new_job, monkeypatch, decodes):
+    monkeypatch.setattr(secured.provider, "secret", "a+b%2Fc")
+    monkeypatch.setattr(secured.provider, "decodes", decodes)
+    job = new_job("TOKEN", {"sasl.oauthbearer.client.secret": "a+b%2Fc"})
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(COUNT)
+
+
 # ── one that can't ──────────────────────────────────────────────────────────────────────────────
 
 REFUSED = {
@@ -171,6 +180,13 @@ def test_a_provider_that_gives_no_token_ends_the_start(secured, tmp_path):
     ends_with(service, 78, "log-in to Kafka failed", secured.provider.url,
               "(HTTP 401): invalid_client: The client's secret is wrong.")
     assert "not-the-secret" not in service.log()
+
+
+def test_a_secret_that_the_provider_repeats_is_hidden(secured, tmp_path, monkeypatch):
+    monkeypatch.setattr(secured.provider, "answer", lambda *_: (401, "q+z q%2Bz " * 100))
+    service = bare(secured, tmp_path, "TOKEN", {"sasl.oauthbearer.client.secret": "q+z"})
+    ends_with(service, 78, "(HTTP 401): [hidden] [hidden] [hidden]")
+    assert "q+" not in service.log() and "q%" not in service.log()
 
 
 def test_a_password_in_quotation_marks_is_named(secured, tmp_path):
@@ -237,6 +253,88 @@ def test_a_password_that_changes_under_a_running_service(at, new_job):
     job.await_relayed(2 * COUNT)
     job.service.stop()
     job.assert_exactly_once(2 * COUNT)
+
+
+def test_a_refused_password_is_read_from_its_file_again(at, new_job, tmp_path, name):
+    file = tmp_path / "password"
+    file.write_text(f"secret-of-{name}")
+    job = new_job("SCRAM", {"sasl.password": f"${{file:{file}}}"})
+    at("acls", user=name, acls=rights(job))
+    job.service.start()
+    job.await_relayed(COUNT)
+    at("password", user=name, password="another")
+    job.service.await_log(r"warning: .*sasl.username and sasl.password; trying again", 60)
+    file.write_text("another\n")
+    job.service.await_log("sasl.password has changed in its file")
+    job.feed(COUNT, first=COUNT)
+    job.await_relayed(2 * COUNT)
+    job.service.stop()
+    job.assert_exactly_once(2 * COUNT)
+
+
+def test_a_refused_client_secret_is_read_from_its_file_again(secured, new_job, tmp_path, monkeypatch):
+    """The provider calls a token short-lived that the broker takes for long, so only the provider refuses."""
+    file = tmp_path / "secret"
+    file.write_text(SECRET)
+    monkeypatch.setattr(secured.provider, "life_s", 3600)
+    token = secured.provider.token()
+    monkeypatch.setattr(secured.provider, "token", lambda: token)
+    monkeypatch.setattr(secured.provider, "life_s", 1)
+    job = new_job("TOKEN", {"sasl.oauthbearer.client.secret": f"${{file:{file}}}"})
+    job.service.start()
+    job.await_relayed(COUNT)
+    monkeypatch.setattr(secured.provider, "secret", "another")
+    job.service.await_log("warning: no token for the log-in to Kafka: .*HTTP 401")
+    file.write_text("another")
+    job.service.await_log("there is a token for the log-in to Kafka again")
+    job.service.stop()
+
+
+RENEWED = {     # the setting, its good file, and one with which the log-in fails
+    "key": [("ssl.certificate.location", "client.crt", "client-expired.crt"),
+            ("ssl.key.location", "client.key", "client-expired.key")],
+    "pem": [("ssl.certificate.pem", "client.crt", "client-expired.crt"),
+            ("ssl.key.pem", "client.key", "client-expired.key")],
+    "ca_of_the_outputs": [("output.ssl.ca.location", "ca.crt", "stranger.crt")],
+}
+
+
+@pytest.mark.parametrize("how", RENEWED)
+def test_keys_and_certificates_are_read_again_at_sighup_and_after_a_refusal(secured, new_job, tmp_path, how):
+    """Quiet connections are closed, so each batch needs a new handshake."""
+    settings = {"connections.max.idle.ms": 500}
+    if how == "pem":
+        settings |= {"ssl.certificate.location": None, "ssl.key.location": None}
+    if how == "ca_of_the_outputs":
+        settings |= {f"output.{name}": value for name, value in secured.login("MTLS").items()}
+    for name, good, _ in RENEWED[how]:
+        file = shutil.copy(secured.authority.path(good), tmp_path / name)
+        settings[name] = f"${{file:{file}}}" if how == "pem" else file
+    job = new_job("MTLS", settings)
+    job.service.start()
+    job.await_relayed(COUNT)
+
+    for name, _, _ in RENEWED[how]:
+        (tmp_path / name).write_text("half a file")
+    job.service.signal(signal.SIGHUP)
+    job.service.await_log("stay as they were: .*ssl")
+
+    for name, _, bad in RENEWED[how]:
+        shutil.copy(secured.authority.path(bad), tmp_path / name)
+    job.service.signal(signal.SIGHUP)
+    job.service.await_log("the keys and certificates for Kafka were read again")
+    count = COUNT
+    while not re.search("refused our certificate|a CA that isn't known", job.service.log()):
+        assert count < 30 * COUNT, job.service.log_tail()
+        time.sleep(2)
+        job.feed(COUNT, first=count)
+        count += COUNT
+
+    for name, good, _ in RENEWED[how]:
+        shutil.copy(secured.authority.path(good), tmp_path / name)
+    job.await_relayed(count)
+    job.service.stop()
+    job.assert_exactly_once(count)
 
 
 # ── ACLs ────────────────────────────────────────────────────────────────────────────────────────

@@ -71,9 +71,34 @@ static void one_token_serves_all_clients_until_it_is_due(void **state)
     config_free(fleeting);
 }
 
+static void each_client_with_tls_gets_new_keys(void **state)
+{
+    struct config *plain = config_case_good("");
+    struct config *tls = config_case_good("security.protocol = SSL\n");
+    struct config *sasl = config_case_good("security.protocol = SASL_SSL\nsasl.mechanisms = PLAIN\n"
+                                           "sasl.username = u\nsasl.password = p\n");
+    struct config *configs[CLIENTS] = {plain, tls, sasl};
+    const struct client_options options = {.purpose = CLIENT_PRODUCER, .alone = true};
+    rd_kafka_t *clients[CLIENTS];
+    size_t count;
+    struct err err;
+
+    (void)state;
+    for (size_t i = 0; i < CLIENTS; i++) {
+        assert_true(client_new(configs[i], &options, &clients[i], &err));
+        assert_true(client_renew_tls(configs[i], false, &count, &err));
+        assert_int_equal(count, i);
+    }
+    for (size_t i = 0; i < CLIENTS; i++) {
+        client_free(clients[i], "a client of the test");
+        config_free(configs[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_client_with_tls_gets_new_keys),
         cmocka_unit_test(one_token_serves_all_clients_until_it_is_due),
     };
     int file = mkstemp(marks);

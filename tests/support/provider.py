@@ -4,6 +4,8 @@
         provider.login()                # settings with which a job gets tokens
         provider.keys                   # a file for the broker that checks them
         provider.life_s = 4             # of the tokens to come
+        provider.secret = "another"     # of the client
+        provider.decodes = True         # it reads id and secret as form-encoded (RFC 6749, 2.3.1)
         provider.asked                  # how often it was asked
         provider.stop(); provider.start()           # it is away, and back at the same port
 
@@ -16,6 +18,7 @@ import json
 import subprocess
 import threading
 import time
+import urllib.parse
 
 from kafka import free_ports
 
@@ -34,6 +37,7 @@ def openssl(*arguments, **how):
 class Provider:
     def __init__(self, folder, user=CLIENT):
         self.life_s, self.user = 3600, user
+        self.secret, self.decodes = SECRET, False
         self.key = folder / "provider.key"
         self.keys = folder / "provider.jwks"
         self.asked, self.port, self.server = 0, free_ports(1)[0], None
@@ -77,8 +81,10 @@ class Provider:
 
     def answer(self, authorization, body):
         self.asked += 1
-        known = "Basic " + base64.b64encode(f"{CLIENT}:{SECRET}".encode()).decode()
-        if authorization != known:
+        given = base64.b64decode(authorization.removeprefix("Basic ")).decode()
+        if self.decodes:
+            given = urllib.parse.unquote_plus(given)
+        if given != f"{CLIENT}:{self.secret}":
             return 401, json.dumps({"error": "invalid_client",
                                     "error_description": "The client's secret is wrong."})
         if body != "grant_type=client_credentials&scope=read%20write":

@@ -116,6 +116,18 @@ static void sighup_neither_adds_a_database_nor_takes_it_away(void **state)
     config_free(without);
 }
 
+static void sighup_takes_keys_and_certificates_together_or_not_at_all(void **state)
+{
+    struct config *config = config_case_good("ssl.key.location = a.key\n");
+
+    (void)state;
+    take_settings(config, "ssl.key.location = b.key\nssl.key.password = p\n");
+    assert_string_equal(config_client_value(config, "ssl.key.location"), "a.key");
+    take_settings(config, "ssl.key.location = b.key\n");
+    assert_string_equal(config_client_value(config, "ssl.key.location"), "b.key");
+    config_free(config);
+}
+
 static int make_folder(void **state)
 {
     (void)state;
@@ -140,6 +152,7 @@ int main(void)
         cmocka_unit_test(a_bad_file_leaves_the_old_value),
         cmocka_unit_test(sighup_renews_the_logins_and_where_they_come_from),
         cmocka_unit_test(sighup_neither_adds_a_database_nor_takes_it_away),
+        cmocka_unit_test(sighup_takes_keys_and_certificates_together_or_not_at_all),
     };
 
     return cmocka_run_group_tests(tests, make_folder, remove_folder);

@@ -1,0 +1,50 @@
+/* A file may be renewed before the brokers take its content. So nothing is read while the log-in
+ * works, unless a person asks for it. */
+#include "kafka/login_files.h"
+
+#include "base/log.h"
+#include "base/wait.h"
+#include "config/config_renew.h"
+#include "kafka/client.h"
+#include "kafka/login.h"
+#include "kafka/login_tls.h"
+
+enum { LOOK_EVERY_MS = 1000 };
+
+static int64_t looked_ms;    /* 0 = never */
+static uint32_t fingerprint; /* of the keys and certificates that were read last */
+
+void login_files_read_tls(const struct config *config)
+{
+    const uint32_t now = login_tls_fingerprint(config);
+    size_t count;
+    struct err err;
+
+    if (!client_renew_tls(config, false, &count, &err)) {
+        log_warning("the keys and certificates for Kafka stay as they were: %s", err.text);
+        if (err.kind == ERR_TEMPORARY) { /* the files aren't why */
+            return;
+        }
+    } else if (count > 0) {
+        log_notice("the keys and certificates for Kafka were read again");
+    }
+    fingerprint = now;
+}
+
+void login_files_watch(const struct config *config)
+{
+    if (looked_ms == 0) {
+        looked_ms = wait_now_ms();
+        fingerprint = login_tls_fingerprint(config);
+    }
+    if (!login_is_refused() || wait_now_ms() - looked_ms < LOOK_EVERY_MS) {
+        return;
+    }
+    looked_ms = wait_now_ms();
+    if (config_renew_secrets(config, CONFIG_TO_KAFKA)) {
+        client_renew_login(config);
+    }
+    if (login_tls_fingerprint(config) != fingerprint) {
+        login_files_read_tls(config);
+    }
+}
