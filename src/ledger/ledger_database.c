@@ -32,6 +32,39 @@ bool ledger_database_put(struct ledger *ledger, const struct rows_place *found, 
                       found->batch, found->stamp);
 }
 
+bool ledger_database_repeats(struct ledger *ledger, struct ledger_repeats *repeats_out,
+                             struct err *err)
+{
+    return ledger_ask(ledger, &repeats_out->retried, err,
+                      "SELECT retried FROM oncesink_database") &&
+           ledger_ask(ledger, &repeats_out->reread, err,
+                      "SELECT max(unsure_until, (SELECT ifnull(max(until_batch), 0) "
+                      "FROM oncesink_void_batches)) FROM oncesink_database");
+}
+
+/* The database may have another batch under the number of the staged one. So the ledger forgets
+ * what the staged one has set aside and retried. */
+bool ledger_database_catch_up(struct ledger *ledger, const struct ledger_catch_up *to,
+                              struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err, "DELETE FROM oncesink_set_aside WHERE batch > ?", to->settled) &&
+           ledger_run(ledger, err, "DELETE FROM oncesink_refused_row WHERE batch > ?",
+                      to->settled) &&
+           ledger_run(ledger, err,
+                      "UPDATE oncesink_set_aside SET retry = iif(batch > ?2, 0, NULL) "
+                      "WHERE retry = 0 OR retry > ?1",
+                      to->settled, to->unsure_until) &&
+           ledger_run(ledger, err,
+                      "UPDATE oncesink_refused_row SET retry = iif(batch > ?2, 0, NULL) "
+                      "WHERE retry = 0 OR retry > ?1",
+                      to->settled, to->unsure_until) &&
+           ledger_run(ledger, err,
+                      "UPDATE oncesink_database SET followed = ?, retried = max(retried, ?), "
+                      "unsure_until = max(unsure_until, ?)",
+                      to->batch, to->retried, to->unsure_until);
+}
+
 bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch, struct err *err)
 {
     assert(ledger->in_transaction);

@@ -15,6 +15,29 @@ MUST_CHECK bool ledger_database_load(struct ledger *ledger, struct rows_place *w
 MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_place *found,
                                     struct err *err);
 
+/* What has become of records that were set aside, as the job's row in the database tells it (D5,
+ * the state beside the offsets). */
+struct ledger_repeats {
+    int64_t retried; /* the last batch that has retried some; 0 = none has */
+    int64_t reread;  /* the last batch whose records may have been read again; 0 = none */
+};
+
+MUST_CHECK bool ledger_database_repeats(struct ledger *ledger, struct ledger_repeats *repeats_out,
+                                        struct err *err);
+
+struct ledger_catch_up {
+    int64_t settled;      /* the last batch that this ledger had settled */
+    int64_t batch;        /* the last one that the database has, */
+    int64_t retried;      /* … and the last one of these that has retried */
+    int64_t unsure_until; /* as in ledger_retry_unsure_until; 0 = nothing new is unsure */
+};
+
+/* [txn] The database has batches of a lost or later ledger, and the job goes on behind them. What
+ * these have set aside can be retried from the error topics. What is unsure isn't wanted any
+ * more. */
+MUST_CHECK bool ledger_database_catch_up(struct ledger *ledger, const struct ledger_catch_up *to,
+                                         struct err *err);
+
 /* [txn] The job reads again what the batches after that one have read. So it meets the records
  * again that they have set aside, and none of those may be retried. The refused rows that they have
  * retried are wanted again. */

@@ -173,6 +173,7 @@ bool ledger_refused_is_skipped(struct ledger *ledger, int64_t position, bool *is
 /* ---- a person wants rows retried ---- */
 
 bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *which,
+                            int64_t after_batch,
                             void (*take)(void *arg, const char *reason, int64_t rows), void *arg,
                             int64_t *unfit, struct err *err)
 {
@@ -182,7 +183,7 @@ bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *w
         ledger_rows(ledger, err,
                     "SELECT reason, " IS_FIT ", count(*) FROM oncesink_refused_row "
                     "WHERE retry IS NULL AND " LEDGER_IS_WANTED " GROUP BY 1, 2 ORDER BY 3 DESC, 1",
-                    wanted->topic, wanted->partition, wanted->offset);
+                    wanted->topic, wanted->partition, wanted->offset, after_batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
@@ -195,7 +196,8 @@ bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *w
     return ok;
 }
 
-bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which, struct err *err)
+bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which,
+                         int64_t after_batch, struct err *err)
 {
     const struct ledger_record *wanted = which == NULL ? &ALL : which;
 
@@ -203,7 +205,7 @@ bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *whic
     return ledger_run(ledger, err,
                       "UPDATE oncesink_refused_row SET retry = 0 "
                       "WHERE retry IS NULL AND " IS_FIT " AND " LEDGER_IS_WANTED,
-                      wanted->topic, wanted->partition, wanted->offset);
+                      wanted->topic, wanted->partition, wanted->offset, after_batch);
 }
 
 /* The answer is an enum ledger_aside. */

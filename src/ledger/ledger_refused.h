@@ -69,12 +69,13 @@ MUST_CHECK bool ledger_refused_is_skipped(struct ledger *ledger, int64_t positio
 /* As ledger_retry_reasons. Adds to *unfit the kept rows that can't be retried: an earlier version
  * has refused them (schema/0021_refused.sql). */
 MUST_CHECK bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *which,
+                                       int64_t after_batch,
                                        void (*take)(void *arg, const char *reason, int64_t rows),
                                        void *arg, int64_t *unfit, struct err *err);
 
 /* [txn] As ledger_retry_want. */
 MUST_CHECK bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which,
-                                    struct err *err);
+                                    int64_t after_batch, struct err *err);
 
 /* A row's record in an error topic. */
 struct ledger_error_row {

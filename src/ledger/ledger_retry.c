@@ -7,6 +7,7 @@
 static const struct ledger_record ALL = {.topic = NULL};
 
 bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *which,
+                          int64_t after_batch,
                           void (*take)(void *arg, const char *reason, int64_t records), void *arg,
                           struct err *err)
 {
@@ -15,7 +16,7 @@ bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *whi
         ledger_rows(ledger, err,
                     "SELECT reason, count(*) FROM oncesink_set_aside WHERE retry IS NULL "
                     "AND " LEDGER_IS_WANTED " GROUP BY 1 ORDER BY 2 DESC, 1",
-                    wanted->topic, wanted->partition, wanted->offset);
+                    wanted->topic, wanted->partition, wanted->offset, after_batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
@@ -24,7 +25,8 @@ bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *whi
     return ok;
 }
 
-bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which, struct err *err)
+bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
+                       int64_t after_batch, struct err *err)
 {
     const struct ledger_record *wanted = which == NULL ? &ALL : which;
 
@@ -32,7 +34,12 @@ bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
     return ledger_run(
         ledger, err,
         "UPDATE oncesink_set_aside SET retry = 0 WHERE retry IS NULL AND " LEDGER_IS_WANTED,
-        wanted->topic, wanted->partition, wanted->offset);
+        wanted->topic, wanted->partition, wanted->offset, after_batch);
+}
+
+bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out, struct err *err)
+{
+    return ledger_ask(ledger, batch_out, err, "SELECT unsure_until FROM oncesink_database");
 }
 
 /* NULL has no bytes, and an empty blob no address. */
@@ -82,9 +89,10 @@ bool ledger_retry_load(struct ledger *ledger, int64_t batch,
 bool ledger_retry_done(struct ledger *ledger, int64_t batch, const int64_t *rows, size_t count,
                        struct err *err)
 {
-    bool ok = true;
+    bool ok;
 
     assert(ledger->in_transaction);
+    ok = ledger_run(ledger, err, "UPDATE oncesink_database SET retried = ?", batch);
     for (size_t i = 0; ok && i < count; i++) {
         ok = rows[i] >= 0
                  ? ledger_run(ledger, err,
@@ -105,15 +113,17 @@ bool ledger_retry_has(struct ledger *ledger, int64_t batch, bool *has_out, struc
                          batch);
 }
 
-/* A start that was only found is that of a later copy. */
+/* A start that was only found is that of a later copy. Its batches count if the job has gone on
+ * behind them. */
 bool ledger_retry_is_void(struct ledger *ledger, int64_t batch, const char *incarnation,
                           bool *is_out, struct err *err)
 {
     return ledger_ask_if(ledger, is_out, err,
                          "SELECT EXISTS (SELECT 1 FROM oncesink_void_batches "
-                         "WHERE ?1 > after_batch AND ?1 <= until_batch) OR NOT EXISTS "
+                         "WHERE ?1 > after_batch AND ?1 <= until_batch) "
+                         "OR (?1 > (SELECT followed FROM oncesink_database) AND NOT EXISTS "
                          "(SELECT 1 FROM oncesink_incarnation "
-                         "WHERE incarnation = ?2 AND began_with <> 'found')",
+                         "WHERE incarnation = ?2 AND began_with <> 'found'))",
                          batch, incarnation);
 }
 
@@ -136,11 +146,20 @@ bool ledger_retry_find(struct ledger *ledger, const struct ledger_error_record *
     return true;
 }
 
+/* The total lacks what another ledger has set aside. */
 bool ledger_retry_take_back(struct ledger *ledger, const struct ledger_error_record *from,
                             int64_t wall_ms, struct err *err)
 {
     assert(ledger->in_transaction);
     return ledger_run(ledger, err,
+                      "UPDATE oncesink_ledger SET total_set_aside = total_set_aside + 1 "
+                      "WHERE NOT EXISTS (SELECT 1 FROM oncesink_incarnation "
+                      "WHERE incarnation = ? AND began_with <> 'found') "
+                      "AND NOT EXISTS (SELECT 1 FROM oncesink_set_aside s "
+                      "WHERE s.batch = ? AND topic = ? AND partition = ? AND offset = ?)",
+                      from->incarnation, from->batch, from->record.topic, from->record.partition,
+                      from->record.offset) &&
+           ledger_run(ledger, err,
                       "INSERT INTO oncesink_set_aside (batch, topic, partition, offset, "
                       "timestamp_ms, key, value, headers, reason, error_topic, error_partition, "
                       "wall_ms, by_sql, retry) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, 0) "

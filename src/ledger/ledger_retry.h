@@ -13,14 +13,21 @@
 #include "ledger/ledger.h"
 
 /* Calls `take` for each reason of the kept records, the most frequent one first. `which`: only the
- * record with its topic, partition and offset, of which −1 means all; NULL = all records. */
+ * record with its topic, partition and offset, of which −1 means all; NULL = all records.
+ * Those that the batches up to `after_batch` have set aside are left out. */
 MUST_CHECK bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *which,
+                                     int64_t after_batch,
                                      void (*take)(void *arg, const char *reason, int64_t records),
                                      void *arg, struct err *err);
 
-/* [txn] The kept records are wanted from now on. `which` as above. */
+/* [txn] The kept records are wanted from now on. `which` and `after_batch` as above. */
 MUST_CHECK bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
-                                  struct err *err);
+                                  int64_t after_batch, struct err *err);
+
+/* A lost or later ledger may have retried what the batches up to this one have set aside, or read
+ * it again (D5, the state beside the offsets). 0 = there are no such batches. */
+MUST_CHECK bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out,
+                                          struct err *err);
 
 enum { LEDGER_RETRY_WANTED = 0 }; /* in place of the batch that retries them: none has yet */
 

@@ -72,14 +72,23 @@ bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
     return true;
 }
 
+/* Release e346a17 wrote neither `began` nor the repeats: so any batch may have retried. */
 bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
-                              struct ledger_inputs *inputs_out, struct err *err)
+                              struct postgres_job *found, struct ledger_inputs *inputs_out,
+                              struct err *err)
 {
-    enum { TOPIC, PARTITION, OFFSET, TOPIC_ID };
+    enum { TOPIC, PARTITION, OFFSET, TOPIC_ID, BEGAN, RETRIED, REREAD };
 
+    *inputs_out = (struct ledger_inputs){0};
+    if (found->place.batch == 0) {
+        return true; /* the table may be missing, too */
+    }
     if (!job_run_for(postgres,
-                     "SELECT i.* FROM oncesink_job, jsonb_to_recordset(offsets) "
-                     "AS i (topic text, partition int, \"offset\" bigint, topic_id text)",
+                     "SELECT topic, partition, \"offset\", topic_id, coalesce(began, -1), "
+                     "coalesce(max(retried) OVER (), batch), coalesce(max(reread) OVER (), 0) "
+                     "FROM oncesink_job, jsonb_to_recordset(offsets) "
+                     "AS i (topic text, partition int, \"offset\" bigint, topic_id text, "
+                     "began bigint, retried bigint, reread bigint)",
                      job, " ORDER BY topic COLLATE \"C\", partition", err)) {
         return false;
     }
@@ -92,6 +101,9 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
         input->partition = (int32_t)strtol(postgres_text(postgres, i, PARTITION), NULL, 10);
         input->next_offset = strtoll(postgres_text(postgres, i, OFFSET), NULL, 10);
         snprintf(input->topic_id, TOPIC_ID_SIZE, "%s", postgres_text(postgres, i, TOPIC_ID));
+        input->began_offset = strtoll(postgres_text(postgres, i, BEGAN), NULL, 10);
+        found->repeats.retried = strtoll(postgres_text(postgres, i, RETRIED), NULL, 10);
+        found->repeats.reread = strtoll(postgres_text(postgres, i, REREAD), NULL, 10);
     }
     return true;
 }
@@ -130,7 +142,8 @@ bool postgres_job_begin(struct postgres *postgres, const char *job, struct postg
     return ok;
 }
 
-/* Names and ids of topics have nothing that needs quoting. */
+/* Names and ids of topics have nothing that needs quoting. The repeats stand in the first input:
+ * the job may not be allowed to add a column, and readers expect an input in each item. */
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
                          const struct ledger_inputs *inputs, struct err *err)
 {
@@ -150,9 +163,15 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
         const struct ledger_input *input = &inputs->items[i];
 
         fprintf(out,
-                "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64 ",\"topic_id\":\"%s\"}",
+                "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64 ",\"topic_id\":\"%s\","
+                "\"began\":%" PRId64,
                 i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
-                input->topic_id);
+                input->topic_id, input->began_offset);
+        if (i == 0) {
+            fprintf(out, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64, now->repeats.retried,
+                    now->repeats.reread);
+        }
+        fputc('}', out);
     }
     fputs("]'", out);
     fclose(out);

@@ -3,13 +3,14 @@
 #ifndef POSTGRES_JOB_H
 #define POSTGRES_JOB_H
 
-#include "ledger/ledger.h"
+#include "ledger/ledger_database.h"
 #include "postgres/postgres.h"
 
 /* What the row says. Without a row, all is zero. */
 struct postgres_job {
     struct rows_place place;
     char incarnation[INCARNATION_SIZE];
+    struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     bool has_table;
 };
 
@@ -17,9 +18,10 @@ struct postgres_job {
 MUST_CHECK bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
                                   struct postgres_job *found_out, struct err *err);
 
-/* Where the inputs went on after that batch. Of each, topic, partition, topic_id and next_offset
- * are set. */
+/* Where the inputs went on after that batch. Of each, topic, partition, topic_id, next_offset and
+ * began_offset are set. Adds the repeats to `found`, which is of postgres_job_read. */
 MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
+                                         struct postgres_job *found,
                                          struct ledger_inputs *inputs_out, struct err *err);
 
 MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *err);
@@ -32,8 +34,8 @@ MUST_CHECK bool postgres_job_try(struct postgres *postgres, struct err *err);
 MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job,
                                    struct postgres_job *found_out, struct err *err);
 
-/* Stores the batch in the row, with the inputs' next offsets, and commits. When this returns true,
- * the database's disk has all of it. */
+/* Stores the batch in the row, with the repeats and the inputs' offsets, and commits. When this
+ * returns true, the database's disk has all of it. */
 MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);

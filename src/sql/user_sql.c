@@ -143,7 +143,13 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
                             "%s takes new rows (INSERT); it can't be read, updated or deleted from",
                             table);
     }
-    if (action == SQLITE_READ || sql->phase == USER_SQL_CREATING) {
+    if (sql->phase == USER_SQL_CREATING) {
+        return SQLITE_OK;
+    }
+    if (action == SQLITE_READ) {
+        if (!config_list_has(&sql->read, table)) {
+            config_list_add(&sql->read, mem_text(table));
+        }
         return SQLITE_OK;
     }
     if (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0) {
@@ -397,6 +403,24 @@ bool user_sql_is_for_database(const struct user_sql *sql)
     return sql->shape.table_count > 0 && !sql->sends && sql->filled.count == 0;
 }
 
+/* SQLite has no columns of a view or a built-in table such as `batch` to tell of. */
+char *user_sql_read_tables(const struct user_sql *sql)
+{
+    char *names = NULL;
+
+    for (size_t i = 0; i < sql->read.count; i++) {
+        const char *name = sql->read.items[i];
+        char *before = names;
+
+        if (sqlite3_table_column_metadata(sql->ledger->db, "main", name, NULL, NULL, NULL, NULL,
+                                          NULL, NULL) == SQLITE_OK) {
+            names = before == NULL ? mem_text(name) : mem_print("%s, %s", before, name);
+            free(before);
+        }
+    }
+    return names;
+}
+
 void user_sql_close(struct user_sql *sql)
 {
     if (sql == NULL) {
@@ -410,6 +434,7 @@ void user_sql_close(struct user_sql *sql)
     sqlite3_progress_handler(sql->ledger->db, 0, NULL, NULL);
     user_sql_json_free(sql->json);
     config_list_deinit(&sql->filled);
+    config_list_deinit(&sql->read);
     free(sql->statements);
     free(sql->file);
     free(sql->text);

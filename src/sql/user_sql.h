@@ -44,6 +44,10 @@ const struct rows *user_sql_shape(const struct user_sql *sql);
 /* They fill nothing but these, and error topics. */
 bool user_sql_is_for_database(const struct user_sql *sql);
 
+/* The names of the ledger's tables that statements read, for a message. The caller frees it; NULL =
+ * there are none. */
+char *user_sql_read_tables(const struct user_sql *sql);
+
 /* Before ledger_close. Accepts NULL. */
 void user_sql_close(struct user_sql *sql);
 

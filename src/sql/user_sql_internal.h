@@ -40,6 +40,7 @@ struct user_sql {
     bool changes_tables;       /* the statement prepared last writes to a table of the user's */
     bool sends;                /* a statement inserts into `output` */
     struct config_list filled; /* the tables of the user's that some statement writes to */
+    struct config_list read;   /* the names that some statement reads from */
     struct user_sql_run *run;  /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
     unsigned passed;           /* that of the statement that runs; else 0 */

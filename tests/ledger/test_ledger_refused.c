@@ -70,11 +70,11 @@ static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **st
          "(6, 4, NULL, '{\"table\":\"db.t\",\"is\":{\"given up\":\"1\"}}')) " INSERT_REFUSED
          "SELECT 's', *" REST "FROM given");
     ledger = must_open(&place);
-    must(ledger_refused_reasons(ledger, NULL, count_rows, &fit, &unfit, &err));
+    must(ledger_refused_reasons(ledger, NULL, 0, count_rows, &fit, &unfit, &err));
     assert_int_equal(fit, 3);
     assert_int_equal(unfit, 4);
     must(ledger_begin(ledger, &err));
-    must(ledger_refused_want(ledger, NULL, &err));
+    must(ledger_refused_want(ledger, NULL, 0, &err));
     must(ledger_commit(ledger, &err));
     must(ledger_refused_load(ledger, append_packed, &text, &err));
     json_put(&text, "", 1);

@@ -154,6 +154,11 @@ static void tell_inputs_and_tables(const struct restarting *it)
                        place->topic, (int)place->partition, place->input->next_offset, place->to);
         }
     }
+    if (it->survey->config->start == CONFIG_START_LATEST) {
+        answer_add(&it->survey->answer,
+                   "auto.offset.reset is latest, so the job reads no record that its inputs have "
+                   "now. To have them read, set it to earliest or to a time for this command.");
+    }
     for (size_t i = 0; i < it->tables.count; i++) {
         const struct filled_table *table = &it->tables.items[i];
         char rows[NUMBER_SIZE];
@@ -214,8 +219,14 @@ static bool tell_outputs(struct survey *survey, struct err *err)
  * named again, its records are missing in the tables, too. */
 static bool put_inputs(const struct survey *survey, struct err *err)
 {
+    const struct survey_places *named = &survey->places[SIDE_INPUTS];
     bool ok = moved_inputs_put(survey, err);
 
+    for (size_t i = 0; ok && i < named->count; i++) {
+        const struct survey_place *place = &named->items[i];
+
+        ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->to, err);
+    }
     for (size_t i = 0; ok && i < survey->inputs.count; i++) {
         struct ledger_input input = survey->inputs.items[i];
 
@@ -223,7 +234,9 @@ static bool put_inputs(const struct survey *survey, struct err *err)
             input.first_offset < input.next_offset) {
             input.next_offset = input.first_offset;
             input.leader_epoch = -1;
-            ok = ledger_rewind(survey->ledger, &input, err);
+            ok = ledger_rewind(survey->ledger, &input, err) &&
+                 ledger_input_put_began(survey->ledger, input.topic, input.partition,
+                                        input.next_offset, err);
         }
     }
     return ok;

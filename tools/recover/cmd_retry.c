@@ -9,7 +9,10 @@
  * next ones.
  *
  * Rows that the database has refused are marked in the same way. They never come back from an error
- * topic, which has only a text for people: their records there name those that the ledger has. */
+ * topic, which has only a text for people: their records there name those that the ledger has.
+ *
+ * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
+ * offsets). Such records are left out, unless a person says that their rows are missing. */
 #include "recover/survey.h"
 
 #include "base/mem.h"
@@ -40,8 +43,10 @@ struct retrying {
     int64_t rows;    /* the same, of refused rows; also those that an error topic names */
     int64_t unfit;   /* rows that it has, and that can't be retried */
     int64_t reasons;
-    bool *in_errors; /* beside the places of the command line: an error topic has them */
-    bool wants;      /* [txn] the ledger gets what is found there; else it is only counted */
+    int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
+    int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
+    bool *in_errors;      /* beside the places of the command line: an error topic has them */
+    bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */
 
     /* What the error topics have: */
     int64_t found;      /* at the last place */
@@ -83,18 +88,35 @@ static void take_rows(void *arg, const char *reason, int64_t rows)
     tell_reason(arg, reason, rows);
 }
 
+static void take_count(void *arg, const char *reason, int64_t count)
+{
+    (void)reason;
+    *(int64_t *)arg += count;
+}
+
 /* `which`: NULL = all. */
 static bool count_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
+    int64_t before = it->records + it->rows + it->unfit;
+    int64_t all = 0;
 
-    return ledger_retry_reasons(ledger, which, take_records, it, err) &&
-           ledger_refused_reasons(ledger, which, take_rows, it, &it->unfit, err);
+    if (!ledger_retry_reasons(ledger, which, it->unsure_until, take_records, it, err) ||
+        !ledger_refused_reasons(ledger, which, it->unsure_until, take_rows, it, &it->unfit, err) ||
+        !ledger_retry_reasons(ledger, which, 0, take_count, &all, err) ||
+        !ledger_refused_reasons(ledger, which, 0, take_count, &all, &all, err)) {
+        return false;
+    }
+    it->unsure += all - (it->records + it->rows + it->unfit - before);
+    return true;
 }
 
-static bool want_kept(struct ledger *ledger, const struct ledger_record *which, struct err *err)
+static bool want_kept(const struct retrying *it, const struct ledger_record *which, struct err *err)
 {
-    return ledger_retry_want(ledger, which, err) && ledger_refused_want(ledger, which, err);
+    struct ledger *ledger = it->survey->ledger;
+
+    return ledger_retry_want(ledger, which, it->unsure_until, err) &&
+           ledger_refused_want(ledger, which, it->unsure_until, err);
 }
 
 static bool refuse_place(const struct config *config, const struct command_line_place *place,
@@ -121,18 +143,22 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
                        "oncesink-recover rewind %s --to TOPIC[PARTITION]=OFFSET",
                        config_path(survey->config));
     }
+    if (survey->line.assume != ASSUME_MISSING &&
+        !ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err)) {
+        return false;
+    }
     if (survey->line.place_count == 0) {
         return count_kept(it, NULL, err);
     }
     for (size_t i = 0; i < survey->line.place_count; i++) {
         const struct command_line_place *place = &survey->line.places[i];
         const struct ledger_record which = record_of(place);
-        int64_t before = it->records + it->rows + it->unfit;
+        int64_t before = it->records + it->rows + it->unfit + it->unsure;
 
         if (!count_kept(it, &which, err)) {
             return false;
         }
-        it->in_errors[i] = it->records + it->rows + it->unfit == before;
+        it->in_errors[i] = it->records + it->rows + it->unfit + it->unsure == before;
         if (it->in_errors[i] && config_inputs_has(survey->config, place->topic)) {
             return refuse_place(survey->config, place, err);
         }
@@ -188,6 +214,8 @@ static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
         it->tried++;
     } else if (aside == LEDGER_ASIDE_VOID) {
         it->read_again++;
+    } else if (from->batch <= it->unsure_until) {
+        it->unsure++;
     } else if (it->wanted == ERRORS_MAX) {
         it->is_full = true;
         place->until = message->offset + 1; /* the others end at their next record */
@@ -225,6 +253,8 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
         it->tried++;
     } else if (aside == LEDGER_ASIDE_VOID) {
         it->read_again++;
+    } else if (from.batch <= it->unsure_until) {
+        it->unsure++;
     } else if (aside == LEDGER_ASIDE_GONE) {
         it->rows_gone++;
     } else {
@@ -341,12 +371,12 @@ static bool put_wanted(struct retrying *it, struct err *err)
 {
     const struct command_line *line = &it->survey->line;
     struct ledger *ledger = it->survey->ledger;
-    bool ok = ledger_begin(ledger, err) && (line->place_count > 0 || want_kept(ledger, NULL, err));
+    bool ok = ledger_begin(ledger, err) && (line->place_count > 0 || want_kept(it, NULL, err));
 
     for (size_t i = 0; ok && i < line->place_count; i++) {
         const struct ledger_record which = record_of(&line->places[i]);
 
-        ok = it->in_errors[i] || want_kept(ledger, &which, err);
+        ok = it->in_errors[i] || want_kept(it, &which, err);
     }
     it->wants = true;
     ok = ok && look_in_errors(it, err) &&
@@ -372,6 +402,10 @@ static void tell_errors(const struct retrying *it)
         {it->tried, "left out, as they went through the SQL again, or the next start does it"},
         {it->read_again, "left out, as the job has begun anew since, or gone on with an older "
                          "ledger: it reads them again by itself"},
+        {it->unsure,
+         "left out, as the database may have their rows: a ledger that is lost may have "
+         "retried them. Look there. If a row is missing, name its record with --record, "
+         "and add --assume missing"},
         {it->unnamed, "left out, as they don't say which input record they are: an earlier "
                       "version has written them. Those that the ledger still has go through "
                       "the SQL without --record"},
@@ -415,7 +449,7 @@ static void tell_retry(const struct retrying *it)
     }
     survey->nothing = records + it->rows == 0;
     if (survey->nothing) {
-        answer_add(&survey->answer, survey->line.place_count == 0 && it->unfit == 0
+        answer_add(&survey->answer, survey->line.place_count == 0 && it->unfit + it->unsure == 0
                                         ? "The ledger has no record that was set aside."
                                         : "No record is left that could go through the SQL again.");
     }

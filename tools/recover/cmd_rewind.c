@@ -134,8 +134,7 @@ static bool choose_targets(struct survey *survey, struct err *err)
         return false;
     }
     /* An earlier rewind may have taken back the batches that the ledger has behind that one. */
-    if (refills_database(survey) && line->to_batch > 1 &&
-        line->to_batch == survey->database.found.place.batch + 1) {
+    if (refills_database(survey) && line->to_batch == survey->database.found.place.batch + 1) {
         return survey_follow_database(survey, err);
     }
     survey->time_ms = line->to_time_ms;
@@ -178,7 +177,13 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
                        place->topic, (int)place->partition, place->input->next_offset, place->to,
                        is_deleted ? ", as earlier records are deleted" : "");
             *offsets_out += place->input->next_offset - place->to;
+        } else {
+            place->to = place->input->next_offset;
         }
+    }
+    /* The batches that the database lacks may have only retried, and moved no input. */
+    if (refills_database(survey)) {
+        return true;
     }
     survey_keep(survey, SIDE_INPUTS, goes_back, NULL);
     survey->nothing = inputs->count == 0;
@@ -243,12 +248,16 @@ bool run_rewind(struct survey *survey, struct err *err)
         (inputs->count > 0 && survey->line.yes && !put_targets(survey, err))) {
         return false;
     }
-    answer_add(&survey->answer,
-               inputs->count == 0 ? "The job isn't beyond that."
-               : survey->line.to_cut
-                   ? "The records there are others than those that the job had read."
-                   : "Up to %s records are sent again. What is in the outputs stays.",
-               command_line_number(offsets, number));
+    if (inputs->count == 0) {
+        answer_add(&survey->answer, "The job isn't beyond that.");
+    } else if (survey->line.to_cut) {
+        answer_add(&survey->answer,
+                   "The records there are others than those that the job had read.");
+    } else {
+        answer_add(&survey->answer,
+                   "Up to %s records are sent again. What is in the outputs stays.",
+                   command_line_number(offsets, number));
+    }
     if (inputs->count > 0 && survey->database.is_alone &&
         survey->line.to_batch <= survey->database.found.place.batch) {
         answer_add(&survey->answer, "A table without a primary key gets rows a second time.");

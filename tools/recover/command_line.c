@@ -49,6 +49,11 @@ static const struct {
       "Only this record, of an input or an error topic; may be given again. TOPIC[PARTITION] and "
       "TOPIC mean all that are there",
       0}},
+    {TAKES_RECORDS,
+     {"assume", 'a', "delivered|missing", 0,
+      "Whether the database has the rows of records that a lost ledger may have retried; without "
+      "this, delivered",
+      0}},
     {TAKES_RECORD, {"reason", 'w', "TEXT", 0, "Why it is given up; the ledger keeps this", 0}},
     {TAKES_TARGET,
      {"to-batch", 't', "N", 0, "To where the job was before this batch: it is sent again", 0}},

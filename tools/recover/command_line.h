@@ -29,7 +29,7 @@ enum {
     TAKES_GROUP = 256,  /* must be there */
     TAKES_LAST_COPIED = 512,
     TAKES_LEDGER = 1024,  /* before the settings: it stands for ledger.path then */
-    TAKES_RECORDS = 2048, /* --record, which may be given again */
+    TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
 };
 
 struct command_line_usage {

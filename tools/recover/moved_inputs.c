@@ -124,6 +124,10 @@ bool moved_inputs_put(const struct survey *survey, struct err *err)
         ok = place->input != NULL && !place->is_other && place->to < place->input->next_offset
                  ? ledger_rewind(survey->ledger, &input, err)
                  : ledger_input_put(survey->ledger, &input, err);
+        if (ok && place->is_other) {
+            ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->to,
+                                        err);
+        }
     }
     return ok;
 }

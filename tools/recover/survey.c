@@ -70,6 +70,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
     postgres_free(survey.postgres);
+    free(survey.read_tables);
     output_reader_free(survey.reader);
     forget_topics(&survey);
     client_free_admins(survey.admin);

@@ -40,8 +40,9 @@ struct survey_place {
     int64_t log[OFFSET_AT_TIME + 1]; /* survey_ask_log */
     struct group_offset mark;        /* survey_ask_marks */
     int64_t from, until;             /* the records to read: survey_read */
-    int64_t to; /* the next offset that the command gives to the input; −1 = none */
-    void *own;  /* the command's; NULL at first */
+    int64_t to;    /* the next offset that the command gives to the input; −1 = none */
+    int64_t began; /* survey_follow_database: as began_offset of the ledger's input */
+    void *own;     /* the command's; NULL at first */
 };
 
 struct survey_places {
@@ -71,6 +72,7 @@ struct survey {
 
     struct postgres *postgres;      /* NULL = not asked, or the job has no database */
     struct database_place database; /* without one, it is ROWS_LEVEL */
+    char *read_tables;              /* of user_sql_read_tables */
 
     struct survey_places places[SIDES];
     struct output_reader *reader;
@@ -118,7 +120,7 @@ const struct range *survey_range(const struct survey *survey, const char *topic,
  * database has is filled. */
 MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct err *err);
 
-/* Sets database.is_alone, by today's SQL. */
+/* Sets database.is_alone and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 
 /* Warns of what going back behind that batch doesn't bring again. */
@@ -127,8 +129,8 @@ MUST_CHECK bool survey_tell_retried(struct survey *survey, int64_t after_batch, 
 /* ERR_DECISION: the service would refuse it, with these words. */
 MUST_CHECK bool survey_check_database(const struct survey *survey, struct err *err);
 
-/* Sets `to` of each input to where it went on after the database's last batch. ERR_DECISION: that
- * was another topic. */
+/* Sets `to` of each input to where it went on after the database's last batch, and its `began`.
+ * Fills database.found.repeats. ERR_DECISION: that was another topic. */
 MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 
 /* ---- topics and clusters ---- */

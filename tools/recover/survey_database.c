@@ -5,6 +5,7 @@
 #include "ledger/ledger_scratch.h"
 #include "parts/sql/pipeline.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,6 +47,8 @@ bool survey_ask_sql(struct survey *survey, struct err *err)
                                              pipeline_open(survey->config, scratch, 0, &sql, err));
 
     survey->database.is_alone = sql != NULL && user_sql_is_for_database(sql);
+    free(survey->read_tables);
+    survey->read_tables = sql == NULL ? NULL : user_sql_read_tables(sql);
     user_sql_close(sql);
     ledger_close(scratch);
     return ok;
@@ -74,28 +77,63 @@ bool survey_check_database(const struct survey *survey, struct err *err)
                                 postgres_name(survey->postgres), err);
 }
 
-/* A partition that the job hadn't read then begins where it did. */
+/* `then`: the partition as the database has it. */
+static bool follow_known_input(const struct survey *survey, struct survey_place *place,
+                               const struct ledger_input *then, struct err *err)
+{
+    const char *id = survey_topic_id(place);
+
+    if (then->topic_id[0] != '\0' && id[0] != '\0' && strcmp(then->topic_id, id) != 0) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the offsets in the database are of another topic than today's '%s': where to "
+            "go on can't be proved. To begin anew: oncesink-recover restart-from-beginning %s",
+            place->topic, config_path(survey->config));
+    }
+    place->to = then->next_offset;
+    if (then->began_offset >= 0) {
+        place->began = then->began_offset;
+    }
+    return true;
+}
+
+/* The database has no row of the partition, so it begins where it did. */
+static void follow_new_input(const struct survey *survey, struct survey_place *place)
+{
+    bool is_marked = place->input == NULL && place->mark.ours && place->mark.offset >= 0;
+
+    if (is_marked && place->mark.text.batch <= survey->database.found.place.batch) {
+        place->began = place->mark.offset;
+    }
+    place->to = place->began;
+    if (place->began < 0 && (place->input != NULL || is_marked)) {
+        place->to = place->log[OFFSET_LOG_START];
+        fprintf(stderr,
+                "Nothing tells where the job began to read %s[%d]. So that no row is missing, it "
+                "goes back to the first record there, at offset %" PRId64 ".\n",
+                place->topic, (int)place->partition, place->to);
+    }
+}
+
 bool survey_follow_database(struct survey *survey, struct err *err)
 {
     const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    struct postgres_job *found = &survey->database.found;
     struct ledger_inputs then = {0};
-    bool ok = postgres_job_read_inputs(survey->postgres, survey->config->job_name, &then, err);
+    bool ok =
+        survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
+        postgres_job_read_inputs(survey->postgres, survey->config->job_name, found, &then, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_place *place = &inputs->items[i];
         int64_t at = ledger_inputs_find(&then, place->topic, place->partition);
-        const char *id = at < 0 ? "" : then.items[at].topic_id;
 
-        place->to = at >= 0                ? then.items[at].next_offset
-                    : place->input != NULL ? place->input->first_offset
-                                           : -1;
-        ok = id[0] == '\0' || survey_topic_id(place)[0] == '\0' ||
-             strcmp(id, survey_topic_id(place)) == 0 ||
-             err_set(
-                 err, ERR_DECISION, 0,
-                 "the offsets in the database are of another topic than today's '%s': where to "
-                 "go on can't be proved. To begin anew: oncesink-recover restart-from-beginning %s",
-                 place->topic, config_path(survey->config));
+        place->began = place->input == NULL ? -1 : place->input->began_offset;
+        if (at >= 0) {
+            ok = follow_known_input(survey, place, &then.items[at], err);
+        } else {
+            follow_new_input(survey, place);
+        }
     }
     ledger_inputs_deinit(&then);
     return ok;

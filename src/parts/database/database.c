@@ -229,7 +229,8 @@ static bool database_commit(struct database *database, struct err *err)
     memcpy(now.place.ledger, job->runtime.identity->uuid, UUID_SIZE);
     memcpy(now.place.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
     memcpy(now.incarnation, job->runtime.incarnation, INCARNATION_SIZE);
-    return failpoint("database-before-commit", err) &&
+    return ledger_database_repeats(job->runtime.ledger, &now.repeats, err) &&
+           failpoint("database-before-commit", err) &&
            postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
                                &job->topics.inputs, err) &&
            failpoint("database-after-commit", err);

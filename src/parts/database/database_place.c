@@ -55,11 +55,12 @@ static char *place_advise_again(const struct database_place *place, const struct
     if (!place->is_alone) {
         return mem_text("");
     }
-    return found >= ledger_identity(ledger)->pruned
-               ? mem_print("; or write them again: oncesink-recover rewind %s --to-batch %" PRId64,
-                           config_path(config), found + 1)
-               : mem_print("; or write them again: oncesink-recover %s %s",
-                           found > 0 ? "reconcile" : "restart-from-beginning", config_path(config));
+    /* To batch 1 the job can always go back: the ledger keeps where it began. */
+    if (found == 0 || found >= ledger_identity(ledger)->pruned) {
+        return mem_print("; or write them again: oncesink-recover rewind %s --to-batch %" PRId64,
+                         config_path(config), found + 1);
+    }
+    return mem_print("; or write them again: oncesink-recover reconcile %s", config_path(config));
 }
 
 static bool place_refuse_behind(const struct database_place *place, const struct config *config,
