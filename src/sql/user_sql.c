@@ -321,18 +321,17 @@ static bool check_encoding(const struct user_sql *sql, struct err *err)
 static bool compile_text(struct user_sql *sql, int64_t wall_ms, struct err *err)
 {
     const char *at = sql->text;
+    struct user_sql_names names = {0};
     struct sql_piece statement;
+    bool ok = check_encoding(sql, err) && user_sql_json_watch(sql, err);
 
-    if (!check_encoding(sql, err) || !user_sql_json_watch(sql, err)) {
-        return false;
+    sql->needs_inserts = ok && user_sql_filter_needs_inserts(sql);
+    while (ok && (statement = sql_statement(&at), statement.at < statement.end)) {
+        ok = sql_begins(statement, "CREATE") ? user_sql_create(sql, &names, statement, wall_ms, err)
+                                             : prepare_statement(sql, statement, err);
     }
-    while (statement = sql_statement(&at), statement.at < statement.end) {
-        if (!(sql_begins(statement, "CREATE") ? user_sql_create(sql, statement, wall_ms, err)
-                                              : prepare_statement(sql, statement, err))) {
-            return false;
-        }
-    }
-    return true;
+    user_sql_names_reset(&names);
+    return ok;
 }
 
 /* SQLite calls this while a statement runs; anything but 0 ends it. An index of a large table may

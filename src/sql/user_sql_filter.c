@@ -110,9 +110,8 @@ static bool filter_is_counted(const char *text)
     return false;
 }
 
-/* Could anybody miss the INSERT? A person may have put a trigger into the ledger's file, or a table
- * that hides `output`. */
-static bool filter_needs_insert(const struct user_sql *sql)
+/* A person may have put a trigger into the ledger's file, or a table that hides `output`. */
+bool user_sql_filter_needs_inserts(const struct user_sql *sql)
 {
     struct err ignored;
     sqlite3_stmt *row = ledger_rows(
@@ -134,7 +133,7 @@ void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statem
     char *text = passed == 0 ? NULL : filter_text(statement->text, at);
     sqlite3_stmt *prepared = NULL;
 
-    if (text != NULL && !filter_needs_insert(sql) &&
+    if (text != NULL && !sql->needs_inserts &&
         sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, &prepared, NULL) ==
             SQLITE_OK) {
         sqlite3_finalize(statement->prepared);

@@ -32,8 +32,9 @@ struct user_sql {
     const char *settings; /* their path, for commands in messages; may be NULL */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
-    struct fill *fill; /* of output.table, in place of statements; NULL = none */
-    bool only_creates; /* the text does, since it will have that */
+    struct fill *fill;  /* of output.table, in place of statements; NULL = none */
+    bool only_creates;  /* the text does, since it will have that */
+    bool needs_inserts; /* filters must run as they are written */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */
@@ -84,6 +85,9 @@ const char *user_table_topic_fault(const struct user_sql_run *run, const char *t
 
 /* A hidden column of `batch`, behind the others. Only filters may read it. */
 #define USER_SQL_PASS "oncesink_pass"
+
+/* Could anybody miss the INSERT of a filter? It reads the whole text and the ledger's schema. */
+bool user_sql_filter_needs_inserts(const struct user_sql *sql);
 
 /* The statement has compiled, and is allowed. If it is a filter, a faster statement with the same
  * effect takes its place. */
@@ -146,9 +150,18 @@ void user_sql_json_free(struct user_sql_json *json);
 
 /* ---- user_sql_schema.c ---- */
 
+/* Finds a name in sqlite_schema, which has no index. Zero at first. It holds while nothing but
+ * user_sql_create changes the schema. */
+struct user_sql_names {
+    void *tree;       /* of tsearch */
+    int64_t last_row; /* of sqlite_schema that it has */
+};
+
+void user_sql_names_reset(struct user_sql_names *names);
+
 /* [txn] Runs a CREATE statement, or compares it with what is there. */
-MUST_CHECK bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t wall_ms,
-                                struct err *err);
+MUST_CHECK bool user_sql_create(struct user_sql *sql, struct user_sql_names *names,
+                                struct sql_piece statement, int64_t wall_ms, struct err *err);
 
 /* ERR_SETTINGS: output.table can't fill a table of that name. `is_new`: it isn't there yet. */
 MUST_CHECK bool user_sql_check_name(const char *table, bool is_new, struct err *err);

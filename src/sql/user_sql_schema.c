@@ -13,6 +13,7 @@
 #include "base/text.h"
 
 #include <inttypes.h>
+#include <search.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -181,6 +182,76 @@ bool user_sql_find(struct ledger *ledger, const char *name, char **type_out, cha
     bool ok = true;
 
     *type_out = *text_out = NULL;
+    while (ledger_next(ledger, row, &ok, err)) {
+        *type_out = mem_text(ledger_text(row, 0));
+        *text_out = mem_text(ledger_text(row, 1));
+    }
+    return ok;
+}
+
+struct schema_name {
+    char *name;
+    int64_t row;
+};
+
+static int schema_name_compare(const void *a, const void *b)
+{
+    return sqlite3_stricmp(((const struct schema_name *)a)->name,
+                           ((const struct schema_name *)b)->name);
+}
+
+static void schema_name_free(void *arg)
+{
+    struct schema_name *name = arg;
+
+    free(name->name);
+    free(name);
+}
+
+void user_sql_names_reset(struct user_sql_names *names)
+{
+    tdestroy(names->tree, schema_name_free);
+    *names = (struct user_sql_names){0};
+}
+
+static bool names_add_new(struct user_sql_names *names, struct ledger *ledger, struct err *err)
+{
+    sqlite3_stmt *row = ledger_rows(ledger, err,
+                                    "SELECT rowid, name FROM sqlite_schema WHERE rowid > ? "
+                                    "AND sql IS NOT NULL AND type <> 'trigger' ORDER BY rowid",
+                                    names->last_row);
+    bool ok = true;
+
+    while (ledger_next(ledger, row, &ok, err)) {
+        struct schema_name *name = mem_zero(sizeof(*name));
+
+        name->row = names->last_row = sqlite3_column_int64(row, 0);
+        name->name = mem_text(ledger_text(row, 1));
+        if (tsearch(name, &names->tree, schema_name_compare) == NULL) {
+            schema_name_free(name);
+            ok = err_set(err, ERR_FAILED, 0, "no memory for the names of the tables");
+        }
+    }
+    return ok;
+}
+
+/* As user_sql_find, but it doesn't read all of the schema. Both results must be NULL before. */
+static bool names_find(struct user_sql_names *names, struct ledger *ledger, char *name,
+                       char **type_out, char **text_out, struct err *err)
+{
+    struct schema_name *const *found;
+    sqlite3_stmt *row;
+    bool ok = true;
+
+    if (!names_add_new(names, ledger, err)) {
+        return false;
+    }
+    found = tfind(&(struct schema_name){.name = name}, &names->tree, schema_name_compare);
+    if (found == NULL) {
+        return true;
+    }
+    row = ledger_rows(ledger, err, "SELECT type, sql FROM sqlite_schema WHERE rowid = ?",
+                      (*found)->row);
     while (ledger_next(ledger, row, &ok, err)) {
         *type_out = mem_text(ledger_text(row, 0));
         *text_out = mem_text(ledger_text(row, 1));
@@ -384,8 +455,8 @@ static bool create_compare(struct user_sql *sql, struct sql_piece statement,
     return ok;
 }
 
-bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t wall_ms,
-                     struct err *err)
+bool user_sql_create(struct user_sql *sql, struct user_sql_names *names, struct sql_piece statement,
+                     int64_t wall_ms, struct err *err)
 {
     struct sql_create create;
     char *type = NULL;
@@ -394,9 +465,10 @@ bool user_sql_create(struct user_sql *sql, struct sql_piece statement, int64_t w
 
     sql_create_read(statement, &create);
     ok = create_check(sql, statement, &create, err) &&
-         (create.temporary || user_sql_find(sql->ledger, create.name, &type, &there, err));
+         (create.temporary || names_find(names, sql->ledger, create.name, &type, &there, err));
     if (ok && type != NULL && strcmp(type, "view") == 0 && is_short_view(create.name)) {
         ok = give_way(sql, create.name, wall_ms, err);
+        user_sql_names_reset(names); /* a new row may get the place of the dropped one */
         free(type);
         type = NULL;
     }

@@ -299,6 +299,50 @@ static void the_user_cannot_read_the_column_of_filters(void **state)
     assert_says(run_sql(ledger, &text, NULL, 0), "no such column");
 }
 
+/* ---- the cost of compiling ---- */
+
+static int count_steps(unsigned event, void *steps, void *statement, void *time)
+{
+    (void)event;
+    (void)time;
+    *(int64_t *)steps += sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, 1);
+    return 0;
+}
+
+/* The steps of SQLite's machine while a text of so many tables and filters is opened. Its tables
+ * are there already: to make one, SQLite itself reads all of its schema. */
+static int64_t steps_of_opening(int count)
+{
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    struct user_sql_text source = {.file = "p.sql"};
+    int64_t steps = 0;
+
+    for (int i = 0; i < count; i++) {
+        sqlite3_str_appendf(text, "CREATE TABLE t%d (a); " FILTER " WHERE offset = %d;", i, i);
+    }
+    source.text = sqlite3_str_value(text);
+    for (int round = 0; round < 2; round++) {
+        struct user_sql *sql = NULL;
+        struct err err = {0};
+
+        steps = 0;
+        sqlite3_trace_v2(ledger->db, SQLITE_TRACE_PROFILE, count_steps, &steps);
+        must(user_sql_open(ledger, &source, 0, &sql, &err));
+        sqlite3_trace_v2(ledger->db, 0, NULL, NULL);
+        user_sql_close(sql);
+    }
+    sqlite3_free(sqlite3_str_finish(text));
+    return steps;
+}
+
+static void ten_times_the_statements_take_no_more_than_ten_times_the_steps(void **state)
+{
+    int64_t few = steps_of_opening(30);
+
+    (void)state;
+    assert_in_range(steps_of_opening(300), few, 10 * few);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -313,6 +357,7 @@ int main(void)
         TEST(a_filter_outlives_a_change_of_the_schema),
         TEST(a_table_that_hides_ours_is_used_as_written),
         TEST(the_user_cannot_read_the_column_of_filters),
+        TEST(ten_times_the_statements_take_no_more_than_ten_times_the_steps),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
