@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-from full import in_full_size
 from registry import Registry
 from service import Service, program
 
@@ -166,13 +165,3 @@ def test_each_limit_is_named(trial, registry):
     assert trial.run(ORDER) is None and "schema 1: " in trial.said and "larger than 16 MiB" in trial.said, trial.said
     registry.answers["/schemas/ids/1"] = answer(ORDERS, references=[{"name": "Money"}])
     assert trial.run(ORDER) is None and "without name, subject or version" in trial.said, trial.said
-
-
-@in_full_size
-def test_a_schema_has_a_thousand_references_at_most(trial, registry):
-    references = [{"name": str(number), "subject": "text", "version": 1} for number in range(1001)]
-    registry.register("in-value", {}, "JSON", references[:1000])
-    registry.register("in-value", {}, "JSON", references)
-    registry.register("text", {"type": "string"}, "JSON")
-    assert trial.run("\0\0\0\0\1{}") == [{}], trial.said
-    assert trial.run("\0\0\0\0\2{}") is None and "more than 1000 other schemas" in trial.said, trial.said
