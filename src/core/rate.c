@@ -112,32 +112,81 @@ static enum limited_by share_take(const struct rate_split *split, const struct r
     return source;
 }
 
-/* Shares `records_max` out by what each partition would have given. */
+static int64_t share_wanted(const struct rate_share *share)
+{
+    return share->until - share->current;
+}
+
+/* Adds `records` to the takes, by how much more each partition would have given. Returns how many
+ * are left, as the parts are rounded down. */
+static int64_t shares_add_parts(int64_t records, struct rate_share *shares, size_t count)
+{
+    int64_t wanted_all = 0;
+    int64_t left = records;
+
+    for (size_t i = 0; i < count; i++) {
+        wanted_all = add_saturated(wanted_all, share_wanted(&shares[i]) - shares[i].take);
+    }
+    for (size_t i = 0; i < count; i++) {
+        int64_t wanted = share_wanted(&shares[i]) - shares[i].take;
+        int64_t part = rate_truncated((double)wanted / (double)wanted_all * (double)records);
+
+        /* Rounding may not make the parts more than the whole. */
+        part = part < wanted ? part : wanted;
+        part = part < left ? part : left;
+        shares[i].take += part;
+        left -= part;
+    }
+    return left;
+}
+
+/* Adds one record to each take that can have more, from `first` on and round. Returns how many
+ * are left. */
+static int64_t shares_add_one(int64_t records, size_t first, struct rate_share *shares,
+                              size_t count)
+{
+    for (size_t i = 0; i < count && records > 0; i++) {
+        struct rate_share *share = &shares[(first + i) % count];
+
+        if (share->take < share_wanted(share)) {
+            share->take++;
+            records--;
+        }
+    }
+    return records;
+}
+
+/* Shares `records_max` out by what each partition would have given. If that leaves one without any,
+ * it would wait for the others' whole backlog. Then each partition gets one record first. */
 static bool shares_cut_to_records(int64_t records_max, struct rate_share *shares, size_t count)
 {
     int64_t wanted_all = 0;
-    int64_t left = records_max;
+    uint64_t turn = 0; /* grows with each batch, so partitions take turns where records are few */
+    bool starves = false;
+    int64_t left;
 
     for (size_t i = 0; i < count; i++) {
-        wanted_all = add_saturated(wanted_all, shares[i].until - shares[i].current);
+        wanted_all = add_saturated(wanted_all, share_wanted(&shares[i]));
+        turn += (uint64_t)shares[i].current;
     }
     if (records_max <= 0 || wanted_all <= records_max) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        int64_t wanted = shares[i].until - shares[i].current;
-        int64_t take = rate_truncated((double)wanted / (double)wanted_all * (double)records_max);
-
-        /* Rounding may not make the parts more than the whole. */
-        take = take < wanted ? take : wanted;
-        shares[i].take = take < left ? take : left;
-        left -= shares[i].take;
+        shares[i].take = 0;
+    }
+    (void)shares_add_one(shares_add_parts(records_max, shares, count), 0, shares, count);
+    for (size_t i = 0; i < count; i++) {
+        starves |= shares[i].take == 0 && share_wanted(&shares[i]) > 0;
+    }
+    if (starves) {
+        for (size_t i = 0; i < count; i++) {
+            shares[i].take = 0;
+        }
+        left = shares_add_one(records_max, turn % count, shares, count);
+        (void)shares_add_one(shares_add_parts(left, shares, count), 0, shares, count);
     }
     for (size_t i = 0; i < count; i++) {
-        if (left > 0 && shares[i].take < shares[i].until - shares[i].current) {
-            shares[i].take++;
-            left--;
-        }
         shares[i].until = shares[i].current + shares[i].take;
     }
     return true;

@@ -283,6 +283,42 @@ static void records_max_is_shared_out_by_what_is_there(void **state)
     assert_int_equal(limited, LIMITED_RECORDS);
 }
 
+static void a_backlog_starves_no_other_partition(void **state)
+{
+    struct rate_split split = {.interval_ms = 1000, .records_max = 3000};
+    struct rate_share shares[] = {share_of(0, 100000, 0), share_of(0, 100000, 0),
+                                  share_of(0, 100000, 0), share_of(0, 20, 0), share_of(0, 1, 0)};
+    enum limited_by limited;
+
+    (void)state;
+    rate_split(&split, shares, 5, &limited);
+    assert_int_equal(shares[0].take, 1000);
+    assert_int_equal(shares[1].take + shares[2].take, 1998);
+    assert_int_equal(shares[3].take, 1);
+    assert_int_equal(shares[4].take, 1);
+}
+
+static void partitions_take_turns_if_they_are_more_than_the_records(void **state)
+{
+    struct rate_split split = {.interval_ms = 1000, .records_max = 2};
+    struct rate_share shares[6];
+    enum limited_by limited;
+
+    (void)state;
+    for (size_t i = 0; i < 6; i++) {
+        shares[i] = share_of(0, 1000, 0);
+    }
+    for (int batch = 0; batch < 3; batch++) {
+        rate_split(&split, shares, 6, &limited);
+        for (size_t i = 0; i < 6; i++) {
+            shares[i].current = shares[i].until;
+        }
+    }
+    for (size_t i = 0; i < 6; i++) {
+        assert_int_equal(shares[i].current, 1);
+    }
+}
+
 static void records_max_comes_after_the_caps(void **state)
 {
     struct rate_split split = {.interval_ms = 1000, .records_max = 60};
@@ -360,6 +396,8 @@ int main(void)
         cmocka_unit_test(the_limit_that_holds_back_most_is_named),
         cmocka_unit_test(a_cap_of_none_beside_a_positive_one_gives_the_minimum),
         cmocka_unit_test(records_max_is_shared_out_by_what_is_there),
+        cmocka_unit_test(a_backlog_starves_no_other_partition),
+        cmocka_unit_test(partitions_take_turns_if_they_are_more_than_the_records),
         cmocka_unit_test(records_max_comes_after_the_caps),
         cmocka_unit_test(records_max_is_kept_to_the_record),
         cmocka_unit_test(huge_numbers_saturate),
