@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from full import in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold, let_pass
@@ -20,6 +19,7 @@ MEMORY_S = 600      # of this broker, for producers
 DAY_S = 86400
 FORGET_S = 0.5      # by then it has looked whom to forget
 REPLACED = "replacing the producer"
+ATTEMPTS_MAX = 5    # of a test that must meet a moment
 
 
 def refuse(error, execute):
@@ -207,15 +207,11 @@ def test_young_records_in_doubt_dont_go_out_under_other_numbers(new_copy, proxie
     assert produced(refused.hits[0])["partition"] != produced(written.hits[0])["partition"]
 
 
-@in_full_size       # a busy machine may not get five requests on their way
-@pytest.mark.skipif(not PATCHED, reason="a connection has one request at a time")
-def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, proxied):
-    """Of five requests the first is refused, when the third is written and the fifth is half sent."""
-    kafka, proxy = proxied
+def purge_while_sending(job, proxy):
+    """Of five requests the first is refused, when the third is written and the fifth is half sent. Returns whether the
+    producer had so many on their way."""
     count, warm_up = 120, 70        # by then the producer has many records on their way
-    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 1}, outputs={"out": 20}, partitioner="key", settings={
-        "bootstrap.servers": kafka.proxied_bootstrap, "recovery.settle.ms": 300,
-        "producer.batch.num.messages": 1, "producer.socket.send.buffer.bytes": 65536})
+    proxy.clear()
     proxy.bytes_per_s = 1 << 30     # so its own buffers are small
     before = proxy.add(let_pass(), api=Api.PRODUCE, times=warm_up)
 
@@ -224,12 +220,26 @@ def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, p
         time.sleep(0.5)
         return refusal(request, Error.INVALID_RECORD)
 
+    gate = threading.Event()
     rules = [proxy.add(act, api=Api.PRODUCE) for act in (
-        answer(refuse_behind_those, in_turn=True), delay(answer_s=3), delay(answer_s=10), delay(gate=threading.Event()))]
+        answer(refuse_behind_those, in_turn=True), delay(answer_s=3), delay(answer_s=10), delay(gate=gate))]
     job.feed(count, size=400_000, style="plain")
     job.service.start()
+    is_met = len({rule.await_hits().connection for rule in rules}) == 1
+    if not is_met:
+        gate.set()      # the request that waits there is one of the new connection's
     assert_once(job, count)
-    assert len({rule.hits[0].connection for rule in rules}) == 1
+    return is_met
+
+
+@pytest.mark.skipif(not PATCHED, reason="a connection has one request at a time")
+def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, proxied):
+    kafka, proxy = proxied
+    settings = {"bootstrap.servers": kafka.proxied_bootstrap, "recovery.settle.ms": 300,
+                "producer.batch.num.messages": 1, "producer.socket.send.buffer.bytes": 65536}
+    jobs = (new_job(at=peer.at(kafka.bootstrap), inputs={"in": 1}, outputs={"out": 20}, partitioner="key", settings=settings)
+            for _ in range(ATTEMPTS_MAX))
+    assert any(purge_while_sending(job, proxy) for job in jobs), "the producer never had five requests on their way"
 
 
 def test_an_output_that_is_deleted_under_old_records_is_named(new_copy, proxied):
