@@ -30,6 +30,11 @@ def settings_of(job):
                    if name != "ledger.path")
 
 
+def test_lintian_finds_no_error(package):
+    found = subprocess.run(["lintian", "--fail-on=error", package], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert found.returncode == 0, found.stdout
+
+
 def test_it_installs_upgrades_and_goes(package, new_job):
     job = new_job()
     job.feed(COUNT)
@@ -43,6 +48,7 @@ def test_it_installs_upgrades_and_goes(package, new_job):
                 for step in steps.splitlines()]
         assert "active (running)" in said[-1], said
         job.await_committed(COUNT)
+        machine.run("runuser -u nobody -- env PATH=/usr/bin:/bin oncesinkd --version")
 
         # An upgrade gives the job the new program, and keeps its ledger.
         before = machine.run("systemctl show -p MainPID oncesinkd@orders").stdout
