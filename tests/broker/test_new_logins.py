@@ -1,6 +1,5 @@
 """SIGHUP gives a new log-in to a job that waits for the database or the schema registry."""
 
-import base64
 import signal
 
 from registry import Registry
@@ -37,7 +36,7 @@ def test_a_job_that_waits_for_the_registry_takes_a_new_log_in(new_case):
             "basic.auth.user.info": "job:sesame-1", "output.create.topics": "true"})
         number = registry.register(f"{case.name}-in-value", '"int"')
         case.service.start()
-        registry.login = "Basic " + base64.b64encode(b"job:sesame-2").decode()
+        registry.user_info = "job:sesame-2"
         case.feed((None, f"\0\0\0\0{chr(number)}\2"))
         case.service.await_log("refuses the log-in")
         reload(case.service, "sesame-1", "sesame-2")
