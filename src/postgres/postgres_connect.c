@@ -125,7 +125,7 @@ static struct servers servers_without_silent(PGconn *connection)
     struct servers others = {0};
 
     for (bool more = true; more;) {
-        struct server server;
+        struct server server = {0};
 
         more = strchr(hosts, ',') != NULL || strchr(addresses, ',') != NULL;
         hosts = option_take_item(hosts, server.host, sizeof(server.host));
