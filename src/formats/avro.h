@@ -28,7 +28,9 @@
  * - 1 and 0 are true and false, because SQLite has no others.
  * - Times may be as SQLite's datetime() writes them, or numbers: those of the Avro. What they have
  *   below the type's unit is cut off. A decimal must have no more digits than its type.
- * - A union takes the branch that the value fits best, the first of several.
+ * - A value for a union keeps the type that it was read with (avro_choices.h). Another value gets
+ *   the type that it fits best, the first of several. It is refused if it was read with two types,
+ *   or fits two named ones equally. {"Paid": VALUE} names the type, as Avro's own JSON does.
  * - A missing field gets the schema's default, or else null if its type has that.
  * - A field that the schema hasn't is refused, unless it is null: nothing is dropped in silence.
  *
@@ -38,6 +40,7 @@
 #define AVRO_H
 
 #include "base/err.h"
+#include "formats/avro_choices.h"
 #include "formats/field_type.h"
 #include "formats/json_writer.h"
 #include "formats/schema_file.h"
@@ -52,13 +55,30 @@ void avro_free(struct avro *avro);
 /* Fills a zero type with what the schema says about the JSON. It borrows nothing. */
 void avro_fields(const struct avro *avro, struct field_type *type);
 
-/* Appends the JSON of one datum, which takes all `size` bytes. On failure (ERR_CONTENT) the text is
- * as before. */
-MUST_CHECK bool avro_decode(const struct avro *avro, const void *datum, size_t size,
-                            struct json_writer *json, struct err *err);
+/* Appends a number in Avro's form, as it also stands before bytes. */
+void avro_put_long_number(struct json_writer *datum, int64_t number);
 
-/* Appends the datum of one text of JSON. On failure (ERR_CONTENT) it is as before. */
+/* The whole schema is bytes, or a decimal of them. */
+bool avro_is_bytes(const struct avro *avro);
+
+/* A datum's JSON may be one text with any letters: a string, a symbol, or base64. */
+bool avro_has_text(const struct avro *avro);
+
+/* Appends the JSON of one datum, which takes all `size` bytes, and adds to `choices`, which may be
+ * NULL. On failure (ERR_CONTENT) the text is as before. decoded.h has its limit. */
+MUST_CHECK bool avro_decode(const struct avro *avro, const void *datum, size_t size,
+                            struct avro_choices *choices, struct json_writer *json,
+                            struct err *err);
+
+/* Appends the datum of one text of JSON. `choices` may be NULL. On failure (ERR_CONTENT) the datum
+ * is as before. */
 MUST_CHECK bool avro_encode(const struct avro *avro, const char *json, size_t size,
-                            struct json_writer *datum, struct err *err);
+                            const struct avro_choices *choices, struct json_writer *datum,
+                            struct err *err);
+
+/* The same for what SQL sends: JSON, or one text without its quotes. */
+MUST_CHECK bool avro_encode_bare(const struct avro *avro, const char *text, size_t size,
+                                 const struct avro_choices *choices, struct json_writer *datum,
+                                 struct err *err);
 
 #endif

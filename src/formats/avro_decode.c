@@ -1,9 +1,10 @@
 /* A datum is walked once, along its schema, and its JSON is written on the way; no values are kept.
  *
  * A few damaged bytes could ask for endless work: 2^62 items that take no bytes. So there may be
- * only so many more values than bytes. Everything else ends with the bytes. */
+ * only so many more values than bytes, and the JSON has a limit (decoded.h). */
 #include "formats/avro_decimal.h"
 #include "formats/avro_schema.h"
+#include "formats/decoded.h"
 #include "formats/json_time.h"
 
 #include <endian.h>
@@ -16,9 +17,11 @@ struct decoder {
     const uint8_t *at, *end;
     struct json_writer *json;
     struct err *err;
-    size_t empty_left; /* so many values may still take no bytes */
+    struct avro_choices *choices; /* NULL = nobody needs them */
+    size_t json_max;              /* for json->size */
+    size_t empty_left;            /* so many values may still take no bytes */
     unsigned depth;
-    struct avro_trail trail;
+    struct json_trail trail;
 };
 
 static bool decode(struct decoder *in, const struct avro_type *type);
@@ -77,10 +80,19 @@ static bool take_bytes(struct decoder *in, const struct avro_type *type, const u
 static bool take_empty(struct decoder *in)
 {
     if (in->empty_left == 0) {
-        return FAULT(in, "there are too many values that take no bytes");
+        return FAULT(in,
+                     "there are too many values that take no bytes: the limit is %d, and one for "
+                     "each byte of the record",
+                     EMPTY_VALUES_MAX);
     }
     in->empty_left--;
     return true;
+}
+
+/* Asked before each record and item. Between them the JSON grows by less than schema and datum. */
+static inline bool check_size(struct decoder *in)
+{
+    return in->json->size <= in->json_max || decoded_refuse(in->err);
 }
 
 static bool go_deeper(struct decoder *in)
@@ -266,6 +278,9 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
 {
     size_t start = in->json->size;
 
+    if (!check_size(in)) {
+        return false;
+    }
     if (type->count == 0) {
         json_put(in->json, "{}", 2);
         return take_empty(in);
@@ -276,7 +291,7 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
             size_t size;
             const char *name = avro_part_name(part, &size);
 
-            avro_trail_name(&in->trail, name, size);
+            json_trail_name(&in->trail, name, size);
             return false;
         }
     }
@@ -295,7 +310,7 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
     json_put(in->json, ",", index > 0);
     if (type->kind == AVRO_MAP) {
         if (!take_bytes(in, &KEY, &key, &size)) {
-            avro_trail_index(&in->trail, index);
+            json_trail_index(&in->trail, index);
             return false;
         }
         json_put_string(in->json, key, size);
@@ -303,9 +318,9 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
     }
     if (!decode(in, type->parts[0].type)) {
         if (type->kind == AVRO_MAP) {
-            avro_trail_name(&in->trail, (const char *)key, size);
+            json_trail_name(&in->trail, (const char *)key, size);
         } else {
-            avro_trail_index(&in->trail, index);
+            json_trail_index(&in->trail, index);
         }
         return false;
     }
@@ -326,12 +341,26 @@ static bool decode_items(struct decoder *in, const struct avro_type *type)
             return false;
         }
         for (uint64_t left = count < 0 ? 0 - (uint64_t)count : (uint64_t)count; left > 0; left--) {
-            if (!decode_item(in, type, index++)) {
+            if (!check_size(in) || !decode_item(in, type, index++)) {
                 return false;
             }
         }
     } while (count != 0);
     json_put(in->json, type->kind == AVRO_MAP ? "}" : "]", 1);
+    return true;
+}
+
+static bool decode_choice(struct decoder *in, const struct avro_type *type,
+                          const struct avro_part *branch)
+{
+    size_t start = in->json->size;
+    uint64_t value;
+
+    if (!decode(in, branch->type)) {
+        return false;
+    }
+    value = avro_choices_hash_json(in->json->at + start, in->json->size - start);
+    avro_choices_add(in->choices, avro_choice_of(type, branch, value));
     return true;
 }
 
@@ -371,7 +400,11 @@ static bool decode(struct decoder *in, const struct avro_type *type)
         json_put(in->json, part->json + 1, part->json_size - 2);
         return true;
     case AVRO_UNION:
-        ok = take_part(in, type, &part) && go_deeper(in) && decode(in, part->type);
+        if (!take_part(in, type, &part) || !go_deeper(in)) {
+            return false;
+        }
+        ok = type->choice_field != 0 && in->choices != NULL ? decode_choice(in, type, part)
+                                                            : decode(in, part->type);
         break;
     case AVRO_ARRAY:
     case AVRO_MAP:
@@ -385,8 +418,8 @@ static bool decode(struct decoder *in, const struct avro_type *type)
     return ok;
 }
 
-bool avro_decode(const struct avro *avro, const void *datum, size_t size, struct json_writer *json,
-                 struct err *err)
+bool avro_decode(const struct avro *avro, const void *datum, size_t size,
+                 struct avro_choices *choices, struct json_writer *json, struct err *err)
 {
     size_t before = json->size;
     struct decoder in;
@@ -396,17 +429,19 @@ bool avro_decode(const struct avro *avro, const void *datum, size_t size, struct
     in.end = in.at + size;
     in.json = json;
     in.err = err;
+    in.choices = choices;
+    in.json_max = before + decoded_bytes_max(size);
     in.empty_left = size + EMPTY_VALUES_MAX;
     in.depth = 0;
     in.trail.size = 0;
     in.trail.is_full = false;
-    ok = decode(&in, avro->root);
+    ok = decode(&in, avro->root) && check_size(&in);
     if (ok && in.at < in.end) {
         ok = FAULT(&in, "%td bytes follow the last value", in.end - in.at);
     }
     if (!ok) {
         json->size = before;
-        return avro_trail_tell(&in.trail, err);
+        return json_trail_tell(&in.trail, err);
     }
     return true;
 }

@@ -110,3 +110,27 @@ void avro_fields(const struct avro *avro, struct field_type *type)
 {
     field_build(type, (struct field_source){.describe = avro_describe, .part = avro->root});
 }
+
+bool avro_is_bytes(const struct avro *avro)
+{
+    const struct avro_type *root = avro->root;
+
+    return root->kind == AVRO_BYTES || (root->kind == AVRO_DECIMAL && !root->is_fixed);
+}
+
+static bool is_text(const struct avro_type *type)
+{
+    return KINDS[type->kind] == FIELD_TEXT || KINDS[type->kind] == FIELD_BYTES;
+}
+
+bool avro_has_text(const struct avro *avro)
+{
+    const struct avro_type *root = avro->root;
+
+    for (uint32_t i = 0; i < root->count && root->kind == AVRO_UNION; i++) {
+        if (is_text(root->parts[i].type)) {
+            return true;
+        }
+    }
+    return is_text(root);
+}

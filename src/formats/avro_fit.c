@@ -1,20 +1,11 @@
-/* Which branch of a union a value belongs to, as its text alone tells; and what to say when it fits
- * nowhere. */
+/* How well a value fits a type, as its text alone tells; and what to say when it fits nowhere. */
 #include "formats/avro_fit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The higher the better. */
-enum fit {
-    FIT_NOT,
-    FIT_CONVERTED, /* "12" for a number, 1 for true, base64 */
-    FIT_ROUGHLY,   /* 12 for a double, any text for a string */
-    FIT_EXACTLY,   /* the decoder would write it so, and few other types would */
-};
-
-static enum fit fit_of(const struct avro_type *type, yyjson_val *value, bool look_inside,
-                       enum avro_bytes_form form);
+static enum avro_fit fit_of(const struct avro_type *type, yyjson_val *value, bool look_inside,
+                            enum avro_bytes_form form);
 
 /* ---- single values ---- */
 
@@ -29,7 +20,7 @@ static size_t time_size(const struct avro_type *type)
                                                       : strlen("2026-12-24T13:45:00"));
 }
 
-static enum fit fit_number(const struct avro_type *type, const char *number)
+static enum avro_fit fit_number(const struct avro_type *type, const char *number)
 {
     bool is_whole = strpbrk(number, ".eE") == NULL;
 
@@ -46,7 +37,7 @@ static enum fit fit_number(const struct avro_type *type, const char *number)
     }
 }
 
-static enum fit fit_text(const struct avro_type *type, yyjson_val *value)
+static enum avro_fit fit_text(const struct avro_type *type, yyjson_val *value)
 {
     size_t size = yyjson_get_len(value);
 
@@ -69,8 +60,8 @@ static enum fit fit_text(const struct avro_type *type, yyjson_val *value)
     }
 }
 
-static enum fit fit_scalar(const struct avro_type *type, yyjson_val *value,
-                           enum avro_bytes_form form)
+static enum avro_fit fit_scalar(const struct avro_type *type, yyjson_val *value,
+                                enum avro_bytes_form form)
 {
     struct json_writer datum = {0};
     bool fits = avro_put_scalar(&datum, type, value, form);
@@ -87,8 +78,8 @@ static enum fit fit_scalar(const struct avro_type *type, yyjson_val *value,
 /* Looks one level into the object, no further: else a few unions inside each other would take
  * endless time. An object that isn't this record may still be meant as it; then the encoder says
  * what is wrong. */
-static enum fit fit_record(const struct avro_type *type, yyjson_val *object,
-                           enum avro_bytes_form form)
+static enum avro_fit fit_record(const struct avro_type *type, yyjson_val *object,
+                                enum avro_bytes_form form)
 {
     yyjson_obj_iter fields = yyjson_obj_iter_with(object);
     size_t found = 0;
@@ -104,11 +95,14 @@ static enum fit fit_record(const struct avro_type *type, yyjson_val *object,
         }
         found += value != NULL;
     }
-    return found == yyjson_obj_size(object) ? FIT_EXACTLY : FIT_CONVERTED;
+    if (found != yyjson_obj_size(object)) {
+        return FIT_CONVERTED;
+    }
+    return found == type->count ? FIT_WHOLLY : FIT_EXACTLY;
 }
 
-static enum fit fit_of(const struct avro_type *type, yyjson_val *value, bool look_inside,
-                       enum avro_bytes_form form)
+static enum avro_fit fit_of(const struct avro_type *type, yyjson_val *value, bool look_inside,
+                            enum avro_bytes_form form)
 {
     if (type->kind == AVRO_ARRAY) {
         return yyjson_is_arr(value) ? FIT_EXACTLY : FIT_NOT;
@@ -122,7 +116,7 @@ static enum fit fit_of(const struct avro_type *type, yyjson_val *value, bool loo
                                      : FIT_EXACTLY;
     }
     if (type->kind == AVRO_UNION) {
-        enum fit best = FIT_NOT;
+        enum avro_fit best = FIT_NOT;
 
         for (uint32_t i = 0; i < type->count && !look_inside && best == FIT_NOT; i++) {
             /* A union has no other inside. */
@@ -145,32 +139,31 @@ const struct avro_part *avro_null_branch(const struct avro_type *type)
     return NULL;
 }
 
-const struct avro_part *avro_branch(const struct avro_type *type, yyjson_val *value,
-                                    enum avro_bytes_form form)
+enum avro_fit avro_fit(const struct avro_type *type, yyjson_val *value, enum avro_bytes_form form)
 {
-    const struct avro_part *null = avro_null_branch(type);
-    const struct avro_part *best = NULL;
-    enum fit most = FIT_NOT;
+    return fit_of(type, value, true, form);
+}
 
-    if (yyjson_is_null(value)) {
-        return null;
-    }
-    if (type->count == 2 && null != NULL) {
-        return &type->parts[null == type->parts];
-    }
-    for (uint32_t i = 0; i < type->count; i++) {
-        enum fit fit = fit_of(type->parts[i].type, value, true, form);
+const struct avro_part *avro_named_branch(const struct avro_type *type, yyjson_val *value)
+{
+    yyjson_obj_iter members = yyjson_obj_iter_with(value);
+    yyjson_val *key = yyjson_obj_size(value) == 1 ? yyjson_obj_iter_next(&members) : NULL;
+    const struct avro_part *found = NULL;
+    uint32_t count = 0;
 
-        if (fit > most) {
-            best = &type->parts[i];
-            most = fit;
+    for (uint32_t i = 0; key != NULL && i < type->count; i++) {
+        const char *name = avro_type_name(type->parts[i].type);
+        const char *dot = strrchr(name, '.');
+
+        if (yyjson_equals_str(key, name)) {
+            return &type->parts[i];
         }
-        /* A default is one of the first type that it fits. */
-        if (form == AVRO_LETTERS && fit != FIT_NOT) {
-            break;
+        if (dot != NULL && yyjson_equals_str(key, dot + 1)) {
+            found = &type->parts[i];
+            count++;
         }
     }
-    return best;
+    return count == 1 ? found : NULL;
 }
 
 /* ---- what is wanted ---- */

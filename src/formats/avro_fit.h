@@ -8,7 +8,14 @@
  * base64. */
 enum avro_bytes_form { AVRO_BASE64, AVRO_LETTERS };
 
-void avro_put_long_number(struct json_writer *datum, int64_t number);
+/* The higher the better. */
+enum avro_fit {
+    FIT_NOT,
+    FIT_CONVERTED, /* "12" for a number, 1 for true, base64 */
+    FIT_ROUGHLY,   /* 12 for a double, any text for a string */
+    FIT_EXACTLY,   /* the decoder would write it so, and few other types would */
+    FIT_WHOLLY,    /* an object with all fields of a record, and no others */
+};
 
 static inline void avro_put_number(struct json_writer *datum, int64_t number)
 {
@@ -24,9 +31,11 @@ static inline void avro_put_number(struct json_writer *datum, int64_t number)
 bool avro_put_scalar(struct json_writer *datum, const struct avro_type *type, yyjson_val *value,
                      enum avro_bytes_form form);
 
-/* The branch of a union that the value fits best, the first of several; NULL = it fits none. */
-const struct avro_part *avro_branch(const struct avro_type *type, yyjson_val *value,
-                                    enum avro_bytes_form form);
+/* Looks one level into an object, no further. */
+enum avro_fit avro_fit(const struct avro_type *type, yyjson_val *value, enum avro_bytes_form form);
+
+/* The branch that {"NAME": VALUE} names, with or without its namespace; NULL = none. */
+const struct avro_part *avro_named_branch(const struct avro_type *type, yyjson_val *value);
 
 /* Where the union's null is, or NULL. */
 const struct avro_part *avro_null_branch(const struct avro_type *type);

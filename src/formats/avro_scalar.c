@@ -246,16 +246,12 @@ static bool put_bytes(struct json_writer *datum, const struct avro_type *type, y
 
 static bool put_symbol(struct json_writer *datum, const struct avro_type *type, yyjson_val *value)
 {
-    for (uint32_t i = 0; i < type->count; i++) {
-        size_t size;
-        const char *name = avro_part_name(&type->parts[i], &size);
+    const struct avro_part *symbol = avro_part_named(type, value);
 
-        if (yyjson_equals_strn(value, name, size)) {
-            avro_put_number(datum, i);
-            return true;
-        }
+    if (symbol != NULL) {
+        avro_put_number(datum, symbol - type->parts);
     }
-    return false;
+    return symbol != NULL;
 }
 
 /* SQLite has no other true and false than 1 and 0. */

@@ -2,9 +2,11 @@
  * again by it, in later files too, and inside themselves. */
 #include "formats/avro_schema.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 
-#include <inttypes.h>
+#include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +14,8 @@ struct build {
     struct avro *avro;
     struct err *err;
     unsigned depth;
+    void *named;    /* the types with a name, as a tree of tsearch */
+    uint64_t field; /* the hash of the name of the field that is being built */
 };
 
 /* What has neither a name nor parts is never changed, so one of each is enough. */
@@ -19,8 +23,6 @@ static const struct avro_type PLAIN[] = {
     {.kind = AVRO_NULL},  {.kind = AVRO_BOOLEAN}, {.kind = AVRO_INT},   {.kind = AVRO_LONG},
     {.kind = AVRO_FLOAT}, {.kind = AVRO_DOUBLE},  {.kind = AVRO_BYTES}, {.kind = AVRO_STRING},
 };
-static const char *const PLAIN_NAMES[] = {"null",  "boolean", "int",   "long",
-                                          "float", "double",  "bytes", "string"};
 
 static const struct avro_type *build_type(struct build *build, yyjson_val *value,
                                           const char *space);
@@ -45,14 +47,41 @@ static char *full_name(const char *name, const char *space)
                                                          : mem_print("%s.%s", space, name);
 }
 
-static const struct avro_type *find_full(const struct avro *avro, const char *name)
+static int compare_types(const void *a, const void *b)
 {
-    const struct avro_type *type = avro->types;
+    return strcmp(((const struct avro_type *)a)->name, ((const struct avro_type *)b)->name);
+}
 
-    while (type != NULL && (type->name == NULL || strcmp(type->name, name) != 0)) {
-        type = type->next;
+static const struct avro_type *find_full(const struct build *build, const char *name)
+{
+    const struct avro_type wanted = {.name = (char *)(uintptr_t)name};
+    const struct avro_type *const *found = tfind(&wanted, &build->named, compare_types);
+
+    return found == NULL ? NULL : *found;
+}
+
+/* From now on the name means this type: several files may define the same one. */
+static void add_named(struct build *build, const struct avro_type *type)
+{
+    const struct avro_type **place = tsearch(type, &build->named, compare_types);
+
+    if (place == NULL) {
+        abort(); /* as mem.h does */
     }
-    return type;
+    *place = type;
+}
+
+/* For tdestroy: the types belong to the schema. */
+static void keep_type(void *type)
+{
+    (void)type;
+}
+
+static bool check_name_size(struct build *build, const char *name, size_t size)
+{
+    return size <= AVRO_NAME_BYTES_MAX ||
+           err_set(build->err, ERR_SETTINGS, 0, "a name has more than %d bytes: %.*s…",
+                   AVRO_NAME_BYTES_MAX, err_fit(name, TEXT_SHOWN_SIZE), name);
 }
 
 /* Java's Avro also finds a type without a namespace from within one. */
@@ -62,14 +91,14 @@ static const struct avro_type *find_type(struct build *build, const char *name, 
     char *full;
 
     for (size_t i = 0; i < sizeof(PLAIN) / sizeof(PLAIN[0]); i++) {
-        if (strcmp(name, PLAIN_NAMES[i]) == 0) {
+        if (strcmp(name, avro_type_name(&PLAIN[i])) == 0) {
             return &PLAIN[i];
         }
     }
     full = full_name(name, space);
-    type = find_full(build->avro, full);
+    type = find_full(build, full);
     if (type == NULL) {
-        type = find_full(build->avro, name);
+        type = find_full(build, name);
     }
     if (type == NULL) {
         err_set(build->err, ERR_SETTINGS, 0,
@@ -87,6 +116,9 @@ static bool name_part(struct build *build, struct avro_part *part, yyjson_val *n
 
     if (!yyjson_is_str(name) || size == 0) {
         return err_set(build->err, ERR_SETTINGS, 0, "a field or a symbol has no name");
+    }
+    if (!check_name_size(build, yyjson_get_str(name), size)) {
+        return false;
     }
     memset(json_room(&json, AVRO_NAME_ROOM), 0, AVRO_NAME_ROOM);
     json_put(&json, ",", 1);
@@ -137,7 +169,9 @@ static void set_logical(struct avro_type *type, yyjson_val *value)
 {
     const char *name = yyjson_get_str(yyjson_obj_get(value, "logicalType"));
     uint64_t precision = number_of(value, "precision", 0);
-    uint64_t scale = number_of(value, "scale", 0);
+    /* Only a missing scale is 0. One that can't be read must not move the point. */
+    uint64_t scale =
+        yyjson_obj_get(value, "scale") == NULL ? 0 : number_of(value, "scale", UINT64_MAX);
 
     for (size_t i = 0; name != NULL && i < sizeof(LOGICAL) / sizeof(LOGICAL[0]); i++) {
         enum avro_kind kind = LOGICAL[i].kind;
@@ -162,6 +196,8 @@ static const struct avro_type *build_union(struct build *build, yyjson_val *valu
 {
     struct avro_type *type = new_type(build, AVRO_UNION, yyjson_arr_size(value));
     struct avro_part *part = type->parts;
+    const uint64_t field = build->field;
+    size_t others = 0; /* than null */
     yyjson_val *branch;
     size_t i;
     size_t count;
@@ -172,8 +208,10 @@ static const struct avro_type *build_union(struct build *build, yyjson_val *valu
         if (part->type == NULL) {
             return NULL;
         }
+        others += part->type->kind != AVRO_NULL;
         part++;
     }
+    type->choice_field = others > 1 ? field | 1 : 0;
     return type;
 }
 
@@ -200,6 +238,7 @@ static bool build_field(struct build *build, struct avro_part *part, yyjson_val 
     if (!name_part(build, part, yyjson_obj_get(field, "name"))) {
         return false;
     }
+    build->field = hash_bytes(part->json, part->json_size);
     if (type == NULL) {
         err_set(build->err, ERR_SETTINGS, 0, "it has no type");
     } else {
@@ -233,7 +272,7 @@ static bool build_parts(struct build *build, struct avro_type *type, yyjson_val 
                               : name_part(build, &type->parts[i], value));
     }
     free(space);
-    return ok;
+    return ok && avro_sort_parts(type, build->err);
 }
 
 static const struct avro_type *build_named(struct build *build, enum avro_kind kind,
@@ -246,13 +285,15 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
     const uint64_t none = UINT64_MAX;
 
     if (name == NULL) {
-        err_set(build->err, ERR_SETTINGS, 0, "%s has no name",
-                kind == AVRO_RECORD ? "a record"
-                : kind == AVRO_ENUM ? "an enum"
-                                    : "a fixed");
+        err_set(build->err, ERR_SETTINGS, 0, "%s %s has no name", kind == AVRO_ENUM ? "an" : "a",
+                yyjson_get_str(yyjson_obj_get(value, "type")));
         return NULL;
     }
     type->name = full_name(name, own != NULL ? own : space);
+    if (!check_name_size(build, type->name, strlen(type->name))) {
+        return NULL;
+    }
+    add_named(build, type);
     avro_note_meaning(type, value);
     if (kind == AVRO_FIXED) {
         type->is_fixed = true;
@@ -345,16 +386,66 @@ static const struct avro_type *build_type(struct build *build, yyjson_val *value
 
 /* ---- a schema ---- */
 
+static void refuse_json(const char *text, size_t size, const yyjson_read_err *why, struct err *err)
+{
+    enum { LETTER_BYTES = 3 }; /* of those that are looked for */
+    size_t at = why->pos < size ? why->pos : size;
+    size_t letter = size - at < LETTER_BYTES ? size - at : LETTER_BYTES;
+    const char *cause = text_hidden(text + at, letter);
+    size_t line = 1;
+
+    if (letter == LETTER_BYTES &&
+        (memcmp(text + at, "“", letter) == 0 || memcmp(text + at, "”", letter) == 0)) {
+        cause = "a curly quote";
+    }
+    for (size_t i = 0; i < at; i++) {
+        line += text[i] == '\n';
+    }
+    err_set(err, ERR_SETTINGS, 0, "an Avro schema must be JSON: %s in line %zu",
+            cause != NULL ? cause : why->msg, line);
+}
+
+/* What people save in place of a schema; NULL = it is nothing of that kind. */
+static const char *mistaken_for_schema(yyjson_val *root)
+{
+    const char *text = yyjson_get_str(root);
+
+    if (text != NULL && strpbrk(text, "{[\"") != NULL) {
+        return "the schema stands in quotes: jq -r . takes them off";
+    }
+    if (yyjson_obj_get(root, "type") != NULL) {
+        return NULL;
+    }
+    if (yyjson_is_str(yyjson_obj_get(root, "schema"))) {
+        return "this is a registry's answer: jq -r .schema takes the schema out of it";
+    }
+    if (yyjson_obj_get(root, "protocol") != NULL) {
+        return "this is an Avro protocol, not the schema of one type";
+    }
+    return NULL;
+}
+
+/* Java's Avro takes comments, too. */
 static yyjson_doc *read_file(const struct schema_file *file, struct err *err)
 {
+    size_t mark = text_mark(file->at, file->size);
+    const char *text = (const char *)file->at + mark;
+    const char *mistake;
     yyjson_read_err why;
     /* yyjson writes into the text only if it is told to. */
-    yyjson_doc *doc = yyjson_read_opts((char *)(uintptr_t)file->at, file->size,
-                                       YYJSON_READ_NUMBER_AS_RAW, NULL, &why);
+    yyjson_doc *doc =
+        yyjson_read_opts((char *)(uintptr_t)text, file->size - mark,
+                         YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_ALLOW_COMMENTS, NULL, &why);
 
     if (doc == NULL) {
-        err_set(err, ERR_SETTINGS, 0, "an Avro schema must be JSON: %s at byte %zu", why.msg,
-                why.pos);
+        refuse_json(text, file->size - mark, &why, err);
+        return NULL;
+    }
+    mistake = mistaken_for_schema(yyjson_doc_get_root(doc));
+    if (mistake != NULL) {
+        err_set(err, ERR_SETTINGS, 0, "%s", mistake);
+        yyjson_doc_free(doc);
+        return NULL;
     }
     return doc;
 }
@@ -375,9 +466,10 @@ struct avro *avro_new(const struct schema_file *files, size_t count, struct err 
             break;
         }
     }
-    if (avro->root != NULL) {
-        avro_encode_defaults(avro);
+    if (avro->root != NULL && !avro_encode_defaults(avro, err)) {
+        avro->root = NULL;
     }
+    tdestroy(build.named, keep_type);
     for (size_t i = 0; i < count; i++) {
         yyjson_doc_free(docs[i]);
     }
@@ -404,49 +496,9 @@ void avro_free(struct avro *avro)
             free(type->parts[i].json);
         }
         free(type->parts);
+        free(type->by_name);
         free(type->name);
         free(type);
     }
     free(avro);
-}
-
-/* ---- the way to a fault ---- */
-
-/* If there is no room, the innermost names are there, which say where to look. */
-static void trail_add(struct avro_trail *trail, const char *before, const char *text, size_t size)
-{
-    size_t left = sizeof(trail->text) - trail->size;
-
-    if (trail->is_full || size + strlen(before) > left) {
-        trail->is_full = true;
-        return;
-    }
-    memcpy(trail->text + left - size, text, size);
-    memcpy(trail->text + left - size - strlen(before), before, strlen(before));
-    trail->size += size + strlen(before);
-}
-
-void avro_trail_name(struct avro_trail *trail, const char *name, size_t size)
-{
-    trail_add(trail, ".", name, size);
-}
-
-void avro_trail_index(struct avro_trail *trail, uint64_t index)
-{
-    char text[32];
-    int size = snprintf(text, sizeof(text), "[%" PRIu64 "]", index);
-
-    trail_add(trail, "", text, (size_t)size);
-}
-
-bool avro_trail_tell(const struct avro_trail *trail, struct err *err)
-{
-    const char *path = trail->text + sizeof(trail->text) - trail->size;
-    int size = (int)trail->size;
-
-    if (size > 0 && path[0] == '.') {
-        path++;
-        size--;
-    }
-    return size == 0 ? false : err_wrap(err, "%.*s", size, path);
 }

@@ -4,6 +4,7 @@
 #define AVRO_SCHEMA_H
 
 #include "formats/avro.h"
+#include "formats/json_trail.h"
 
 #include <yyjson.h>
 
@@ -34,6 +35,7 @@ enum avro_kind {
 enum {
     AVRO_NAME_ROOM = 24,
     AVRO_DEPTH_MAX = 200,       /* records, arrays, maps and unions inside each other */
+    AVRO_NAME_BYTES_MAX = 1000, /* of a field, a symbol, or a type with its namespace */
     AVRO_DECIMAL_DIGITS = 1000, /* a decimal with more stays bytes */
 };
 
@@ -60,6 +62,9 @@ struct avro_type {
     bool is_fixed; /* has `size` bytes, not a number of them before it */
     size_t size;
     struct avro_part *parts;
+    const struct avro_part **by_name; /* a record's or an enum's parts, sorted */
+    /* Of a union with several types beside null: the hash of its field's name. Else 0. */
+    uint64_t choice_field;
     char *name;                /* with its namespace; NULL = none */
     struct field_type meaning; /* beyond what `kind` says; FIELD_ANY = none. It owns nothing */
     struct avro_type *next;
@@ -77,24 +82,24 @@ static inline const char *avro_part_name(const struct avro_part *part, size_t *s
     return part->json + 2;
 }
 
-/* Where in a record something is wrong. The path grows at its front, on the way up from there, so
- * that it costs nothing while all is well. Zero at first. */
-struct avro_trail {
-    char text[200];
-    size_t size; /* at the text's end */
-    bool is_full;
-};
+/* Fills `by_name`. ERR_SETTINGS: two fields have one name, and SQL would only see the first. */
+MUST_CHECK bool avro_sort_parts(struct avro_type *type, struct err *err);
 
-void avro_trail_name(struct avro_trail *trail, const char *name, size_t size);
-void avro_trail_index(struct avro_trail *trail, uint64_t index);
+/* The field or symbol of that name; NULL = there is none. */
+const struct avro_part *avro_part_named(const struct avro_type *type, yyjson_val *name);
 
-/* Puts the path before the error's text. Returns false. */
-bool avro_trail_tell(const struct avro_trail *trail, struct err *err);
+/* What a branch of a union is called: "long", "date", "shop.Paid". */
+const char *avro_type_name(const struct avro_type *type);
+
+/* The union had that branch for the value with that hash. */
+struct avro_choice avro_choice_of(const struct avro_type *choice, const struct avro_part *branch,
+                                  uint64_t value);
 
 /* Sets the `meaning` of a type that has its kind and name, from its object in the schema. */
 void avro_note_meaning(struct avro_type *type, yyjson_val *object);
 
-/* Brings all defaults into binary form, while their JSON is there. */
-void avro_encode_defaults(struct avro *avro);
+/* Brings all defaults into binary form, while their JSON is there. ERR_SETTINGS: they are
+ * too large. */
+MUST_CHECK bool avro_encode_defaults(struct avro *avro, struct err *err);
 
 #endif

@@ -24,13 +24,13 @@ enum {
 
 static_assert((int)JSON_SHAPE_VALUES_MAX <= (int)DEPTH_MAX, "no shape is too deep");
 
-/* `text` is valid JSON: a backslash is in a string, and the next character belongs to it. */
-static bool is_deep(const char *text, size_t size)
+/* In valid JSON a backslash is in a string, and the next character belongs to it. */
+static bool is_deeper(const char *text, size_t size, int64_t depth_max)
 {
-    size_t depth = 0;
+    int64_t depth = 0;
     bool quoted = false;
 
-    for (size_t i = 0; i < size && depth <= DEPTH_MAX; i++) {
+    for (size_t i = 0; i < size && depth <= depth_max; i++) {
         if (text[i] == '\\') {
             i++;
         } else if (text[i] == '"') {
@@ -40,7 +40,12 @@ static bool is_deep(const char *text, size_t size)
             depth -= text[i] == '}' || text[i] == ']';
         }
     }
-    return depth > DEPTH_MAX;
+    return depth > depth_max;
+}
+
+bool json_reader_is_deep(const char *text, size_t size)
+{
+    return is_deeper(text, size, JSON_READER_DEPTH_MAX);
 }
 
 static yyjson_val *text_parse(struct json_reader *reader)
@@ -55,7 +60,8 @@ static yyjson_val *text_parse(struct json_reader *reader)
     fits = fits && yyjson_alc_pool_init(&pool, reader->pool, POOL_BYTES);
     reader->doc = yyjson_read_opts(reader->text, reader->size, YYJSON_READ_NUMBER_AS_RAW,
                                    fits ? &pool : NULL, NULL);
-    return yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX && is_deep(reader->text, reader->size)
+    return yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX &&
+                   is_deeper(reader->text, reader->size, DEPTH_MAX)
                ? NULL
                : yyjson_doc_get_root(reader->doc);
 }

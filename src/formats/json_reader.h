@@ -2,6 +2,7 @@
 #ifndef JSON_READER_H
 #define JSON_READER_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -30,5 +31,11 @@ struct yyjson_val *json_reader_read(struct json_reader *reader, const char *text
 
 /* Frees all that it holds. It can go on reading. */
 void json_reader_reset(struct json_reader *reader);
+
+/* SQLite calls a text with more levels malformed. The words say what is wrong with it. */
+enum { JSON_READER_DEPTH_MAX = 1000 };
+#define JSON_READER_TOO_DEEP "is too deep: more than 1000 lists and objects are inside each other"
+
+bool json_reader_is_deep(const char *text, size_t size);
 
 #endif

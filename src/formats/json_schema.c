@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "formats/field_build.h"
+#include "formats/json_schema_files.h"
 
 #include <string.h>
 #include <yyjson.h>
@@ -14,13 +15,6 @@
 enum {
     JSON_HOPS_MAX = 32,  /* from part to part, for one type: references may run in a circle */
     JSON_DEPTH_MAX = 64, /* at which an anchor is looked for */
-};
-
-struct json_file {
-    const char *name;
-    yyjson_doc *doc; /* NULL = it isn't JSON */
-    const struct json_file *all;
-    size_t count;
 };
 
 struct json_property {
@@ -82,8 +76,7 @@ static const struct json_file *json_find_file(const struct json_file *from, cons
     return NULL;
 }
 
-/* A reference is FILE, FILE#FRAGMENT or #FRAGMENT. Moves *file along. NULL: it leads nowhere. */
-static yyjson_val *json_follow(const char *reference, const struct json_file **file)
+yyjson_val *json_follow(const char *reference, const struct json_file **file)
 {
     const char *fragment = reference + strcspn(reference, "#");
     yyjson_val *root;
@@ -102,8 +95,7 @@ static yyjson_val *json_follow(const char *reference, const struct json_file **f
                               : json_find_anchor(root, fragment, 0);
 }
 
-/* The only item that isn't null, of a list of types or of schemas. NULL = several, or none. */
-static yyjson_val *json_only_choice(yyjson_val *choices, bool *has_null)
+yyjson_val *json_only_choice(yyjson_val *choices, bool *has_null)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(choices);
     yyjson_val *only = NULL;
@@ -265,24 +257,42 @@ static void json_describe(struct field_build *build, struct field_type *type,
     }
 }
 
-void json_schema_fields(const struct schema_file *files, size_t count, struct field_type *type)
+struct json_schema *json_schema_new(const struct schema_file *files, size_t count)
 {
-    struct json_file *all = mem_array(count, sizeof(*all));
+    struct json_schema *schema = mem_zero(sizeof(*schema));
 
+    schema->files = mem_array(count, sizeof(*schema->files));
+    schema->count = count;
     for (size_t i = 0; i < count; i++) {
-        all[i] = (struct json_file){
-            .name = files[i].name,
-            .doc = yyjson_read(files[i].at, files[i].size, YYJSON_READ_NOFLAG),
-            .all = all,
+        schema->files[i] = (struct json_file){
+            .name = mem_text(files[i].name == NULL ? "" : files[i].name),
+            .doc = yyjson_read(files[i].at, files[i].size, YYJSON_READ_BIGNUM_AS_RAW),
+            .all = schema->files,
             .count = count,
         };
     }
+    return schema;
+}
+
+void json_schema_free(struct json_schema *schema)
+{
+    if (schema == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < schema->count; i++) {
+        yyjson_doc_free(schema->files[i].doc);
+        free(schema->files[i].name);
+    }
+    free(schema->files);
+    free(schema);
+}
+
+void json_schema_fields(const struct json_schema *schema, struct field_type *type)
+{
+    const struct json_file *last = &schema->files[schema->count - 1];
+
     type->is_required = true;
     field_build(type, (struct field_source){.describe = json_describe,
-                                            .part = yyjson_doc_get_root(all[count - 1].doc),
-                                            .file = &all[count - 1]});
-    for (size_t i = 0; i < count; i++) {
-        yyjson_doc_free(all[i].doc);
-    }
-    free(all);
+                                            .part = yyjson_doc_get_root(last->doc),
+                                            .file = last});
 }

@@ -1,12 +1,27 @@
-/* What a JSON Schema says about the types of a record's values. Nobody checks the record against
- * the schema, so a record may have other values, and further fields. Any thread. */
+/* A JSON Schema: what it says about the types of a record's values, and whether a value fits it.
+ * Records that are read aren't checked, so they may have other values, and further fields. Any
+ * thread. */
 #ifndef JSON_SCHEMA_H
 #define JSON_SCHEMA_H
 
+#include "base/err.h"
 #include "formats/field_type.h"
 #include "formats/schema_file.h"
 
-/* Fills a zero type. What can't be read or found is FIELD_ANY; the records need no schema. */
-void json_schema_fields(const struct schema_file *files, size_t count, struct field_type *type);
+struct json_schema;
+
+/* Never fails: records can be read without their schema. The texts aren't needed later. */
+struct json_schema *json_schema_new(const struct schema_file *files, size_t count);
+void json_schema_free(struct json_schema *schema); /* accepts NULL */
+
+/* Fills a zero type, which borrows nothing. What can't be read or found is FIELD_ANY. */
+void json_schema_fields(const struct json_schema *schema, struct field_type *type);
+
+/* ERR_CONTENT: it isn't JSON, or doesn't fit; the text names the field.
+ *
+ * A few keywords aren't checked, as `pattern`. A value that only such a keyword could refuse
+ * passes, and *unchecked_out names the keyword; else it is NULL. */
+MUST_CHECK bool json_schema_check(const struct json_schema *schema, const char *json, size_t size,
+                                  const char **unchecked_out, struct err *err);
 
 #endif

@@ -1,5 +1,6 @@
 #include "protocol/records.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -8,10 +9,19 @@
 
 enum { ROOM_FIRST = 4096 }; /* room that isn't used takes memory, too: that of the batch before */
 
+/* Each record is in the table three times: by its key, by its value, and by both. */
+struct records_text {
+    uint32_t record; /* its index and 1; 0 = the slot is free */
+    bool by_key, by_value;
+    bool is_torn; /* another record has the same text from other bytes */
+};
+
 void records_deinit(struct records *records)
 {
     free(records->items);
     free(records->own);
+    free(records->texts);
+    avro_choices_deinit(&records->choices);
     arena_free(&records->bytes);
     *records = (struct records){0};
 }
@@ -158,6 +168,78 @@ int64_t records_find(const struct records *records, size_t range, int64_t offset
                : -1;
 }
 
+/* The slot for these texts, which may be free. */
+static struct records_text *text_slot(const struct records *records, const struct bytes *key,
+                                      const struct bytes *value)
+{
+    const struct bytes *parts[] = {key, value};
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < 2; i++) {
+        bool has_bytes = parts[i] != NULL && parts[i]->size >= 0;
+
+        hash = hash_join(hash, has_bytes ? hash_bytes(parts[i]->at, (size_t)parts[i]->size) : 0);
+    }
+    for (;; hash++) {
+        struct records_text *slot = &records->texts[hash & (records->text_room - 1)];
+        const struct input_record *record;
+
+        if (slot->record == 0) {
+            return slot;
+        }
+        record = &records->items[slot->record - 1];
+        if (slot->by_key == (key != NULL) && slot->by_value == (value != NULL) &&
+            (key == NULL || bytes_are_equal(key, &record->key)) &&
+            (value == NULL || bytes_are_equal(value, &record->value))) {
+            return slot;
+        }
+    }
+}
+
+static void text_add(struct records *records, size_t index, bool by_key, bool by_value)
+{
+    const struct input_record *record = &records->items[index];
+    struct records_text *slot =
+        text_slot(records, by_key ? &record->key : NULL, by_value ? &record->value : NULL);
+    struct own_bytes own = records_own(records, record);
+    struct own_bytes first;
+
+    if (slot->record == 0) {
+        *slot = (struct records_text){
+            .record = (uint32_t)index + 1, .by_key = by_key, .by_value = by_value};
+        return;
+    }
+    /* A schema's id may be in a header. Then only the type tells that it is another schema. */
+    first = records_own(records, &records->items[slot->record - 1]);
+    slot->is_torn |=
+        by_key && (own.key_type != first.key_type || !bytes_are_equal(&own.key, &first.key));
+    slot->is_torn |= by_value && (own.value_type != first.value_type ||
+                                  !bytes_are_equal(&own.value, &first.value));
+}
+
+const struct input_record *records_find_text(struct records *records, const struct bytes *key,
+                                             const struct bytes *value)
+{
+    const struct records_text *slot;
+
+    if (records->texts == NULL) {
+        for (records->text_room = 1; records->text_room <= 4 * records->count;) {
+            records->text_room *= 2;
+        }
+        records->texts = mem_array(records->text_room, sizeof(*records->texts));
+        for (size_t i = 0; i < records->count; i++) {
+            if (records->items[i].own != 0 &&
+                records_own(records, &records->items[i]).fault == NULL) {
+                text_add(records, i, true, false);
+                text_add(records, i, false, true);
+                text_add(records, i, true, true);
+            }
+        }
+    }
+    slot = text_slot(records, key, value);
+    return slot->record == 0 || slot->is_torn ? NULL : &records->items[slot->record - 1];
+}
+
 size_t records_count_range(const struct records *records, size_t range)
 {
     return records_before(records, range + 1, INT64_MIN) -
@@ -167,5 +249,6 @@ size_t records_count_range(const struct records *records, size_t range)
 size_t records_size(const struct records *records)
 {
     return records->bytes.taken + records->count * sizeof(*records->items) +
-           records->own_count * sizeof(*records->own);
+           records->own_count * sizeof(*records->own) +
+           records->choices.room * sizeof(*records->choices.slots);
 }

@@ -3,8 +3,11 @@
 #define RECORDS_H
 
 #include "base/mem.h"
+#include "formats/avro_choices.h"
 #include "formats/field_type.h"
 #include "protocol/batch.h"
+
+#include <string.h>
 
 /* A zero byte stands behind the bytes, and isn't counted. */
 struct bytes {
@@ -67,6 +70,14 @@ struct own_bytes {
     bool key_is_unquoted, value_is_unquoted;
 };
 
+/* How the statement that runs reads the records: it tells which record a row has come from. */
+struct records_scan {
+    unsigned cursors; /* that are open */
+    unsigned columns; /* which they read, a bit for each */
+    bool is_mixed;    /* a row may have come from another record than the one that was read last */
+    bool is_straight; /* the last row for `output` was surely made of that record */
+};
+
 /* Zero at first. */
 struct records {
     struct input_record *items; /* by range and offset, once they are sorted */
@@ -74,8 +85,12 @@ struct records {
     size_t room;
     struct own_bytes *own; /* of the items that have some */
     size_t own_count, own_room;
-    size_t faults;      /* so many can't be read */
-    struct arena bytes; /* of the items */
+    size_t faults;               /* so many can't be read */
+    struct arena bytes;          /* of the items */
+    struct avro_choices choices; /* of their unions */
+    struct records_text *texts;  /* a hash table for records_find_text; NULL until that is called */
+    size_t text_room;            /* a power of two */
+    struct records_scan scan;
 };
 
 void records_deinit(struct records *records);
@@ -106,6 +121,16 @@ void records_prefetch(const struct records *records, size_t index);
 
 /* Index of the record, or −1. They must be sorted. */
 int64_t records_find(const struct records *records, size_t range, int64_t offset);
+
+/* A translated record of which SQL sees that key and that value; NULL for either = any. NULL: there
+ * is none, or there are several that differ there in their own bytes. They must be sorted. */
+const struct input_record *records_find_text(struct records *records, const struct bytes *key,
+                                             const struct bytes *value);
+
+static inline bool bytes_are_equal(const struct bytes *a, const struct bytes *b)
+{
+    return a->size == b->size && (a->size <= 0 || memcmp(a->at, b->at, (size_t)a->size) == 0);
+}
 
 /* How many are of that range. They must be sorted. */
 size_t records_count_range(const struct records *records, size_t range);

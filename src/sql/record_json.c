@@ -1,29 +1,48 @@
 /* kcat writes a record's bytes into a text of JSON as they are, whether that is UTF-8 or not, and
- * only escapes what JSON demands. So do we. */
+ * only escapes what JSON demands. So do we.
+ *
+ * SQLite checks a line and takes its blanks out. The line is taken apart here, in that one copy:
+ * each further question to SQLite would cost several copies more. */
 #include "sql/record_json.h"
 
 #include "base/mem.h"
+#include "formats/json_reader.h"
+#include "formats/json_writer.h"
 #include "ledger/ledger_internal.h"
 #include "protocol/packed_headers.h"
 #include "protocol/provenance.h"
 
+#include <assert.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { READ, READ_TEXT, WRITE_TEXT, STATEMENTS };
+enum { READ, WRITE_TEXT, STATEMENTS };
 
 static const char *const SQL[STATEMENTS] = {
-    [READ] = "SELECT json_type(?1) IS 'object', ?1 ->> '$.topic', ?1 ->> '$.partition', "
-             "?1 ->> '$.offset', ?1 ->> '$.ts', ?1 -> '$.key', ?1 -> '$.payload', "
-             "?1 -> '$.headers', "
-             "(SELECT group_concat(key, ', ') FROM json_each(?1) WHERE key NOT IN ('topic', "
-             "'partition', 'offset', 'tstype', 'ts', 'broker', 'headers', 'key', 'payload', "
-             "'key_schema_id', 'key_error', 'value_schema_id', 'payload_error')), "
-             "(SELECT group_concat(key) FROM json_each(?1)) IN ('schema,payload', "
-             "'payload,schema') AND json_type(?1, '$.schema') IN ('object', 'null')",
-    [READ_TEXT] = "SELECT ?1 ->> '$'",
+    [READ] = "SELECT json(?1)",
     [WRITE_TEXT] = "SELECT json_quote(?1)",
+};
+
+enum field { TOPIC, PARTITION, OFFSET, TIME, KEY, VALUE, HEADERS, SCHEMA, FIELDS };
+
+/* Behind ours come those that kcat writes, and that nobody needs. */
+static const char *const FIELD_NAMES[] = {
+    [TOPIC] = "topic",
+    [PARTITION] = "partition",
+    [OFFSET] = "offset",
+    [TIME] = "ts",
+    [KEY] = "key",
+    [VALUE] = "payload",
+    [HEADERS] = "headers",
+    [SCHEMA] = "schema",
+    "tstype",
+    "broker",
+    "key_schema_id",
+    "key_error",
+    "value_schema_id",
+    "payload_error",
 };
 
 struct record_json {
@@ -59,13 +78,13 @@ void record_json_close(struct record_json *json)
     free(json);
 }
 
-/* The statement with its one parameter, before its first row. */
+/* The statement with its one parameter, before its first row. The text is borrowed. */
 static sqlite3_stmt *json_ask(struct record_json *json, unsigned which, struct bytes text)
 {
     sqlite3_stmt *statement = json->statements[which];
 
     sqlite3_reset(statement);
-    sqlite3_bind_text64(statement, 1, text.at, (sqlite3_uint64)text.size, SQLITE_TRANSIENT,
+    sqlite3_bind_text64(statement, 1, text.at, (sqlite3_uint64)text.size, SQLITE_STATIC,
                         SQLITE_UTF8);
     return statement;
 }
@@ -81,118 +100,158 @@ static void let_go(struct record_json *json)
 
 /* ---- reading ---- */
 
-/* The next zero byte in a text of JSON, or its end. */
-static const char *find_zero(const char *at, const char *end)
+/* The four digits behind \u. */
+static uint32_t read_hex(const char *at)
 {
-    while (at < end && strncmp(at, "\\u0000", 6) != 0) {
-        at += *at == '\\' ? 2 : 1;
-    }
-    return at;
+    const char digits[] = {at[0], at[1], at[2], at[3], '\0'};
+
+    return (uint32_t)strtoul(digits, NULL, 16);
 }
 
-/* SQLite ends a text at a zero byte, so what is between them is read piece by piece. `text` has its
- * quotes. */
-static struct bytes read_text(struct record_json *json, const char *text)
+/* Writes the letter of the escape \u at *at as UTF-8, and moves both pointers behind it. */
+static void read_letter(const char **at, char **to)
 {
-    const char *end = text + strlen(text) - 1;
-    char *all = mem_zero(strlen(text));
-    struct bytes bytes = {.at = all};
+    static const uint8_t FIRST[] = {0, 0xC0, 0xE0, 0xF0};
+    uint32_t letter = read_hex(*at + 2);
+    int more; /* bytes behind the first */
 
-    for (const char *at = text + 1;; at += 6) {
-        const char *zero = find_zero(at, end);
-        char *piece = mem_print("\"%.*s\"", (int)(zero - at), at);
-        sqlite3_stmt *row =
-            json_ask(json, READ_TEXT, (struct bytes){.at = piece, .size = (int64_t)strlen(piece)});
-
-        free(piece);
-        if (sqlite3_step(row) == SQLITE_ROW) {
-            memcpy(all + bytes.size, ledger_text(row, 0), (size_t)sqlite3_column_bytes(row, 0));
-            bytes.size += sqlite3_column_bytes(row, 0);
-        }
-        at = zero;
-        if (at == end) {
-            break;
-        }
-        bytes.size++;
+    *at += 6;
+    if ((letter & 0xFC00) == 0xD800 && strncmp(*at, "\\u", 2) == 0 &&
+        (read_hex(*at + 2) & 0xFC00) == 0xDC00) {
+        letter = 0x10000 + ((letter & 0x3FF) << 10 | (read_hex(*at + 2) & 0x3FF));
+        *at += 6;
     }
-    bytes.at = arena_copy(&json->bytes, all, (size_t)bytes.size);
-    free(all);
-    return bytes;
+    more = (letter >= 0x80) + (letter >= 0x800) + (letter >= 0x10000);
+    *(*to)++ = (char)(FIRST[more] | letter >> 6 * more);
+    while (more-- > 0) {
+        *(*to)++ = (char)(0x80 | (letter >> 6 * more & 0x3F));
+    }
 }
 
-/* `text`: JSON, or "" for NULL. */
-static struct bytes json_value(struct record_json *json, const char *text)
+/* A text loses its quotes and escapes, null and nothing are null, and all else stays JSON. */
+static struct bytes json_value(struct record_json *json, struct bytes item)
 {
-    if (text[0] == '\0' || strcmp(text, "null") == 0) {
+    static const char ESCAPES[] = "bfnrt";
+    char *copy;
+    char *to;
+
+    if (item.size == 0 || item.at[0] == 'n') {
         return (struct bytes){.size = -1};
     }
-    if (text[0] == '"') {
-        return read_text(json, text);
+    to = copy = arena_copy(&json->bytes, item.at, (size_t)item.size);
+    if (item.at[0] != '"') {
+        return (struct bytes){.at = copy, .size = item.size};
     }
-    return (struct bytes){.at = arena_copy(&json->bytes, text, strlen(text)),
-                          .size = (int64_t)strlen(text)};
+    for (const char *at = item.at + 1; at < item.at + item.size - 1;) {
+        if (at[0] != '\\') {
+            *to++ = *at++;
+        } else if (at[1] == 'u') {
+            read_letter(&at, &to);
+        } else {
+            const char *escape = strchr(ESCAPES, at[1]);
+
+            *to++ = *(escape == NULL ? &at[1] : &"\b\f\n\r\t"[escape - ESCAPES]);
+            at += 2;
+        }
+    }
+    *to = '\0';
+    return (struct bytes){.at = copy, .size = to - copy};
 }
 
-/* Where an item of a list ends. SQLite has written the list: it is valid, and without blanks. */
-static const char *item_end(const char *at)
+/* The next name or value of a list or an object; size 0 = it has no more. *at is on the sign before
+ * it, and moves to the sign behind it. SQLite has written the text: it is valid, without blanks. */
+static struct bytes take_item(const char **at)
 {
+    const char *begin = *at + 1;
+    const char *end = begin;
     size_t depth = 0;
     bool quoted = false;
 
-    for (; quoted || depth > 0 || (*at != ',' && *at != ']'); at++) {
-        if (*at == '\\') {
-            at++;
-        } else if (*at == '"') {
+    if (**at == ']' || **at == '}') {
+        return (struct bytes){.at = *at};
+    }
+    for (; quoted || depth > 0 || strchr(",:]}", *end) == NULL; end++) {
+        if (*end == '\\') {
+            end++;
+        } else if (*end == '"') {
             quoted = !quoted;
         } else if (!quoted) {
-            depth += *at == '[' || *at == '{';
-            depth -= *at == ']' || *at == '}';
+            depth += *end == '[' || *end == '{';
+            depth -= *end == ']' || *end == '}';
         }
     }
-    return at;
+    *at = end;
+    return (struct bytes){.at = begin, .size = end - begin};
 }
 
 /* Names and values by turns. */
 static bool read_headers(struct record_json *json, const char *list, struct bytes *headers_out,
                          struct err *err)
 {
-    const char *at = list[1] == ']' ? list + 1 : list; /* before the next item */
-    struct bytes name = {.size = -1};
     char *block = NULL;
     size_t size = 0;
-    bool is_value = false;
+    bool ok = true;
 
-    while (*at != ']') {
-        const char *end = item_end(at + 1);
-        char *item = mem_print("%.*s", (int)(end - at - 1), at + 1);
-        struct bytes text = json_value(json, item);
+    for (struct bytes name; ok && (name = take_item(&list)).size > 0;) {
+        struct bytes value = take_item(&list);
 
-        free(item);
-        if (is_value) {
-            packed_headers_add(&block, &size, name, text);
-        }
-        name = text;
-        is_value = !is_value;
-        at = end;
+        ok = value.size > 0;
+        packed_headers_add(&block, &size, json_value(json, name), json_value(json, value));
     }
     if (size > 0) {
         *headers_out =
             (struct bytes){.at = arena_copy(&json->bytes, block, size), .size = (int64_t)size};
     }
     free(block);
-    return !is_value || err_set(err, ERR_FAILED, 0,
-                                "a header without a value: names and values "
-                                "take turns in `headers`");
+    return ok || err_set(err, ERR_FAILED, 0,
+                         "a header without a value: names and values take turns in `headers`");
 }
 
-static bool json_number(sqlite3_stmt *row, int column, const char *name, int64_t *number_out,
+/* −1 = there is none. */
+static bool json_number(const struct bytes *fields, enum field which, int64_t *number_out,
                         struct err *err)
 {
-    int type = sqlite3_column_type(row, column);
+    const struct bytes *item = &fields[which];
+    char *end;
 
-    *number_out = type == SQLITE_NULL ? -1 : sqlite3_column_int64(row, column);
-    return type == SQLITE_NULL || type == SQLITE_INTEGER ||
-           err_set(err, ERR_FAILED, 0, "`%s` is no whole number", name);
+    if (item->size == 0 || item->at[0] == 'n') {
+        *number_out = -1;
+        return true;
+    }
+    errno = 0;
+    *number_out = strtoll(item->at, &end, 10);
+    return (errno == 0 && end == item->at + item->size) ||
+           err_set(err, ERR_FAILED, 0, "`%s` is no whole number", FIELD_NAMES[which]);
+}
+
+/* Fills `fields`; of a name that is there twice the first counts. Returns how many there are. */
+static size_t read_fields(struct record_json *json, const char *object, struct bytes *fields,
+                          const char **unknown_out)
+{
+    const size_t names = sizeof(FIELD_NAMES) / sizeof(FIELD_NAMES[0]);
+    struct json_writer unknown = {0};
+    size_t count = 0;
+
+    for (struct bytes item; (item = take_item(&object)).size > 0; count++) {
+        const struct bytes name = json_value(json, item);
+        size_t which = 0;
+
+        assert(name.at != NULL); /* a name is a text */
+        item = take_item(&object);
+        while (which < names && strcmp(name.at, FIELD_NAMES[which]) != 0) {
+            which++;
+        }
+        if (which < FIELDS && fields[which].size == 0) {
+            fields[which] = item;
+        }
+        if (which == names || which == SCHEMA) {
+            json_put(&unknown, ", ", unknown.size > 0 ? 2 : 0);
+            json_put(&unknown, name.at, (size_t)name.size);
+        }
+    }
+    *unknown_out = arena_copy(&json->bytes, unknown.at, unknown.size);
+    json_writer_deinit(&unknown);
+    return count;
 }
 
 static struct bytes trimmed(const char *line)
@@ -210,55 +269,52 @@ static struct bytes trimmed(const char *line)
 /* What people have instead of a line for each record, and what makes such lines of it. */
 static bool refuse_text(struct bytes text, struct err *err)
 {
-    const char *first = text.at;
-    const char *last = first + text.size - 1;
+    const char *help = "";
 
-    return err_set(err, ERR_FAILED, 0, "isn't an object of JSON%s",
-                   *first == '['   ? ": each record needs a line of its own; jq -c '.[]' makes them"
-                   : *first != '{' ? ": kcat -C -J writes records as they are needed"
-                   : *last != '}'  ? ": each record must be in one line; jq -c . makes it so"
-                                   : "");
+    if (text.at[0] == '[') {
+        help = ": each record needs a line of its own; jq -c '.[]' makes them";
+    } else if (text.at[0] != '{') {
+        help = ": kcat -C -J writes records as they are needed";
+    } else if (text.at[text.size - 1] != '}') {
+        help = ": each record must be in one line; jq -c . makes it so";
+    } else if (json_reader_is_deep(text.at, (size_t)text.size)) {
+        return err_set(err, ERR_FAILED, 0, JSON_READER_TOO_DEEP);
+    }
+    return err_set(err, ERR_FAILED, 0, "isn't an object of JSON%s", help);
 }
 
-/* Connect writes values with their schema, which is an object or null. The job gets such a value
- * whole. */
-static bool read_row(struct record_json *json, sqlite3_stmt *row, struct bytes text,
-                     struct record_line *line, struct err *err)
+/* `object`: SQLite's copy of `text`. */
+static bool read_object(struct record_json *json, const char *object, struct bytes text,
+                        struct record_line *line, struct err *err)
 {
-    enum { TOPIC = 1, PARTITION, OFFSET, TIME, KEY, VALUE, HEADERS, UNKNOWN, IS_VALUE };
-    const char *headers = ledger_text(row, HEADERS);
+    struct bytes fields[FIELDS] = {0};
+    size_t count = read_fields(json, object, fields, &line->unknown);
 
-    if (sqlite3_column_int(row, IS_VALUE) != 0) {
-        line->partition = line->offset = line->timestamp_ms = -1;
-        line->key.size = -1;
-        line->value = (struct bytes){.at = arena_copy(&json->bytes, text.at, (size_t)text.size),
-                                     .size = text.size};
-        line->unknown = "";
-        line->is_json = true;
-        return true;
-    }
-    if (sqlite3_column_type(row, VALUE) == SQLITE_NULL) {
+    if (fields[VALUE].size == 0) {
         return err_set(err, ERR_FAILED, 0,
                        "has no `payload` (null stands for a deletion). If the lines are the "
                        "records' values, jq -c '{payload: .}' makes records of them");
     }
-    if (sqlite3_column_type(row, TOPIC) != SQLITE_NULL) {
-        line->topic =
-            arena_copy(&json->bytes, ledger_text(row, TOPIC), strlen(ledger_text(row, TOPIC)));
+    /* Connect writes values with their schema, which is an object or null. The job gets such a
+     * value whole. */
+    if (count == 2 && fields[SCHEMA].size > 0 && strchr("{n", fields[SCHEMA].at[0]) != NULL) {
+        fields[VALUE] = text;
+        line->unknown = "";
     }
-    if (headers[0] != '\0' && headers[0] != '[') {
+    if (fields[HEADERS].size > 0 && fields[HEADERS].at[0] != '[') {
         return err_set(err, ERR_FAILED, 0, "`headers` is no list");
     }
-    line->key = json_value(json, ledger_text(row, KEY));
-    line->value = json_value(json, ledger_text(row, VALUE));
-    line->is_json = strchr("{[", ledger_text(row, VALUE)[0]) != NULL;
-    line->unknown =
-        arena_copy(&json->bytes, ledger_text(row, UNKNOWN), strlen(ledger_text(row, UNKNOWN)));
-    line->is_timeless = sqlite3_column_int64(row, TIME) < 0;
-    return json_number(row, PARTITION, "partition", &line->partition, err) &&
-           json_number(row, OFFSET, "offset", &line->offset, err) &&
-           json_number(row, TIME, "ts", &line->timestamp_ms, err) &&
-           (headers[0] == '\0' || read_headers(json, headers, &line->headers, err));
+    if (!json_number(fields, PARTITION, &line->partition, err) ||
+        !json_number(fields, OFFSET, &line->offset, err) ||
+        !json_number(fields, TIME, &line->timestamp_ms, err)) {
+        return false;
+    }
+    line->is_timeless = fields[TIME].size > 0 && fields[TIME].at[0] == '-';
+    line->topic = json_value(json, fields[TOPIC]).at;
+    line->key = json_value(json, fields[KEY]);
+    line->value = json_value(json, fields[VALUE]);
+    line->is_json = strchr("{[", fields[VALUE].at[0]) != NULL;
+    return fields[HEADERS].size == 0 || read_headers(json, fields[HEADERS].at, &line->headers, err);
 }
 
 bool record_json_read(struct record_json *json, const char *line, struct record_line *line_out,
@@ -267,12 +323,17 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
     struct bytes text = trimmed(line);
     sqlite3_stmt *row = json_ask(json, READ, text);
     struct record_line record = {.headers.size = -1};
+    int code = sqlite3_step(row);
     bool ok;
 
     arena_free(&json->bytes);
-    ok = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int(row, 0) != 0
-             ? read_row(json, row, text, &record, err)
-             : refuse_text(text, err);
+    if (code == SQLITE_ROW && ledger_text(row, 0)[0] == '{') {
+        ok = read_object(json, ledger_text(row, 0), text, &record, err);
+    } else if (code == SQLITE_ROW || code == SQLITE_ERROR) {
+        ok = refuse_text(text, err);
+    } else {
+        ok = err_set(err, ERR_FAILED, code, "can't be read: %s", sqlite3_errstr(code));
+    }
     let_go(json);
     if (ok) {
         *line_out = record;

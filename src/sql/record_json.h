@@ -1,5 +1,4 @@
-/* Records as lines of JSON, in the form of `kcat -J`. SQLite's JSON functions do the work. Main
- * thread. */
+/* Records as lines of JSON, in the form of `kcat -J`. Main thread. */
 #ifndef RECORD_JSON_H
 #define RECORD_JSON_H
 

@@ -2,12 +2,13 @@
  *
  * They are SQLite's virtual tables: a module's functions answer as if there were a table. `batch`
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
- * their address tells that the record has them unchanged. A filter's rows come to `output`
- * on a shorter way (user_sql_filter.c). */
+ * user_sql_same.c finds their record. A filter's rows come to `output` on a shorter way
+ * (user_sql_filter.c). */
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "config/config_list.h"
+#include "sql/user_sql_same.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ struct user_table {
 struct batch_cursor {
     sqlite3_vtab_cursor base;
     struct user_sql *sql;
+    struct records_scan *scan;
     size_t at;
     bool reads_bytes; /* the statement names key or value */
 };
@@ -165,7 +167,7 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
 
 static int batch_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 {
-    info->idxNum = (info->colUsed & (1U << BATCH_KEY | 1U << BATCH_VALUE)) != 0;
+    info->idxNum = (int)(info->colUsed & (1U << BATCH_KEY | 1U << BATCH_VALUE));
     return user_table_best_index(table, info);
 }
 
@@ -174,12 +176,20 @@ static int batch_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
     struct batch_cursor *cursor = mem_zero(sizeof(*cursor));
 
     cursor->sql = user_table_sql(table);
+    cursor->scan = &cursor->sql->run->records->scan;
+    cursor->scan->cursors++;
+    cursor->scan->is_mixed |= cursor->scan->cursors > 1;
     *cursor_out = &cursor->base;
     return SQLITE_OK;
 }
 
 static int batch_close(sqlite3_vtab_cursor *cursor)
 {
+    struct records_scan *scan = ((struct batch_cursor *)cursor)->scan;
+
+    if (--scan->cursors == 0) {
+        *scan = (struct records_scan){0};
+    }
     free(cursor);
     return SQLITE_OK;
 }
@@ -202,6 +212,7 @@ static int batch_filter(sqlite3_vtab_cursor *base, int index, const char *name, 
     (void)argc;
     (void)argv;
     cursor->reads_bytes = index != 0;
+    cursor->scan->columns |= (unsigned)index;
     cursor->at = cursor->sql->run->first;
     skip_set_aside(cursor);
     return SQLITE_OK;
@@ -223,7 +234,11 @@ static int batch_eof(sqlite3_vtab_cursor *base)
 {
     const struct batch_cursor *cursor = (struct batch_cursor *)base;
 
-    return cursor->at >= cursor->sql->run->limit;
+    if (cursor->at < cursor->sql->run->limit) {
+        return false;
+    }
+    cursor->scan->is_mixed = true; /* rows that come now were sorted or stored */
+    return true;
 }
 
 static int output_pass(sqlite3_vtab *table, struct input_record *input);
@@ -258,25 +273,6 @@ static const char *value_text(sqlite3_value *value)
     return text == NULL ? "" : (const char *)text;
 }
 
-static bool is_unchanged(const struct bytes *bytes, const struct bytes *of_input)
-{
-    return bytes->size > 0 && bytes->at == of_input->at && bytes->size == of_input->size;
-}
-
-static void find_same(const struct user_sql *sql, struct outbox_record *record)
-{
-    const struct input_record *last = sql->last;
-
-    if (last == NULL) {
-        return;
-    }
-    record->same = (is_unchanged(&record->key, &last->key) ? OUTBOX_KEY : 0U) |
-                   (is_unchanged(&record->value, &last->value) ? OUTBOX_VALUE : 0U) |
-                   (is_unchanged(&record->headers, &last->headers) ? OUTBOX_HEADERS : 0U);
-    record->range = last->range;
-    record->offset = last->offset;
-}
-
 /* What the settings refuse for output.topic and error.topic. Their defaults are judged here. */
 const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic)
 {
@@ -298,16 +294,16 @@ static bool output_check_topic(sqlite3_vtab *table, const char *what, const char
     return why == NULL || refuse_value(table, what, topic, why) == SQLITE_OK;
 }
 
-static bool output_write_row(const struct user_sql *sql, const char *topic,
+static bool output_write_row(const struct user_sql_run *run, const struct input_record *input,
                              struct outbox_record *record, char **made, struct err *err)
 {
-    const struct user_sql_run *run = sql->run;
     struct own_bytes own = {0};
 
-    if (sql->last != NULL) {
-        own = records_own(run->records, sql->last);
+    if (input != NULL) {
+        own = records_own(run->records, input);
     }
-    return run->write_row(run->write_arg, topic, sql->last, &own, record, made, err);
+    return run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &own, record,
+                          made, err);
 }
 
 /* The index of a row's topic in the outbox; `given` may be NULL. False: the row is refused. */
@@ -353,17 +349,16 @@ static int output_put(sqlite3_vtab *table, struct outbox_record *record)
 {
     struct user_sql *sql = user_table_sql(table);
     struct user_sql_run *run = sql->run;
+    const struct input_record *input = user_sql_same_find(sql, record);
     char *made = NULL;
     struct err err;
 
-    find_same(sql, record);
     if (record->headers.size > 0 && (record->same & OUTBOX_HEADERS) == 0 &&
         !user_sql_headers_read(&record->headers, &made)) {
         return refuse(table, "output: headers are those that batch has, or "
                              "set_header(headers, 'name', 'value')");
     }
-    if (run->write_row != NULL &&
-        !output_write_row(sql, run->outbox->topics[record->topic], record, &made, &err)) {
+    if (run->write_row != NULL && !output_write_row(run, input, record, &made, &err)) {
         free(made);
         return refuse(table, "output: %s", err.text);
     }

@@ -112,10 +112,10 @@ int main(int argc, char **argv)
 
                 if (decoding != 0) {
                     json_writer_reset(&json);
-                    must(avro_decode(avro, record->at, record->size, &json, &err), &err);
+                    must(avro_decode(avro, record->at, record->size, NULL, &json, &err), &err);
                 } else {
                     json_writer_reset(record);
-                    must(avro_encode(avro, orders[i], strlen(orders[i]), record, &err), &err);
+                    must(avro_encode(avro, orders[i], strlen(orders[i]), NULL, record, &err), &err);
                 }
             }
         }

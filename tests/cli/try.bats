@@ -334,6 +334,56 @@ SAMPLE
     [[ $complaints == *"o.proto: has no message Nobody"* ]]
 }
 
+@test "a record that doesn't fit its schema's file has the true cause beside the guess" {
+    echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
+    echo '["null","int"]' >o.avsc
+    printf '{"payload":"%b"}\n' 'Obj\\u0001' '\xc3\\u0001abcdefgh' '\\u0000abcde' >sample
+    run_it --try -X value.format=avro:o.avsc -X on.bad.record=set-aside
+    [[ ${lines[0]} == *"types of a union; it begins as a container file"* ]]
+    [[ ${lines[1]} == *"types of a union; it begins as Avro's single-object encoding"* ]]
+    [[ ${lines[2]} == *"5 bytes follow the last value; if it begins with the id of a schema"* ]]
+}
+
+@test "a .proto file's imports are read from beside it" {
+    echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
+    mkdir shop
+    echo 'syntax = "proto3"; import "money.proto"; import "shop/unit.proto"; message A { Money a = 1; }' >shop/a.proto
+    echo 'syntax = "proto3"; import "shop/unit.proto"; message Money { Unit unit = 1; }' >shop/money.proto
+    echo 'syntax = "proto3"; enum Unit { CENT = 0; }' >shop/unit.proto
+    echo '{"payload":"\n\u0000"}' >sample
+    run_it --try -X value.format=protobuf:shop/a.proto
+    [[ $output == *'{\"a\":{\"unit\":\"CENT\"}}'* ]]
+    rm shop/unit.proto
+    run_it --try -X value.format=protobuf:shop/a.proto
+    [ "$status" -eq 78 ]
+    [[ $complaints == *shop/unit.proto* ]]
+}
+
+@test "what is no schema's file is refused with the cause" {
+    echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
+    echo '{"payload":""}' >sample
+    mkdir folder
+    printf '\xff\xfe"\0i\0n\0t\0"\0' >wide
+    truncate -s 65M large
+    for case in 'folder is a folder' 'wide: this is saved as UTF-16' 'large: a schema may have at most 64 MiB'; do
+        for format in avro protobuf; do
+            run_it --try -X "value.format=$format:${case%%[ :]*}"
+            [ "$status" -eq 78 ]
+            [[ $complaints == *"$case"* ]]
+        done
+    done
+}
+
+@test "a sample's escapes are read, and a line that is too deep is called so" {
+    echo 'INSERT INTO output (value) SELECT hex(value) FROM batch' >p.sql
+    printf '%s\n' '{"payload":"\u0000\u00e9\u20ac\ud83d\ude00\/\t\\:,}", "payload":1}' >sample
+    run_it --try
+    [[ $output == *'"00C3A9E282ACF09F98802F095C3A2C7D"'* ]]
+    printf '{"payload":%s%s}\n' "$(printf '[%.0s' {1..2001})" "$(printf ']%.0s' {1..2001})" >sample
+    run_it --try
+    [[ $complaints == *"line 1: is too deep: more than 1000"* ]]
+}
+
 @test "a line is a value of Kafka Connect only if its schema is an object or null" {
     echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
     printf '%s\n' '{"schema":"v1","payload":"x"}' '{"schema":null,"payload":1}' >sample

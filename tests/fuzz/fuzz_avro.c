@@ -1,5 +1,6 @@
-/* A schema in the first line, and behind it the bytes of a datum, or JSON. Nothing crashes. What
- * can be read is JSON; and where our own bytes are read and written again, they stay the same. */
+/* A schema in the first line, and behind it the bytes of a datum, or JSON. Without a second line
+ * all is the schema. Nothing crashes.
+ * What can be read is JSON, and what we have written can be read. */
 #include "field_check.h"
 
 #include "formats/avro.h"
@@ -10,27 +11,30 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Writing chooses a union's branch by the text, so bytes may change once, but not twice. */
-static void check_json(const struct avro *avro, const char *text, size_t size)
+enum { CHECKED_BYTES_MAX = 1 << 20 }; /* to parse more would only test the fuzzer's own limits */
+
+/* Defaults can make a datum that is past a limit of the decoder. */
+static bool is_past_limit(const struct err *err)
+{
+    return strstr(err->text, "the limit is") != NULL ||
+           strstr(err->text, "inside each other") != NULL;
+}
+
+static void check_json(const struct avro *avro, const char *text, size_t size,
+                       const struct avro_choices *choices)
 {
     struct json_writer datum = {0};
     struct json_writer json = {0};
-    struct json_writer again = {0};
     struct err err;
 
-    if (avro_encode(avro, text, size, &datum, &err)) {
-        bool ok = avro_decode(avro, datum.at, datum.size, &json, &err);
+    if (avro_encode_bare(avro, text, size, choices, &datum, &err) &&
+        datum.size <= CHECKED_BYTES_MAX) {
+        bool ok = avro_decode(avro, datum.at, datum.size, NULL, &json, &err);
 
-        assert(ok);
-        if (avro_encode(avro, json.at, json.size, &again, &err)) {
-            json_writer_reset(&json);
-            ok = avro_decode(avro, again.at, again.size, &json, &err);
-            assert(ok);
-        }
+        assert(ok || is_past_limit(&err));
     }
     json_writer_deinit(&datum);
     json_writer_deinit(&json);
-    json_writer_deinit(&again);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -38,6 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint8_t *line = memchr(data, '\n', size);
     size_t schema_size = line == NULL ? size : (size_t)(line - data);
     const struct schema_file file = {.name = "fuzz", .at = data, .size = schema_size};
+    struct avro_choices choices = {0};
     struct json_writer json = {0};
     struct err err;
     struct avro *avro = avro_new(&file, 1, &err);
@@ -51,16 +56,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (avro != NULL && line != NULL) {
         size_t rest = size - schema_size - 1;
 
-        if (avro_decode(avro, line + 1, rest, &json, &err)) {
+        if (avro_decode(avro, line + 1, rest, &choices, &json, &err) &&
+            json.size <= CHECKED_BYTES_MAX) {
             yyjson_doc *doc = yyjson_read(json.at, json.size, 0);
 
             assert(doc != NULL);
             yyjson_doc_free(doc);
-            check_json(avro, json.at, json.size);
+            check_json(avro, json.at, json.size, &choices);
         }
-        check_json(avro, (const char *)line + 1, rest);
+        check_json(avro, (const char *)line + 1, rest, &choices);
     }
     json_writer_deinit(&json);
+    avro_choices_deinit(&choices);
     avro_free(avro);
     return 0;
 }

@@ -56,7 +56,7 @@ static inline char *avro_case_decode(const char *schema, const char *hex)
 
         bytes[i] = (uint8_t)strtoul(digits, NULL, 16);
     }
-    if (avro_decode(avro, bytes, size, &json, &err)) {
+    if (avro_decode(avro, bytes, size, NULL, &json, &err)) {
         answer = mem_print("%.*s", (int)json.size, json.at);
     } else {
         assert_int_equal(err.kind, ERR_CONTENT);
@@ -78,7 +78,7 @@ static inline char *avro_case_encode(const char *schema, const char *text)
     char *json = avro_case_quoted(text);
     char *answer;
 
-    if (avro_encode(avro, json, strlen(json), &datum, &err)) {
+    if (avro_encode(avro, json, strlen(json), NULL, &datum, &err)) {
         answer = mem_zero(datum.size * 2 + 1);
         for (size_t i = 0; i < datum.size; i++) {
             snprintf(answer + 2 * i, 3, "%02x", (uint8_t)datum.at[i]);

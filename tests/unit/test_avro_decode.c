@@ -120,6 +120,8 @@ static void what_is_no_valid_logical_type_is_its_plain_type(void **state)
     static const struct {
         const char *schema, *bytes, *json;
     } CASES[] = {
+        {"{'type':'bytes','logicalType':'decimal','precision':4,'scale':'2'}", "0205", "'BQ=='"},
+        {"{'type':'bytes','logicalType':'decimal','precision':4,'scale':-2}", "0205", "'BQ=='"},
         {"{'type':'bytes','logicalType':'decimal','precision':2,'scale':3}", "0205", "'BQ=='"},
         {"{'type':'bytes','logicalType':'decimal'}", "0205", "'BQ=='"},
         {"{'type':'string','logicalType':'date'}", "0261", "'a'"},
@@ -222,6 +224,19 @@ static void values_are_inside_each_other_only_so_far(void **state)
     free(answer);
 }
 
+static void a_few_bytes_cannot_ask_for_endless_json(void **state)
+{
+    char *schema = mem_print("{'type':'array','items':{'type':'record','name':'R','fields':"
+                             "[{'name':'f%0900d','type':'null'}]}}",
+                             0);
+    char *answer = avro_case_decode(schema, "80800800"); /* 65,536 items */
+
+    (void)state;
+    assert_non_null(strstr(answer, "too large as JSON: the limit is 32 MiB"));
+    free(answer);
+    free(schema);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +248,7 @@ int main(void)
         cmocka_unit_test(a_record_that_is_cut_short_is_refused_wherever_the_cut_is),
         cmocka_unit_test(a_few_bytes_cannot_ask_for_endless_work),
         cmocka_unit_test(values_are_inside_each_other_only_so_far),
+        cmocka_unit_test(a_few_bytes_cannot_ask_for_endless_json),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,6 +173,60 @@ static void a_union_takes_the_branch_that_fits_best(void **state)
     }
 }
 
+#define RECORD(name, type)                                                                         \
+    "{'type':'record','name':'" name "','fields':[{'name':'id','type':" type "}]}"
+
+static const char EVENTS[] =
+    "[" RECORD("shop.Paid", "'long'") "," RECORD("shop.Cancelled", "'long'") "]";
+
+static void a_value_that_fits_two_records_must_name_one(void **state)
+{
+    static const char LISTS[] = "[" RECORD("A", "{'type':'array','items':'int'}") "," RECORD(
+        "B", "{'type':'array','items':'string'}") "]";
+    char *answer = avro_case_encode(EVENTS, "{'id':7}");
+
+    (void)state;
+    assert_non_null(strstr(answer, "may be shop.Paid or shop.Cancelled"));
+    free(answer);
+    avro_case_expect(avro_case_encode(EVENTS, "{'shop.Cancelled':{'id':7}}"), "020e");
+    avro_case_expect(avro_case_encode(EVENTS, "{'Cancelled':{'id':7}}"), "020e");
+    avro_case_expect(avro_case_encode("['int','long']", "{'long':7}"), "020e");
+    avro_case_expect(avro_case_encode(LISTS, "{'id':[1]}"), "00020200");
+    avro_case_expect(avro_case_encode(LISTS, "{'id':['a']}"), "0202026100");
+}
+
+static void assert_type_is_kept(const char *schema, const char *bytes, size_t size)
+{
+    struct avro *avro = avro_case_schema(schema);
+    struct avro_choices choices = {0};
+    struct json_writer json = {0};
+    struct json_writer datum = {0};
+    struct err err;
+
+    assert_true(avro_decode(avro, bytes, size, &choices, &json, &err));
+    assert_true(avro_encode(avro, json.at, json.size, &choices, &datum, &err));
+    assert_int_equal(datum.size, size);
+    assert_memory_equal(datum.at, bytes, size);
+    json_writer_deinit(&json);
+    json_writer_deinit(&datum);
+    avro_choices_deinit(&choices);
+    avro_free(avro);
+}
+
+static void a_value_keeps_the_type_that_it_was_read_with(void **state)
+{
+    (void)state;
+    assert_type_is_kept(EVENTS, "\2\16", 2);
+    assert_type_is_kept("['int','long']", "\2\16", 2);
+    assert_type_is_kept("['string','bytes']", "\2\2a", 3);
+    assert_type_is_kept("['string',{'type':'enum','name':'E','symbols':['A']}]", "\0\2A", 3);
+    assert_type_is_kept("[" RECORD("R", "'string'") ",{'type':'map','values':'string'}]",
+                        "\2\2\4id\4\37\b\0", 9);
+    assert_type_is_kept("{'type':'record','name':'R','fields':[{'name':'a','type':['int','long']},"
+                        "{'name':'b','type':['int','long']}]}",
+                        "\0\16\2\16", 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +234,8 @@ int main(void)
         cmocka_unit_test(what_does_not_fit_is_named_with_what_is_wanted),
         cmocka_unit_test(missing_fields_get_their_defaults),
         cmocka_unit_test(a_union_takes_the_branch_that_fits_best),
+        cmocka_unit_test(a_value_that_fits_two_records_must_name_one),
+        cmocka_unit_test(a_value_keeps_the_type_that_it_was_read_with),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

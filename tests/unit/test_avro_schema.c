@@ -16,7 +16,7 @@ static void a_schema_refers_to_types_of_files_before_it(void **state)
 
     (void)state;
     assert_non_null(avro);
-    assert_true(avro_decode(avro, "\2a\2\2b", 5, &json, &err));
+    assert_true(avro_decode(avro, "\2a\2\2b", 5, NULL, &json, &err));
     json_put(&json, "", 1);
     assert_string_equal(json.at, "{\"to\":{\"city\":\"a\"},\"from\":{\"city\":\"b\"}}");
     json_writer_deinit(&json);
@@ -57,7 +57,15 @@ static void a_schema_that_is_none_is_refused_with_the_reason(void **state)
     static const struct {
         const char *schema, *error;
     } CASES[] = {
-        {"", "an Avro schema must be JSON: input length is 0 at byte 0"},
+        {"", "an Avro schema must be JSON: input length is 0 in line 1"},
+        {"{\n\n'type':\xc2\xa0'int'}",
+         "an Avro schema must be JSON: a non-breaking space in line 3"},
+        {"{“type”:'int'}", "an Avro schema must be JSON: a curly quote in line 1"},
+        {"{'id':1,'schema':'int'}", "this is a registry"},
+        {"'{}'", "the schema stands in quotes"},
+        {"{'type':'record','name':'R','fields':[{'name':'f','type':'int'},{'name':'f','type':'int'}"
+         "]}",
+         "R: two fields have the name f"},
         {"record", "an Avro schema must be JSON: "},
         {"7", "a type must be a name, an object or a list, not "},
         {"{}", "an object of the schema has no 'type'"},
@@ -108,6 +116,70 @@ static void types_are_inside_each_other_only_so_far(void **state)
     free(schema);
 }
 
+static void a_byte_order_mark_and_comments_are_skipped(void **state)
+{
+    (void)state;
+    avro_case_expect(avro_case_decode("\xef\xbb\xbf/* a */ // b\n'int'", "02"), "1");
+}
+
+/* A union of records. Each has `fields` fields of the record before it, with a default. */
+static struct avro *new_chain(int count, int fields, const char *first_default, struct err *err)
+{
+    struct json_writer text = {0};
+    struct schema_file file = {.name = "test"};
+    struct avro *avro;
+    char *quoted;
+
+    for (int i = 0; i < count; i++) {
+        text.size +=
+            (size_t)snprintf(json_room(&text, 100), 100,
+                             "%c{'type':'record','name':'R%d','fields':", i == 0 ? '[' : ',', i);
+        for (int f = 0; f < fields; f++) {
+            char *type = i == 0 ? mem_print("'string','default':'%s'", first_default)
+                                : mem_print("'R%d','default':{}", i - 1);
+            char *field = mem_print("%c{'name':'f%d','type':%s}", f == 0 ? '[' : ',', f, type);
+
+            json_put(&text, field, strlen(field));
+            free(field);
+            free(type);
+        }
+        json_put(&text, "]}", 2);
+    }
+    json_put(&text, "]", 2);
+    file.at = quoted = avro_case_quoted(text.at);
+    file.size = strlen(quoted);
+    avro = avro_new(&file, 1, err);
+    free(quoted);
+    json_writer_deinit(&text);
+    return avro;
+}
+
+/* Each default needs the one before it: without a limit they overflow the stack. */
+static void many_types_may_refer_to_each_other(void **state)
+{
+    struct err err;
+    struct avro *avro = new_chain(30000, 1, "", &err);
+
+    (void)state;
+    assert_non_null(avro);
+    avro_free(avro);
+}
+
+static void defaults_and_names_have_limits(void **state)
+{
+    char *long_text = mem_print("%050000d", 0);
+    char *schema = mem_print("{\"type\":\"fixed\",\"size\":1,\"name\":\"%.1001s\"}", long_text);
+    struct err err;
+
+    (void)state;
+    assert_null(new_chain(1, 1000, long_text, &err));
+    assert_string_equal(err.text, "the schema's defaults have more than 32 MiB");
+    assert_null(avro_new(&(struct schema_file){"test", schema, strlen(schema)}, 1, &err));
+    assert_non_null(strstr(err.text, "a name has more than 1000 bytes"));
+    free(schema);
+    free(long_text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +187,9 @@ int main(void)
         cmocka_unit_test(names_are_looked_for_in_their_namespace),
         cmocka_unit_test(a_schema_that_is_none_is_refused_with_the_reason),
         cmocka_unit_test(types_are_inside_each_other_only_so_far),
+        cmocka_unit_test(a_byte_order_mark_and_comments_are_skipped),
+        cmocka_unit_test(many_types_may_refer_to_each_other),
+        cmocka_unit_test(defaults_and_names_have_limits),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,9 +9,11 @@ static struct field_type type_with(const char *referred, const char *text)
     char *texts[] = {field_case_json(referred), field_case_json(text)};
     const struct schema_file files[] = {{"other.json", texts[0], strlen(texts[0])},
                                         {"", texts[1], strlen(texts[1])}};
+    struct json_schema *schema = json_schema_new(files, 2);
     struct field_type type = {0};
 
-    json_schema_fields(files, 2, &type);
+    json_schema_fields(schema, &type);
+    json_schema_free(schema);
     free(texts[0]);
     free(texts[1]);
     return type;
@@ -99,6 +101,89 @@ static void references_are_followed_in_the_file_that_has_them(void **state)
         "{a:text,b:{x:boolean},c:boolean,d:int64,e:float64,f:[any]}!");
 }
 
+/* "" if the value fits; the keyword after "? " if that isn't sure; else the error. */
+static void assert_check(const char *text, const char *value, const char *wanted)
+{
+    char *texts[] = {field_case_json(text), field_case_json(value), field_case_json(wanted)};
+    const struct schema_file file = {"", texts[0], strlen(texts[0])};
+    struct json_schema *schema = json_schema_new(&file, 1);
+    const char *unchecked = NULL;
+    struct err err = {0};
+
+    if (json_schema_check(schema, texts[1], strlen(texts[1]), &unchecked, &err)) {
+        snprintf(err.text, sizeof(err.text), "%s%s", unchecked == NULL ? "" : "? ",
+                 unchecked == NULL ? "" : unchecked);
+    }
+    if (wanted[0] == '\0' ? err.text[0] != '\0'
+                          : strncmp(err.text, texts[2], strlen(wanted)) != 0) {
+        fail_msg("%s against %s: '%s'", value, text, err.text);
+    }
+    json_schema_free(schema);
+    for (size_t i = 0; i < 3; i++) {
+        free(texts[i]);
+    }
+}
+
+static void a_value_is_checked_by_each_keyword(void **state)
+{
+    static const struct {
+        const char *schema, *good, *bad, *error;
+    } CASES[] = {
+        {"{'type':'integer'}", "1.0", "1.5", "has the type number, but the schema has 'type'"},
+        {"{'type':['null','number']}", "1e999", "'1'", "has the type string"},
+        {"{'type':'boolean'}", "false", "0", "has the type integer"},
+        {"{'properties':{'a':{'items':{'type':'object'}}}}", "{'b':1,'a':[{}]}", "{'a':[{},[]]}",
+         "a[1]: has the type array"},
+        {"{'properties':{'a':{}},'additionalProperties':false}", "{'a':1}", "{'a':1,'b':1}",
+         "b: the schema has no such field"},
+        {"{'required':['a','b']}", "{'b':1,'a':null}", "{'a':1}", "b: is missing"},
+        {"{'enum':[[1,{'a':2}]]}", "[1.0,{'a':2}]", "[1,{'b':2}]", "is another value"},
+        {"{'const':'a'}", "'a'", "'b'", "is another value"},
+        {"{'minimum':1}", "1", "0.5", "is too small"},
+        {"{'exclusiveMinimum':1}", "2", "1", "is too small"},
+        {"{'maximum':1,'exclusiveMaximum':true}", "0", "1", "is too large"},
+        {"{'maxLength':1}", "'é'", "'ab'", "is too large"},
+        {"{'minItems':1}", "[0]", "[]", "is too small"},
+        {"{'items':[{}],'additionalItems':false}", "[1]", "[1,2]", "[1]: the schema takes no"},
+        {"{'prefixItems':[{}],'items':{'type':'null'}}", "[1,null]", "[1,2]", "[1]: has the type"},
+        {"{'oneOf':[{'type':'null'},{'required':['a'],'type':'object'}]}", "null", "{}",
+         "a: is missing"},
+        {"{'oneOf':[{'minimum':1},{'maximum':2}]}", "3", "2", "fits several"},
+        {"{'anyOf':[{'const':1},{'const':2}]}", "2", "3", "fits no part"},
+        {"{'allOf':[{},{'not':{'const':1}}]}", "2", "1", "is such a value"},
+        {"{'if':{'minimum':5},'then':{'const':7}}", "1", "6", "is another value"},
+        {"{'items':{'$ref':'#','maxItems':0},'type':'array'}", "[[[]]]", "[[1]]",
+         "[0][0]: has the type"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        assert_check(CASES[i].schema, CASES[i].good, "");
+        assert_check(CASES[i].schema, CASES[i].bad, CASES[i].error);
+    }
+}
+
+static void a_keyword_that_is_not_checked_is_named_and_refuses_nothing(void **state)
+{
+    (void)state;
+    assert_check("{'not':{'pattern':'a'}}", "'b'", "? pattern");
+    assert_check("{'oneOf':[{'pattern':'a'},{'pattern':'b'}]}", "'b'", "? pattern");
+    assert_check("{'additionalProperties':false,'patternProperties':{'a':{}}}", "{'a':1}",
+                 "? patternProperties");
+    assert_check("{'$ref':'other.json'}", "1", "? $ref");
+}
+
+static void a_check_has_limits(void **state)
+{
+    char deep[2 * 1001 + 1] = "";
+
+    (void)state;
+    memset(deep, '[', 1001);
+    memset(deep + 1001, ']', 1001);
+    assert_check("{}", deep, "is too deep");
+    assert_check("{'anyOf':[{'$ref':'#'},{'$ref':'#'}]}", "1", "the schema is too deep");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +192,9 @@ int main(void)
         cmocka_unit_test(what_tells_no_single_type_has_none),
         cmocka_unit_test(the_fields_of_connect_have_their_meaning_and_order),
         cmocka_unit_test(references_are_followed_in_the_file_that_has_them),
+        cmocka_unit_test(a_value_is_checked_by_each_keyword),
+        cmocka_unit_test(a_keyword_that_is_not_checked_is_named_and_refuses_nothing),
+        cmocka_unit_test(a_check_has_limits),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

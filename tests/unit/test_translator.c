@@ -38,7 +38,7 @@ static struct own_bytes fixture_read(struct fixture *fixture)
 {
     struct err err;
 
-    assert_true(translator_read(fixture->translator, &fixture->records, 0, NULL, &err));
+    assert_true(translator_read(fixture->translator, &fixture->records, 0, "in", NULL, &err));
     return records_own(&fixture->records, &fixture->records.items[0]);
 }
 
@@ -140,8 +140,12 @@ static struct translated decoded(struct schema *schema, struct bytes data, const
     struct translated made;
     struct err err;
 
-    assert_true(schema_decode(schema, data, NULL, &room, &made, &err));
-    assert_text(made.text, wanted);
+    assert_true(schema_decode(schema, data, NULL, NULL, &room, &made, &err));
+    if (wanted == NULL) {
+        assert_int_equal(made.text.size, -1);
+    } else {
+        assert_text(made.text, wanted);
+    }
     json_writer_deinit(&room);
     made.text = (struct bytes){.size = -1};
     return made;
@@ -153,7 +157,8 @@ static void a_text_without_quotes_is_told_from_json(void **state)
     struct schema *json = schema_of(SCHEMA_JSON, "{'type':'string'}", NULL);
 
     (void)state;
-    assert_false(decoded(avro, BYTES("\0"), "null").is_unquoted);
+    assert_false(decoded(avro, BYTES("\0"), NULL).is_unquoted);
+    assert_false(decoded(json, BYTES("null"), NULL).is_unquoted);
     assert_true(decoded(avro, BYTES("\2\10null"), "null").is_unquoted);
     assert_type(decoded(avro, BYTES("\2\0"), "").type, "text");
     assert_true(schema_describe(avro, BYTES("12")).is_unquoted);
@@ -179,6 +184,53 @@ static void each_message_has_one_type_that_stays(void **state)
     schema_free(named);
 }
 
+static void assert_written(enum schema_kind kind, const char *text, struct bytes sent,
+                           struct bytes wanted)
+{
+    struct schema *schema = schema_of(kind, text, NULL);
+    struct json_writer data = {0};
+    struct err err;
+
+    if (!schema_encode(schema, &sent, NULL, &data, &err)) {
+        fail_msg("%s as %s: %s", sent.at, text, err.text);
+    }
+    assert_int_equal(data.size, wanted.size);
+    assert_memory_equal(data.at, wanted.at, data.size);
+    json_writer_deinit(&data);
+    schema_free(schema);
+}
+
+static void bytes_have_a_length_only_without_a_registry(void **state)
+{
+    struct schema *of_registry = schema_of(SCHEMA_AVRO, "'bytes'", NULL);
+    struct schema *of_file = schema_of(SCHEMA_AVRO, "'bytes'", "");
+
+    (void)state;
+    (void)decoded(of_registry, BYTES("\4hi"), "BGhp");
+    (void)decoded(of_file, BYTES("\4hi"), "aGk=");
+    assert_written(SCHEMA_AVRO, "'bytes'", BYTES("BGhp"), BYTES("\4hi"));
+    schema_free(of_registry);
+    schema_free(of_file);
+}
+
+static void what_was_read_without_quotes_can_be_written(void **state)
+{
+    (void)state;
+    assert_written(SCHEMA_AVRO, "{'type':'enum','name':'E','symbols':['A','true']}", BYTES("true"),
+                   BYTES("\2"));
+    assert_written(SCHEMA_AVRO, "{'type':'int','logicalType':'date'}", BYTES("1970-01-03"),
+                   BYTES("\4"));
+    assert_written(SCHEMA_AVRO, "['null','bytes']", BYTES("1234"), BYTES("\2\6\xd7\x6d\xf8"));
+    assert_written(SCHEMA_AVRO, "{'type':'fixed','name':'U','size':16,'logicalType':'uuid'}",
+                   BYTES("61616161-6161-6161-6161-616161616161"), BYTES("aaaaaaaaaaaaaaaa"));
+    assert_written(SCHEMA_AVRO, "['null','string']", BYTES("null"), BYTES("\2\10null"));
+    assert_written(SCHEMA_AVRO, "['string',{'type':'map','values':'int'}]", BYTES("{}"),
+                   BYTES("\2\0"));
+    assert_written(SCHEMA_JSON, "{'type':'string'}", BYTES("123"), BYTES("\"123\""));
+    assert_written(SCHEMA_JSON, "{'enum':['1']}", BYTES("1"), BYTES("\"1\""));
+    assert_written(SCHEMA_JSON, "{'type':'integer'}", BYTES("123"), BYTES("123"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +240,8 @@ int main(void)
         cmocka_unit_test(a_sample_gets_its_type_and_keeps_its_text),
         cmocka_unit_test(a_text_without_quotes_is_told_from_json),
         cmocka_unit_test(each_message_has_one_type_that_stays),
+        cmocka_unit_test(bytes_have_a_length_only_without_a_registry),
+        cmocka_unit_test(what_was_read_without_quotes_can_be_written),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,8 @@
 /* A key is often one text. Then SQL gets the text itself, without the quotes that make JSON of it,
- * and may send such a text. */
+ * and may send such a text. Where such a record can also be null, SQL gets NULL for that. */
 #include "parts/sql/schema.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "formats/avro.h"
 #include "formats/json_schema.h"
@@ -9,6 +10,7 @@
 #include "formats/proto.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
@@ -23,23 +25,16 @@ struct schema {
     enum schema_kind kind;
     struct avro *avro;
     struct proto *proto;
+    struct json_schema *json;
     const struct proto_message *message; /* which the settings name; NULL = none */
-    bool is_text;                        /* a record is one text */
-    struct field_type type;              /* of its records, but for Protobuf: */
+    bool has_text;                       /* a record may be one text */
+    bool lacks_length;      /* Avro: a record is bytes, without their number before them */
+    bool is_warned;         /* of a keyword that isn't checked */
+    struct field_type type; /* of its records, but for Protobuf: */
     struct message_type *message_types;
 };
 
 /* ---- making it ---- */
-
-static bool takes_text(const struct schema *schema)
-{
-    struct json_writer data = {0};
-    struct err no;
-    bool takes = schema->kind == SCHEMA_AVRO && avro_encode(schema->avro, "\"a\"", 3, &data, &no);
-
-    json_writer_deinit(&data);
-    return takes;
-}
 
 static bool compile(struct schema *schema, const struct schema_file *files, size_t count,
                     const char *message, struct err *err)
@@ -49,6 +44,9 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
         schema->avro = avro_new(files, count, err);
         if (schema->avro != NULL) {
             avro_fields(schema->avro, &schema->type);
+            schema->has_text = avro_has_text(schema->avro);
+            /* So Confluent's serializers write them. Only a registry's schema has no `message`. */
+            schema->lacks_length = message == NULL && avro_is_bytes(schema->avro);
         }
         return schema->avro != NULL;
     case SCHEMA_PROTOBUF:
@@ -60,7 +58,9 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
         return schema->message != NULL || err_set(err, ERR_SETTINGS, 0, "has no message%s%s",
                                                   message[0] == '\0' ? "" : " ", message);
     case SCHEMA_JSON:
-        json_schema_fields(files, count, &schema->type);
+        schema->json = json_schema_new(files, count);
+        json_schema_fields(schema->json, &schema->type);
+        schema->has_text = schema->type.kind == FIELD_TEXT;
         break;
     case SCHEMA_NUMBER:
         abort(); /* it has no files */
@@ -78,7 +78,6 @@ struct schema *schema_new(enum schema_kind kind, const struct schema_file *files
         schema_free(schema);
         return NULL;
     }
-    schema->is_text = takes_text(schema);
     return schema;
 }
 
@@ -102,6 +101,7 @@ void schema_free(struct schema *schema)
     }
     field_type_deinit(&schema->type);
     avro_free(schema->avro);
+    json_schema_free(schema->json);
     proto_free(schema->proto);
     free(schema);
 }
@@ -165,21 +165,37 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
     return proto_decode(message, at, size, room, err);
 }
 
-bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                   struct json_writer *room, struct translated *made_out, struct err *err)
+static bool decode_avro(const struct schema *schema, struct bytes data,
+                        struct avro_choices *choices, struct json_writer *room, struct err *err)
 {
+    struct json_writer datum = {0};
+    bool ok;
+
+    if (!schema->lacks_length) {
+        return avro_decode(schema->avro, data.at, (size_t)data.size, choices, room, err);
+    }
+    avro_put_long_number(&datum, data.size);
+    json_put(&datum, data.at, (size_t)data.size);
+    ok = avro_decode(schema->avro, datum.at, datum.size, choices, room, err);
+    json_writer_deinit(&datum);
+    return ok;
+}
+
+bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
+                   struct avro_choices *choices, struct json_writer *room,
+                   struct translated *made_out, struct err *err)
+{
+    struct bytes *text = &made_out->text;
     bool ok = false;
 
     json_writer_reset(room);
     *made_out = (struct translated){.text = data, .type = &schema->type};
     switch (schema->kind) {
     case SCHEMA_JSON:
-        if (data.size == 0 || data.at[0] != '"') {
-            return data.size > 0 || err_set(err, ERR_CONTENT, 0, "has no data");
-        }
-        return unquote(made_out, json_room(room, (size_t)data.size), err);
+        ok = data.size > 0 || err_set(err, ERR_CONTENT, 0, "has no data");
+        break;
     case SCHEMA_AVRO:
-        ok = avro_decode(schema->avro, data.at, (size_t)data.size, room, err);
+        ok = decode_avro(schema, data, choices, room, err);
         break;
     case SCHEMA_PROTOBUF:
         ok = decode_proto(schema, data, index, room, &made_out->type, err);
@@ -191,8 +207,17 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     if (!ok) {
         return false;
     }
-    made_out->text = (struct bytes){.at = room->at, .size = (int64_t)room->size};
-    return room->at[0] != '"' || unquote(made_out, room->at, err);
+    if (schema->kind != SCHEMA_JSON) {
+        *text = (struct bytes){.at = room->at, .size = (int64_t)room->size};
+    }
+    if (schema->has_text && text->size == 4 && memcmp(text->at, "null", 4) == 0) {
+        *text = (struct bytes){.size = -1};
+        return true;
+    }
+    if (text->at[0] != '"') {
+        return true;
+    }
+    return unquote(made_out, room->size > 0 ? room->at : json_room(room, (size_t)data.size), err);
 }
 
 struct translated schema_describe(struct schema *schema, struct bytes text)
@@ -217,48 +242,100 @@ struct translated schema_describe(struct schema *schema, struct bytes text)
 
 /* ---- writing ---- */
 
-static bool encode_json(const struct bytes *text, struct json_writer *data, struct err *err)
+/* Appends the JSON if it fits. */
+static bool put_checked(struct schema *schema, const char *json, size_t size,
+                        struct json_writer *data, struct err *err)
 {
-    yyjson_doc *doc = yyjson_read(text->at, (size_t)text->size, YYJSON_READ_NUMBER_AS_RAW);
+    const char *unchecked;
 
-    if (doc == NULL && (text->size == 0 || strchr("{[", text->at[0]) != NULL)) {
-        return err_set(err, ERR_CONTENT, 0, "isn't JSON");
+    if (!json_schema_check(schema->json, json, size, &unchecked, err)) {
+        return false;
     }
-    if (doc != NULL) {
-        json_put(data, text->at, (size_t)text->size);
-    } else {
-        json_put_string(data, text->at, (size_t)text->size);
+    if (unchecked != NULL && !schema->is_warned) {
+        log_warning("an output's JSON Schema: its %s isn't checked, so records that break it are "
+                    "written, too; all else is checked",
+                    unchecked);
+        schema->is_warned = true;
     }
-    yyjson_doc_free(doc);
+    json_put(data, json, size);
     return true;
 }
 
-static bool encode_avro(const struct schema *schema, const struct bytes *text,
-                        struct json_writer *data, struct err *err)
+static bool put_quoted(struct schema *schema, const struct bytes *text, struct json_writer *data,
+                       struct err *err)
 {
     struct json_writer quoted = {0};
     bool ok;
 
-    if (!schema->is_text) {
-        return avro_encode(schema->avro, text->at, (size_t)text->size, data, err);
-    }
     json_put_string(&quoted, text->at, (size_t)text->size);
-    ok = avro_encode(schema->avro, quoted.at, quoted.size, data, err);
+    ok = put_checked(schema, quoted.at, quoted.size, data, err);
     json_writer_deinit(&quoted);
     return ok;
 }
 
-bool schema_encode(const struct schema *schema, const struct bytes *text, struct json_writer *data,
-                   struct err *err)
+/* 123 is both JSON and a text: the schema decides. */
+static bool encode_json(struct schema *schema, const struct bytes *text, struct json_writer *data,
+                        struct err *err)
+{
+    int64_t first = 0;
+    yyjson_doc *doc;
+    bool is_json;
+    bool is_quoted;
+    struct err as_text_too;
+
+    while (first < text->size && isspace((unsigned char)text->at[first])) {
+        first++;
+    }
+    /* What begins as an object or a list is meant as one, even if it is broken. */
+    if (!schema->has_text &&
+        (first == text->size || text->at[first] == '{' || text->at[first] == '[')) {
+        return put_checked(schema, text->at, (size_t)text->size, data, err);
+    }
+    doc = yyjson_read(text->at, (size_t)text->size, YYJSON_READ_NUMBER_AS_RAW);
+    is_json = doc != NULL;
+    is_quoted = yyjson_is_str(yyjson_doc_get_root(doc));
+    yyjson_doc_free(doc);
+    if (is_quoted) {
+        return put_checked(schema, text->at, (size_t)text->size, data, err);
+    }
+    if (!is_json || schema->has_text) {
+        return put_quoted(schema, text, data, err);
+    }
+    return put_checked(schema, text->at, (size_t)text->size, data, err) ||
+           put_quoted(schema, text, data, &as_text_too);
+}
+
+static bool encode_avro(const struct schema *schema, const struct bytes *text,
+                        const struct avro_choices *choices, struct json_writer *data,
+                        struct err *err)
+{
+    size_t start = data->size;
+    size_t length = 1; /* so many bytes the number of the bytes has */
+
+    if (!avro_encode_bare(schema->avro, text->at, (size_t)text->size, choices, data, err)) {
+        return false;
+    }
+    if (schema->lacks_length) {
+        while ((data->at[start + length - 1] & 0x80) != 0) {
+            length++;
+        }
+        data->size -= length;
+        memmove(data->at + start, data->at + start + length, data->size - start);
+    }
+    return true;
+}
+
+bool schema_encode(struct schema *schema, const struct bytes *text,
+                   const struct avro_choices *choices, struct json_writer *data, struct err *err)
 {
     const struct proto_message *message = schema->message;
 
     assert(schema->kind != SCHEMA_NUMBER);
     if (schema->kind == SCHEMA_JSON) {
-        return encode_json(text, data, err);
+        return encode_json(schema, text, data, err);
     }
     if (schema->kind == SCHEMA_AVRO) {
-        return encode_avro(schema, text, data, err);
+        return encode_avro(schema, text, choices, data, err);
     }
     message = message == NULL ? proto_named(schema->proto, NULL) : message;
     if (message == NULL) {

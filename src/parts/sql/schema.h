@@ -12,7 +12,8 @@ enum schema_kind { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON, SCHEMA_NUMBER };
 struct schema;
 
 /* `files`: schema_file.h has their order. `message`: of Protobuf; "" = the file's first; NULL = the
- * records tell which, and those that we write are the file's first. NULL: ERR_SETTINGS. */
+ * schema is a registry's: the records tell which, and those that we write are the file's first.
+ * NULL: ERR_SETTINGS. */
 struct schema *schema_new(enum schema_kind kind, const struct schema_file *files, size_t count,
                           const char *message, struct err *err);
 
@@ -22,13 +23,14 @@ struct schema *schema_new_number(enum field_kind kind);
 void schema_free(struct schema *schema); /* accepts NULL */
 
 /* `index`: where a Protobuf record says which message it is, if not in front of `data` (NULL).
+ * `choices`: gets the types that Avro's unions had, for schema_encode; may be NULL.
  *
  * made_out->text is what SQL sees: JSON, or the text itself where all of the record is one text. It
  * is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT: the data
  * don't fit the schema. */
 MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                              struct json_writer *room, struct translated *made_out,
-                              struct err *err);
+                              struct avro_choices *choices, struct json_writer *room,
+                              struct translated *made_out, struct err *err);
 
 /* `text` is what SQL sees already: gives it the type that schema_decode would. With Protobuf, the
  * settings must have named the message. */
@@ -36,7 +38,8 @@ struct translated schema_describe(struct schema *schema, struct bytes text);
 
 /* Appends the record's data, behind the bytes that name the schema: with Protobuf there is also the
  * message. ERR_CONTENT names the field that doesn't fit. */
-MUST_CHECK bool schema_encode(const struct schema *schema, const struct bytes *text,
-                              struct json_writer *data, struct err *err);
+MUST_CHECK bool schema_encode(struct schema *schema, const struct bytes *text,
+                              const struct avro_choices *choices, struct json_writer *data,
+                              struct err *err);
 
 #endif

@@ -4,20 +4,18 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_format.h"
+#include "parts/sql/schema_load.h"
 #include "parts/sql/schemas.h"
 #include "protocol/packed_headers.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum part { KEY, VALUE, PARTS };
 
 enum {
-    CHECK_MS = 3000,   /* a start needs no registry */
-    STALE_MS = 5000,   /* a latest schema this old may have a successor */
-    FILE_MIB_MAX = 64, /* of a schema */
+    CHECK_MS = 3000, /* a start needs no registry */
+    STALE_MS = 5000, /* a latest schema this old may have a successor */
 };
 
 static const char *const PART_NAMES[] = {[KEY] = "key", [VALUE] = "value"};
@@ -43,43 +41,13 @@ struct translator {
     enum config_output_format out[PARTS];
     struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
     struct json_writer rooms[PARTS];
+    struct avro_choices *noted; /* of the records that are being read; NULL = no row is encoded */
+    const struct user_sql_run *run; /* that was joined last */
     struct subject *subjects;
     size_t subject_count;
 };
 
 /* ---- opening ---- */
-
-static bool read_schema(const struct config_format *format, const char *setting,
-                        struct schema **schema_out, struct err *err)
-{
-    char *path = mem_print("%.*s", format->file_size, format->file);
-    FILE *file = fopen(path, "re");
-    struct schema_file content = {.name = path};
-    char *bytes = NULL;
-    size_t size = 0;
-
-    if (file == NULL) {
-        err_set(
-            err, ERR_SETTINGS, errno, "%s: %s can't be read: %s%s", setting, path, strerror(errno),
-            path[0] == '/' ? ""
-                           : "; give its whole path, as it isn't looked for beside the settings");
-        free(path);
-        return false;
-    }
-    bytes = mem_grow(NULL, (size_t)FILE_MIB_MAX << 20, 1);
-    size = fread(bytes, 1, (size_t)FILE_MIB_MAX << 20, file);
-    fclose(file);
-    content.at = bytes;
-    content.size = size;
-    *schema_out = schema_new(format->kind == FORMAT_AVRO ? SCHEMA_AVRO : SCHEMA_PROTOBUF, &content,
-                             1, format->message == NULL ? "" : format->message, err);
-    if (*schema_out == NULL) {
-        err_wrap(err, "%s: %s", setting, path);
-    }
-    free(bytes);
-    free(path);
-    return *schema_out != NULL;
-}
 
 /* A registry that is away is waited for when it is needed. */
 static bool check_registry(const struct translator *translator, const struct patience *patience,
@@ -116,7 +84,8 @@ bool translator_open(const struct config *config, struct ledger *ledger, struct 
         if (translator->in[part].kind == FORMAT_NUMBER) {
             translator->fixed[part] = schema_new_number(translator->in[part].number);
         } else if (translator->in[part].file != NULL) {
-            ok = read_schema(&translator->in[part], SETTINGS[part], &translator->fixed[part], err);
+            translator->fixed[part] = schema_load(&translator->in[part], err);
+            ok = translator->fixed[part] != NULL || err_wrap(err, "%s", SETTINGS[part]);
         }
     }
     if (ok && config_format_asks_registry(config)) {
@@ -198,8 +167,34 @@ static bool read_framed(struct translator *translator, const struct input_record
     } else {
         own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
     }
-    return schema_decode(schema, own, has_header ? &index : NULL, &translator->rooms[part],
-                         made_out, err);
+    return schema_decode(schema, own, has_header ? &index : NULL, translator->noted,
+                         &translator->rooms[part], made_out, err);
+}
+
+static bool begins_with(struct bytes bytes, const char *head)
+{
+    return bytes.size >= (int64_t)strlen(head) && memcmp(bytes.at, head, strlen(head)) == 0;
+}
+
+/* The bytes don't fit a file's schema. Their beginning may tell why, or only look so by chance. */
+static void add_guess(bool is_avro, enum part part, struct bytes own, struct err *err)
+{
+    const struct err cause = *err;
+
+    if (framing_is_likely(own.at, (size_t)own.size)) {
+        err_set(err, cause.kind, 0,
+                "%s; if it begins with the id of a schema registry, %s.format = registry reads it",
+                cause.text, PART_NAMES[part]);
+    } else if (is_avro && begins_with(own, "Obj\1")) {
+        err_set(err, cause.kind, 0,
+                "%s; it begins as a container file of Avro, but a record must be one bare value",
+                cause.text);
+    } else if (is_avro && begins_with(own, "\xc3\1")) {
+        err_set(
+            err, cause.kind, 0,
+            "%s; it begins as Avro's single-object encoding, but a record must be one bare value",
+            cause.text);
+    }
 }
 
 static bool read_part(struct translator *translator, const struct input_record *record,
@@ -215,16 +210,15 @@ static bool read_part(struct translator *translator, const struct input_record *
     if (translator->fixed[part] == NULL) {
         return read_framed(translator, record, topic, part, own, patience, made_out, err);
     }
-    if (schema_decode(translator->fixed[part], own, NULL, &translator->rooms[part], made_out,
-                      err)) {
+    if (schema_decode(translator->fixed[part], own, NULL, translator->noted,
+                      &translator->rooms[part], made_out, err)) {
         return true;
     }
     /* A small number begins with zeros, as the id of a schema does. */
-    return translator->in[part].kind != FORMAT_NUMBER && framing_is_likely(own.at, (size_t)own.size)
-               ? err_set(err, err->kind, 0,
-                         "begins with the id of a schema registry: %s.format = registry reads it",
-                         PART_NAMES[part])
-               : false;
+    if (translator->in[part].kind != FORMAT_NUMBER) {
+        add_guess(translator->in[part].kind == FORMAT_AVRO, part, own, err);
+    }
+    return false;
 }
 
 bool translator_read(struct translator *translator, struct records *records, size_t index,
@@ -238,6 +232,9 @@ bool translator_read(struct translator *translator, struct records *records, siz
         return true;
     }
     record = &records->items[index];
+    if (translator->out[KEY] == OUTPUT_REGISTRY || translator->out[VALUE] == OUTPUT_REGISTRY) {
+        translator->noted = &records->choices;
+    }
     for (enum part part = KEY; part < PARTS; part++) {
         if (!read_part(translator, record, topic, part, patience, &made[part], err)) {
             if (err->kind != ERR_CONTENT) {
@@ -289,22 +286,56 @@ static struct subject *subject_of(struct translator *translator, const char *top
     return added;
 }
 
+static bool encode_part(struct translator *translator, const struct subject *subject,
+                        const struct bytes *text, const struct avro_choices *choices,
+                        struct err *err)
+{
+    struct json_writer *room = &translator->rooms[subject->part];
+    uint8_t framing[FRAMING_ID_SIZE];
+
+    json_writer_reset(room);
+    framing_write(subject->id, framing);
+    json_put(room, framing, sizeof(framing));
+    return schema_encode(subject->schema, text, choices, room, err);
+}
+
+/* The batch may have the same JSON with two types of a union. Then the row's own record tells. */
+static bool encode_as_input(struct translator *translator, const struct subject *subject,
+                            const struct bytes *text, const struct input_record *input,
+                            struct err *err)
+{
+    const struct batch *batch = translator->run->batch;
+    const char *topic = batch->definition.inputs[batch->ranges[input->range].input].topic;
+    const struct own_bytes own = records_own(translator->run->records, input);
+    const struct input_record raw = {.key = own.key, .value = own.value, .headers = input->headers};
+    struct avro_choices choices = {0};
+    struct translated made;
+    struct err unread;
+    bool ok;
+
+    translator->noted = &choices;
+    ok = read_part(translator, &raw, topic, subject->part, NULL, &made, &unread) &&
+         choices.count > 0 && encode_part(translator, subject, text, &choices, err);
+    translator->noted = NULL;
+    avro_choices_deinit(&choices);
+    return ok;
+}
+
 /* Without its schema the row stays as it is: this run won't count. */
 static bool write_part(struct translator *translator, const char *topic, enum part part,
-                       struct bytes *bytes, struct err *err)
+                       const struct input_record *input, struct bytes *bytes, struct err *err)
 {
     struct subject *subject = subject_of(translator, topic, part);
-    struct json_writer *room = &translator->rooms[part];
-    uint8_t framing[FRAMING_ID_SIZE];
+    const struct json_writer *room = &translator->rooms[part];
+    const struct user_sql_run *run = translator->run;
 
     if (subject->schema == NULL) {
         subject->is_wanted = true;
         return true;
     }
-    json_writer_reset(room);
-    framing_write(subject->id, framing);
-    json_put(room, framing, sizeof(framing));
-    if (schema_encode(subject->schema, bytes, room, err)) {
+    if (encode_part(translator, subject, bytes, &run->records->choices, err) ||
+        (run->records->scan.is_straight &&
+         encode_as_input(translator, subject, bytes, input, err))) {
         if (!translator->is_trial) {
             *bytes = (struct bytes){.at = room->at, .size = (int64_t)room->size};
         }
@@ -362,8 +393,7 @@ static bool write_row(void *arg, const char *topic, const struct input_record *i
         bool is_same = (record->same & SAME[part]) != 0;
         struct bytes header;
 
-        if (bytes->size < 0 ||
-            (translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN)) {
+        if (translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN) {
             continue;
         }
         if (is_same && keeps_own(translator, part, input, record)) {
@@ -373,11 +403,14 @@ static bool write_row(void *arg, const char *topic, const struct input_record *i
             continue;
         }
         record->same &= ~SAME[part];
+        if (bytes->size < 0) {
+            continue;
+        }
         if (record->headers.size > 0 && find_header(record->headers, ID_HEADERS[part], &header)) {
             drop_header(record, ID_HEADERS[part], made);
         }
         if (translator->out[part] == OUTPUT_REGISTRY &&
-            !write_part(translator, topic, part, bytes, err)) {
+            !write_part(translator, topic, part, input, bytes, err)) {
             return false;
         }
     }
@@ -390,6 +423,7 @@ void translator_join(struct translator *translator, struct user_sql_run *run)
         translator->subjects[i].is_newest = false;
     }
     if (translator != NULL) {
+        translator->run = run;
         run->write_row = write_row;
         run->write_arg = translator;
     }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "formats/json_writer.h"
 #include "ledger/ledger_scratch.h"
 #include "sql/record_json.h"
 #include "parts/database/database_columns.h"
@@ -17,7 +18,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REGISTRY_MS = 5000 }; /* somebody waits for the answer */
+enum {
+    REGISTRY_MS = 5000, /* somebody waits for the answer */
+    LINE_MIB_MAX = 256,
+};
 
 static const struct patience PATIENCE = {.timeout_ms = REGISTRY_MS};
 
@@ -30,8 +34,7 @@ struct trial {
     FILE *in;
     FILE *out;
 
-    char *line;
-    size_t room;
+    struct json_writer line;
     int64_t line_number;
     int64_t timestamp_ms; /* of the last record */
     bool is_warned;       /* of unknown fields */
@@ -93,7 +96,7 @@ static void trial_close(struct trial *trial)
     ledger_close(trial->ledger);
     free(trial->default_topic);
     free(trial->lines);
-    free(trial->line);
+    json_writer_deinit(&trial->line);
 }
 
 /* The SQL that output.table stands for, for whoever wants to go on from there. */
@@ -239,6 +242,22 @@ static void sort_lines(struct trial *trial)
     trial->lines = sorted;
 }
 
+/* As getline, but it ends behind LINE_MIB_MAX. Returns the size; 0 = the sample has ended. */
+static size_t read_line(struct trial *trial)
+{
+    struct json_writer *line = &trial->line;
+    int byte = 0;
+
+    json_writer_reset(line);
+    while (byte != '\n' && line->size <= (size_t)LINE_MIB_MAX << 20 &&
+           (byte = getc_unlocked(trial->in)) != EOF) {
+        *json_room(line, 1) = (char)byte;
+        line->size++;
+    }
+    *json_room(line, 1) = '\0';
+    return line->size;
+}
+
 /* Reads until an empty line, until the batch is full, or the sample ends. */
 static bool read_batch(struct trial *trial, struct err *err)
 {
@@ -249,20 +268,24 @@ static bool read_batch(struct trial *trial, struct err *err)
         struct record_line line;
         const char *text;
         const char *fault;
-        ssize_t size;
+        size_t size;
         size_t at;
 
         errno = 0;
-        size = getline(&trial->line, &trial->room, trial->in);
-        if (size < 0) {
+        size = read_line(trial);
+        if (size == 0) {
             break;
         }
         trial->line_number++;
-        fault = text_fault(trial->line, (size_t)size, &at);
+        if (size > (size_t)LINE_MIB_MAX << 20) {
+            err_set(err, ERR_FAILED, 0, "has more than %d MiB", LINE_MIB_MAX);
+            return refuse_line(trial, err, err->text);
+        }
+        fault = text_fault(trial->line.at, size, &at);
         if (fault != NULL) {
             return refuse_line(trial, err, fault);
         }
-        text = trial->line + text_mark(trial->line, (size_t)size);
+        text = trial->line.at + text_mark(trial->line.at, size);
         if (text[strspn(text, " \t\r\n")] == '\0') {
             if (trial->records.count > 0) {
                 break;

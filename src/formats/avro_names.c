@@ -1,0 +1,101 @@
+/* The names of types, and of their fields and symbols. A record or an enum may have very many, so
+ * they are sorted. */
+#include "formats/avro_schema.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+static const char *const KIND_NAMES[] = {
+    [AVRO_NULL] = "null",
+    [AVRO_BOOLEAN] = "boolean",
+    [AVRO_INT] = "int",
+    [AVRO_LONG] = "long",
+    [AVRO_FLOAT] = "float",
+    [AVRO_DOUBLE] = "double",
+    [AVRO_BYTES] = "bytes",
+    [AVRO_STRING] = "string",
+    [AVRO_ARRAY] = "array",
+    [AVRO_MAP] = "map",
+    [AVRO_UNION] = "union",
+    [AVRO_DECIMAL] = "decimal",
+    [AVRO_DATE] = "date",
+    [AVRO_TIME] = "time",
+    [AVRO_TIMESTAMP] = "timestamp",
+    [AVRO_LOCAL_TIMESTAMP] = "local-timestamp",
+};
+
+const char *avro_type_name(const struct avro_type *type)
+{
+    return type->name != NULL ? type->name : KIND_NAMES[type->kind];
+}
+
+struct avro_choice avro_choice_of(const struct avro_type *choice, const struct avro_part *branch,
+                                  uint64_t value)
+{
+    const char *name = avro_type_name(branch->type);
+
+    return (struct avro_choice){
+        .value = value,
+        .type = hash_join(hash_bytes(name, strlen(name)), branch->type->digits),
+        .field = choice->choice_field,
+    };
+}
+
+static int compare_name(const char *name, size_t size, const struct avro_part *part)
+{
+    size_t other_size;
+    const char *other = avro_part_name(part, &other_size);
+
+    if (size != other_size) {
+        return size < other_size ? -1 : 1;
+    }
+    return memcmp(name, other, size);
+}
+
+static int compare_parts(const void *a, const void *b)
+{
+    size_t size;
+    const char *name = avro_part_name(*(const struct avro_part *const *)a, &size);
+
+    return compare_name(name, size, *(const struct avro_part *const *)b);
+}
+
+const struct avro_part *avro_part_named(const struct avro_type *type, yyjson_val *name)
+{
+    const char *text = yyjson_get_str(name);
+    uint32_t low = 0;
+    uint32_t high = text == NULL ? 0 : type->count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        int order = compare_name(text, yyjson_get_len(name), type->by_name[middle]);
+
+        if (order == 0) {
+            return type->by_name[middle];
+        }
+        if (order < 0) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return NULL;
+}
+
+bool avro_sort_parts(struct avro_type *type, struct err *err)
+{
+    type->by_name = mem_array(type->count, sizeof(*type->by_name));
+    for (uint32_t i = 0; i < type->count; i++) {
+        type->by_name[i] = &type->parts[i];
+    }
+    qsort(type->by_name, type->count, sizeof(*type->by_name), compare_parts);
+    for (uint32_t i = 1; i < type->count && type->kind == AVRO_RECORD; i++) {
+        if (compare_parts(&type->by_name[i - 1], &type->by_name[i]) == 0) {
+            size_t size;
+            const char *name = avro_part_name(type->by_name[i], &size);
+
+            return err_set(err, ERR_SETTINGS, 0, "two fields have the name %.*s", (int)size, name);
+        }
+    }
+    return true;
+}

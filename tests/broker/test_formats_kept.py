@@ -1,0 +1,54 @@
+"""What a record keeps on its way through SQL: its bytes if it is unchanged, and else the types of its unions. All
+bytes here are ASCII, so they are written as texts."""
+
+from test_formats import confluent, new_job, registry  # noqa: F401
+
+FORMATS = {"key.format": "registry", "output.key.format": "registry", "output.value.format": "registry"}
+SOURCES = [
+    "batch",
+    "batch ORDER BY value",
+    "batch b WHERE EXISTS (SELECT 1 FROM batch o WHERE o.offset <> b.offset)",
+    "(SELECT key, value, row_number() OVER (PARTITION BY key ORDER BY offset) AS n FROM batch) WHERE n > 0",
+]
+
+
+def record(name, **fields):
+    return {"type": "record", "name": name, "fields": [{"name": key, "type": kind} for key, kind in fields.items()]}
+
+
+def framed(number, data):
+    return f"\0\0\0\0{chr(number)}{data}"
+
+
+def sent(confluent, job, count):  # noqa: F811
+    return [(each["key"], each["value"]) for each in confluent.read(job.output, count, whole=True)]
+
+
+def test_unchanged_records_keep_their_bytes_however_the_statement_is_spelt(new_job, confluent, registry):  # noqa: F811
+    """One key is Avro's null, and two records have the same value."""
+    job = new_job("".join(f"INSERT INTO output (key, value) SELECT key, value FROM {each};" for each in SOURCES),
+                  **FORMATS)
+    key = registry.register(f"{job.input}-key", ["null", "string"])
+    value = registry.register(f"{job.input}-value", record("R", n="long"))
+    registry.register(f"{job.output}-key", ["string", "null"])
+    registry.register(f"{job.output}-value", record("R", n="float"))
+    records = [(framed(key, k), framed(value, v)) for k, v in (("\2\2a", "\6"), ("\0", "\4"), ("\2\2b", "\6"))]
+    confluent.write(job.input, None, [{"key": k, "value": v} for k, v in records])
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert sorted(sent(confluent, job, 3 * len(SOURCES))) == sorted(records * len(SOURCES))
+
+
+def test_a_changed_record_keeps_the_types_of_its_unions(new_job, confluent, registry):  # noqa: F811
+    """Order 1 is both paid and cancelled. Then only the row's own record tells its type."""
+    job = new_job("""
+        INSERT INTO output (key, value) SELECT key, json_set(value, '$.note', 'b') FROM batch;
+        INSERT INTO output (value) SELECT json_set(value, '$.note', 'c') FROM batch WHERE offset = 2 ORDER BY value;
+        """, **FORMATS)
+    event = record("Event", what=[record("Paid", id="long"), record("Cancelled", id="long")], note="string")
+    key = framed(registry.register(f"{job.output}-key", '"string"'), "\2k")
+    number = registry.register(f"{job.output}-value", event)
+    whats = ["\0\2", "\2\2", "\2\4"]
+    confluent.write(job.input, None, [{"key": key, "value": framed(number, what + "\2a")} for what in whats])
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert sent(confluent, job, 4) == [(key, framed(number, what + "\2b")) for what in whats] + [
+        (None, framed(number, whats[2] + "\2c"))]
