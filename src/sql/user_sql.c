@@ -9,6 +9,7 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "formats/framing.h"
+#include "formats/json_reader.h"
 #include "sql/fill.h"
 
 #include <assert.h>
@@ -72,10 +73,17 @@ const char *user_sql_hint(const char *words)
 
 static const char *hint_for(const struct user_sql *sql, const char *words)
 {
-    if (strstr(words, "malformed JSON") != NULL && sql->run != NULL && sql->last != NULL &&
-        sql->last->value.size > 0 &&
-        framing_is_likely(sql->last->value.at, (size_t)sql->last->value.size)) {
-        return "the value begins with a schema registry's id: value.format = registry reads it";
+    bool has_value = sql->run != NULL && sql->last != NULL && sql->last->value.size > 0;
+
+    if (has_value && strstr(words, "malformed JSON") != NULL) {
+        const struct bytes value = sql->last->value;
+
+        if (framing_is_likely(value.at, (size_t)value.size)) {
+            return "the value begins with a schema registry's id: value.format = registry reads it";
+        }
+        if (json_reader_is_deep(value.at, (size_t)value.size)) {
+            return "the value " JSON_READER_TOO_DEEP;
+        }
     }
     return user_sql_hint(words);
 }
