@@ -77,4 +77,14 @@ MUST_CHECK bool proto_decode(const struct proto_message *message, const void *da
 MUST_CHECK bool proto_encode(const struct proto_message *message, const char *json, size_t size,
                              struct json_writer *datum, struct err *err);
 
+/* Is a message with this full name among the records that the JSON was made of? */
+typedef bool proto_was_read(const void *arg, const char *name);
+
+/* Which message of the last file to write the JSON as: the one that its "@type" names, else the
+ * first. NULL: ERR_CONTENT, as there is none, or as the JSON may as well be another one that was
+ * read. A Cancelled must not leave as a Paid because both have the same fields. */
+const struct proto_message *proto_choose(const struct proto *proto, const char *json, size_t size,
+                                         proto_was_read *was_read, const void *arg,
+                                         struct err *err);
+
 #endif

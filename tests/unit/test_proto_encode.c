@@ -343,6 +343,40 @@ static void nothing_that_was_chosen_gets_lost(void **state)
     proto_free(proto);
 }
 
+static bool is_that_name(const void *that, const char *name)
+{
+    return strcmp(that, name) == 0;
+}
+
+static void a_message_that_was_read_does_not_leave_as_another(void **state)
+{
+    static const struct {
+        const char *read, *json, *chosen;
+    } CASES[] = {
+        {"Paid", "{\"id\":7}", "Paid"},
+        {"Cancelled", "{\"id\":7}", NULL},
+        {"Order.Line", "{\"id\":7}", NULL},
+        {"Cancelled", "{\"id\":7,\"@type\":\"Cancelled\"}", "Cancelled"},
+        {"Cancelled", "{\"id\":7,\"@type\":\"type.googleapis.com/Paid\"}", "Paid"},
+        {"Order", "{\"id\":7}", "Paid"}, /* only a part of an Order */
+    };
+    struct proto *proto = schema("syntax = 'proto3'; message Paid { int64 id = 1; }"
+                                 "message Cancelled { int64 id = 1; }"
+                                 "message Order { int64 id = 1; string note = 2;"
+                                 "  message Line { int64 id = 1; } }");
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        struct err err = {0};
+        const struct proto_message *message = proto_choose(
+            proto, CASES[i].json, strlen(CASES[i].json), is_that_name, CASES[i].read, &err);
+
+        assert_ptr_equal(message, CASES[i].chosen == NULL ? NULL : named(proto, CASES[i].chosen));
+        assert_true(message != NULL || strstr(err.text, CASES[i].read) != NULL);
+    }
+    proto_free(proto);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +386,7 @@ int main(void)
         cmocka_unit_test(a_required_field_must_be_there),
         cmocka_unit_test(any_message_comes_back),
         cmocka_unit_test(nothing_that_was_chosen_gets_lost),
+        cmocka_unit_test(a_message_that_was_read_does_not_leave_as_another),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
  * and may send such a text. Where such a record can also be null, SQL gets NULL for that. */
 #include "parts/sql/schema.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "formats/avro.h"
@@ -142,9 +143,15 @@ static const struct field_type *schema_message_type(struct schema *schema,
     return &known->type;
 }
 
+/* A file's messages are a choice of types, too. It is noted without a value. */
+static struct avro_choice message_choice(const char *name)
+{
+    return (struct avro_choice){.type = hash_bytes(name, strlen(name))};
+}
+
 static bool decode_proto(struct schema *schema, struct bytes data, const struct bytes *index,
-                         struct json_writer *room, const struct field_type **type_out,
-                         struct err *err)
+                         struct avro_choices *choices, struct json_writer *room,
+                         const struct field_type **type_out, struct err *err)
 {
     const struct proto_message *message = schema->message;
     const uint8_t *at = (const uint8_t *)data.at;
@@ -160,6 +167,9 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
     }
     if (message == NULL) {
         return err_set(err, ERR_CONTENT, 0, "its message isn't one of the schema's");
+    }
+    if (choices != NULL) {
+        avro_choices_add(choices, message_choice(proto_name(message)));
     }
     *type_out = schema_message_type(schema, message);
     return proto_decode(message, at, size, room, err);
@@ -198,7 +208,7 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
         ok = decode_avro(schema, data, choices, room, err);
         break;
     case SCHEMA_PROTOBUF:
-        ok = decode_proto(schema, data, index, room, &made_out->type, err);
+        ok = decode_proto(schema, data, index, choices, room, &made_out->type, err);
         break;
     case SCHEMA_NUMBER:
         ok = number_decode(schema->type.kind, data.at, (size_t)data.size, room, err);
@@ -325,6 +335,11 @@ static bool encode_avro(const struct schema *schema, const struct bytes *text,
     return true;
 }
 
+static bool message_was_read(const void *choices, const char *name)
+{
+    return choices != NULL && avro_choices_have(choices, message_choice(name));
+}
+
 bool schema_encode(struct schema *schema, const struct bytes *text,
                    const struct avro_choices *choices, struct json_writer *data, struct err *err)
 {
@@ -337,9 +352,12 @@ bool schema_encode(struct schema *schema, const struct bytes *text,
     if (schema->kind == SCHEMA_AVRO) {
         return encode_avro(schema, text, choices, data, err);
     }
-    message = message == NULL ? proto_named(schema->proto, NULL) : message;
     if (message == NULL) {
-        return err_set(err, ERR_CONTENT, 0, "the schema has no message");
+        message = proto_choose(schema->proto, text->at, (size_t)text->size, message_was_read,
+                               choices, err);
+    }
+    if (message == NULL) {
+        return false;
     }
     proto_put_index(message, data);
     return proto_encode(message, text->at, (size_t)text->size, data, err);
