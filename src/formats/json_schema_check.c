@@ -242,8 +242,11 @@ static enum verdict check_fields(struct check *check, const struct rule *rule, y
         return FITS; /* which are the others? That keyword is UNSURE itself */
     }
     for (yyjson_val *key; verdict != REFUSED && (key = yyjson_obj_iter_next(&keys)) != NULL;) {
-        yyjson_val *part = yyjson_obj_iter_getn(&named, yyjson_get_str(key), yyjson_get_len(key));
+        yyjson_val *part = NULL;
 
+        if (named.max > 0) { /* yyjson would add to a null pointer */
+            part = yyjson_obj_iter_getn(&named, yyjson_get_str(key), yyjson_get_len(key));
+        }
         if (is_for_others != (part == NULL)) {
             continue;
         }
