@@ -213,7 +213,10 @@ static bool renew_client_secret(struct config *config, struct config_kafka *sett
     bool is_new = value != NULL && strcmp(value, setting->value) != 0;
 
     if (is_new) {
-        renew_swap(&setting->value, &value, sizeof(value));
+        char *old = setting->value;
+
+        setting->value = value;
+        value = old;
         log_notice("%s has changed in its file: the job logs in with the new one",
                    setting->written);
     }

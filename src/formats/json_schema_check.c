@@ -425,7 +425,7 @@ static enum verdict check_keyword(struct check *check, yyjson_val *part, yyjson_
 
     for (size_t i = 0; i < sizeof(KEYWORDS) / sizeof(KEYWORDS[0]); i++) {
         if ((KEYWORDS[i].about == YYJSON_TYPE_NONE || KEYWORDS[i].about == type) &&
-            strcmp(yyjson_get_str(key), KEYWORDS[i].name) == 0) {
+            yyjson_equals_str(key, KEYWORDS[i].name)) {
             const struct rule rule = {
                 .part = part, .name = KEYWORDS[i].name, .says = yyjson_obj_iter_get_val(key)};
 

@@ -74,12 +74,12 @@ struct proto_message *proto_add_message(struct proto *proto, struct proto_messag
             one_more(parent->nested, parent->nested_count, sizeof(struct proto_message *));
         message->index = parent->nested_count;
         parent->nested[parent->nested_count++] = message;
-    }
-    if (listed && parent->has_map) {
-        while (parent->parent != NULL) {
-            parent = parent->parent;
+        if (parent->has_map) {
+            while (parent->parent != NULL) {
+                parent = parent->parent;
+            }
+            parent->is_index_unsure = true;
         }
-        parent->is_index_unsure = true;
     }
     return message;
 }

@@ -469,6 +469,8 @@ static bool answer_is_same(enum schema_kind kind, yyjson_doc *a, yyjson_doc *b)
     yyjson_doc *docs[2];
     bool is_same;
 
+    assert(texts[0].at != NULL); /* only answers with a schema are kept */
+    assert(texts[1].at != NULL);
     if (strcmp(texts[0].at, texts[1].at) == 0) {
         return true;
     }

@@ -241,8 +241,9 @@ bool translator_read(struct translator *translator, struct records *records, siz
                 return false;
             }
             err_wrap(err, "%s", PART_NAMES[part]);
-            records_translate(records, index, (struct translated){.text = record->key},
-                              (struct translated){.text = record->value}, err->text);
+            made[KEY] = (struct translated){.text = record->key};
+            made[VALUE] = (struct translated){.text = record->value};
+            records_translate(records, index, made[KEY], made[VALUE], err->text);
             return true;
         }
     }
