@@ -5,6 +5,7 @@
 #include "formats/avro_decimal.h"
 #include "formats/avro_schema.h"
 #include "formats/decoded.h"
+#include "formats/json_map.h"
 #include "formats/json_time.h"
 
 #include <endian.h>
@@ -21,6 +22,7 @@ struct decoder {
     size_t json_max;              /* for json->size */
     size_t empty_left;            /* so many values may still take no bytes */
     unsigned depth;
+    struct json_map_keys keys;
     struct json_trail trail;
 };
 
@@ -305,15 +307,17 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
 {
     static const struct avro_type KEY = {.kind = AVRO_STRING};
     const uint8_t *key = NULL;
+    const size_t start = in->json->size;
     size_t size = 0;
 
-    json_put(in->json, ",", index > 0);
+    json_put(in->json, ",", 1);
     if (type->kind == AVRO_MAP) {
         if (!take_bytes(in, &KEY, &key, &size)) {
             json_trail_index(&in->trail, index);
             return false;
         }
         json_put_string(in->json, key, size);
+        json_map_note_key(&in->keys, in->json, start);
         json_put(in->json, ":", 1);
     }
     if (!decode(in, type->parts[0].type)) {
@@ -331,11 +335,13 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
  * block's size in bytes follows, for those who want to skip it. */
 static bool decode_items(struct decoder *in, const struct avro_type *type)
 {
+    const char *brackets = type->kind == AVRO_MAP ? "{}" : "[]";
+    const size_t start = in->json->size;
+    const size_t first_key = in->keys.count;
     uint64_t index = 0;
     int64_t count;
     int64_t skip;
 
-    json_put(in->json, type->kind == AVRO_MAP ? "{" : "[", 1);
     do {
         if (!take_number(in, &count) || (count < 0 && !take_number(in, &skip))) {
             return false;
@@ -346,7 +352,8 @@ static bool decode_items(struct decoder *in, const struct avro_type *type)
             }
         }
     } while (count != 0);
-    json_put(in->json, type->kind == AVRO_MAP ? "}" : "]", 1);
+    json_map_end(&in->keys, first_key, in->json);
+    json_close_brackets(in->json, start, brackets);
     return true;
 }
 
@@ -433,9 +440,11 @@ bool avro_decode(const struct avro *avro, const void *datum, size_t size,
     in.json_max = before + decoded_bytes_max(size);
     in.empty_left = size + EMPTY_VALUES_MAX;
     in.depth = 0;
+    in.keys = (struct json_map_keys){0};
     in.trail.size = 0;
     in.trail.is_full = false;
     ok = decode(&in, avro->root) && check_size(&in);
+    json_map_deinit(&in.keys);
     if (ok && in.at < in.end) {
         ok = FAULT(&in, "%td bytes follow the last value", in.end - in.at);
     }

@@ -45,6 +45,19 @@ static inline void json_put(struct json_writer *writer, const void *bytes, size_
     }
 }
 
+/* Ends a list or an object whose contents were put from `start` on, each with a comma before it.
+ * `brackets` are "[]" or "{}". */
+static inline void json_close_brackets(struct json_writer *writer, size_t start,
+                                       const char *brackets)
+{
+    if (writer->size == start) {
+        json_put(writer, brackets, 2);
+        return;
+    }
+    writer->at[start] = brackets[0];
+    json_put(writer, brackets + 1, 1);
+}
+
 /* In quotes, with escapes. What isn't UTF-8 becomes the letter U+FFFD. */
 void json_put_string(struct json_writer *writer, const void *bytes, size_t size);
 

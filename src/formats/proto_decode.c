@@ -9,6 +9,7 @@
  *
  * The limits are looked at after each message and each value of a list. Between two looks the JSON
  * grows by no more than the record's bytes and one message's names and defaults give. */
+#include "formats/json_map.h"
 #include "formats/proto_forms.h"
 
 #include "base/mem.h"
@@ -24,13 +25,6 @@ struct slot {
     uint32_t chosen; /* of a oneof's first member: the member that is set, or PROTO_NONE */
 };
 
-/* Where a map's entry stands in the JSON: `,"key":value` */
-struct entry {
-    size_t start;
-    uint32_t key_size;
-    bool is_replaced; /* by a later one with the same key */
-};
-
 enum { SLOTS = 256 }; /* of all messages that are in each other; more come from the heap */
 
 struct decoder {
@@ -40,8 +34,7 @@ struct decoder {
     size_t used;     /* of SLOTS */
     size_t size_max; /* of `json`; less while put_parts holds copies */
     size_t steps, steps_max;
-    struct entry *entries; /* of all maps that are in each other */
-    size_t entry_count, entry_room;
+    struct json_map_keys keys;
 };
 
 static bool put_message(struct decoder *decoder, const struct proto_message *message,
@@ -61,17 +54,6 @@ static bool other_type(const struct decoder *decoder, const struct proto_message
     return err_set(decoder->err, ERR_CONTENT, 0,
                    "the field '%s' of %s was written with another type than the schema has",
                    field->name, message->name);
-}
-
-/* Behind the contents: `brackets` are "[]" or "{}". */
-static void close_brackets(struct json_writer *json, size_t start, const char *brackets)
-{
-    if (json->size == start) {
-        json_put(json, brackets, 2);
-        return;
-    }
-    json->at[start] = brackets[0];
-    json_put(json, brackets + 1, 1);
 }
 
 /* ---- values ---- */
@@ -178,48 +160,6 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
     return true;
 }
 
-/* The key has just been written. */
-static void note_entry(struct decoder *decoder, size_t start)
-{
-    enum { ROOM_MIN = 16 };
-
-    if (decoder->entry_count == decoder->entry_room) {
-        decoder->entry_room = 2 * decoder->entry_room + ROOM_MIN;
-        decoder->entries = mem_grow(decoder->entries, decoder->entry_room, sizeof(struct entry));
-    }
-    decoder->entries[decoder->entry_count++] = (struct entry){
-        .start = start,
-        .key_size = (uint32_t)(decoder->json->size - start),
-    };
-}
-
-/* Of entries with the same key the last one counts. SQLite would take the first. */
-static void drop_replaced(struct json_writer *json, struct entry *entries, size_t count)
-{
-    struct proto_names keys;
-    size_t size = entries[0].start;
-
-    proto_names_init(&keys, count);
-    for (size_t i = count; i-- > 0;) {
-        entries[i].is_replaced =
-            !proto_names_add_sized(&keys, json->at + entries[i].start, entries[i].key_size, 0);
-    }
-    free(keys.slots);
-    for (size_t i = 0; i < count; i++) {
-        const size_t start = entries[i].start;
-        const size_t end = i + 1 < count ? entries[i + 1].start : json->size;
-
-        if (entries[i].is_replaced) {
-            continue;
-        }
-        if (size < start) {
-            memmove(json->at + size, json->at + start, end - start);
-        }
-        size += end - start;
-    }
-    json->size = size;
-}
-
 /* A map's entry is a message with a key and a value, and either may be left out. */
 static bool put_entry(struct decoder *decoder, const struct proto_message *entry,
                       struct proto_bytes in, unsigned depth)
@@ -254,7 +194,7 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
     if (!put_value(decoder, fields[0], &values[0], depth)) {
         return false;
     }
-    note_entry(decoder, start);
+    json_map_note_key(&decoder->keys, json, start);
     json_put(json, quoted ? ":" : "\":", quoted ? 1 : 2);
     return put_value(decoder, fields[1], &values[1], depth);
 }
@@ -278,7 +218,7 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
 {
     struct proto_bytes in = {.at = slot->from, .end = slot->to};
     const size_t start = decoder->json->size;
-    const size_t first = decoder->entry_count;
+    const size_t first = decoder->keys.count;
     struct proto_value value;
     bool ok = true;
 
@@ -293,11 +233,10 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
         }
         ok = ok && within_limits(decoder);
     }
-    if (ok && decoder->entry_count > first + 1) {
-        drop_replaced(decoder->json, decoder->entries + first, decoder->entry_count - first);
+    if (ok) {
+        json_map_end(&decoder->keys, first, decoder->json);
     }
-    decoder->entry_count = first;
-    close_brackets(decoder->json, start, field->map ? "{}" : "[]");
+    json_close_brackets(decoder->json, start, field->map ? "{}" : "[]");
     return ok;
 }
 
@@ -532,7 +471,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
     switch (message->form) {
     case PROTO_OBJECT:
         ok = with_slots(decoder, message, in, depth, put_fields);
-        close_brackets(decoder->json, start, "{}");
+        json_close_brackets(decoder->json, start, "{}");
         return ok;
     case PROTO_BARE:
         return with_slots(decoder, message, in, depth, put_bare);
@@ -562,7 +501,7 @@ bool proto_decode(const struct proto_message *message, const void *datum, size_t
     const struct proto_value all = {.contents = datum, .bits = size};
     bool ok = put_message(&decoder, message, proto_contents(&all), 1);
 
-    mem_free_rare(decoder.entries);
+    json_map_deinit(&decoder.keys);
     if (!ok) {
         json->size = start;
     }

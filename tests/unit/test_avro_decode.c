@@ -31,6 +31,16 @@ static void a_record_is_read_and_written_as_others_do(void **state)
     avro_case_expect(avro_case_encode(ORDER_SCHEMA, ORDER_JSON), ORDER_BYTES);
 }
 
+static void of_a_key_that_a_map_has_twice_the_last_value_counts(void **state)
+{
+    (void)state;
+    avro_case_expect(avro_case_decode("{'type':'map','values':'int'}", "0602610202620402610600"),
+                     "{'b':2,'a':3}");
+    avro_case_expect(avro_case_decode("{'type':'map','values':{'type':'map','values':'int'}}",
+                                      "040261000261040261020261040000"),
+                     "{'a':{'a':2}}");
+}
+
 static void each_type_has_its_json(void **state)
 {
     static const struct {
@@ -241,6 +251,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_record_is_read_and_written_as_others_do),
+        cmocka_unit_test(of_a_key_that_a_map_has_twice_the_last_value_counts),
         cmocka_unit_test(each_type_has_its_json),
         cmocka_unit_test(other_forms_of_the_bytes_are_read),
         cmocka_unit_test(what_is_no_valid_logical_type_is_its_plain_type),
