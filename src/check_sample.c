@@ -40,6 +40,8 @@ void check_read_newest(const struct check *check, const struct listed_offset *en
 
 /* ---- for a table that is missing ---- */
 
+enum { TABLE_BYTES = 1 << 20 }; /* see batch_load_is_overfull */
+
 struct table_sample {
     const struct check *check;
     struct translator *translator;
@@ -49,11 +51,17 @@ struct table_sample {
 static bool table_sample_take(void *arg, rd_kafka_message_t *message)
 {
     struct table_sample *sample = arg;
+    const struct batch_loader loader = {
+        .records = &sample->records,
+        .bytes_max = TABLE_BYTES,
+        .translator = sample->translator,
+        .patience = &sample->check->patience,
+    };
     struct err err;
+    bool ok = batch_load_message(&loader, 0, message, &err);
 
-    return batch_load_add(&sample->records, 0, &message, 1, sample->translator,
-                          &sample->check->patience, &err) &&
-           sample->records.count < TABLE_RECORDS;
+    rd_kafka_message_destroy(message);
+    return ok && sample->records.count < TABLE_RECORDS && !batch_load_is_overfull(&loader);
 }
 
 /* The end of a partition of the topic that has records, and how many offsets; 0 = none has. */

@@ -316,6 +316,13 @@ void source_reading_asked(struct source_reading *reading, bool came, bool is_owe
     reading->asked_ms = is_owed ? now_ms : 0;
 }
 
+void source_reading_end_after(struct source_reading *reading, int64_t offset, int32_t epoch)
+{
+    reading->next = offset + 1;
+    reading->epoch = epoch;
+    reading->done = false;
+}
+
 /* No record came. Either the position has passed offsets without records, which may be all that the
  * range still had, or there is a wait. */
 static bool wait_on(struct source *source, struct source_reading *reading,

@@ -33,4 +33,8 @@ struct source_reading {
  * there for long. now_ms: always of the same monotonic clock. */
 void source_reading_asked(struct source_reading *reading, bool came, bool is_owed, int64_t now_ms);
 
+/* The records that were taken after this one aren't used. No more may be taken in this batch: the
+ * partition stands further on than the reading, until source_begin assigns it again. */
+void source_reading_end_after(struct source_reading *reading, int64_t offset, int32_t epoch);
+
 #endif

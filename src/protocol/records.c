@@ -246,6 +246,22 @@ size_t records_count_range(const struct records *records, size_t range)
            records_before(records, range, INT64_MIN);
 }
 
+struct records_scan *records_scan_open(struct records *records)
+{
+    struct records_scan *scan = &records->scan;
+
+    scan->cursors++;
+    scan->is_mixed |= scan->cursors > 1;
+    return scan;
+}
+
+void records_scan_close(struct records_scan *scan)
+{
+    if (--scan->cursors == 0) {
+        *scan = (struct records_scan){0};
+    }
+}
+
 size_t records_size(const struct records *records)
 {
     return records->bytes.taken + records->count * sizeof(*records->items) +

@@ -122,6 +122,10 @@ void records_prefetch(const struct records *records, size_t index);
 /* Index of the record, or −1. They must be sorted. */
 int64_t records_find(const struct records *records, size_t range, int64_t offset);
 
+/* A statement begins to read the records with one more cursor, or ends that. */
+struct records_scan *records_scan_open(struct records *records);
+void records_scan_close(struct records_scan *scan);
+
 /* A translated record of which SQL sees that key and that value; NULL for either = any. NULL: there
  * is none, or there are several that differ there in their own bytes. They must be sorted. */
 const struct input_record *records_find_text(struct records *records, const struct bytes *key,

@@ -25,6 +25,7 @@ enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST, TYPED_KEY, TYPED
 struct changes_cursor {
     sqlite3_vtab_cursor base;
     struct user_sql *sql;
+    struct records_scan *scan;
     uint32_t *order;
     bool *is_last; /* beside it: no later record of its topic has the same key; NULL = not asked */
     size_t count, at;
@@ -80,10 +81,10 @@ static void mark_last(struct changes_cursor *cursor)
 
 /* ---- the table ---- */
 
-/* The plan's number says whether `is_last` is read. */
+/* The plan's number has a bit for each column that is read. */
 static int changes_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 {
-    info->idxNum = (info->colUsed & (UINT64_C(1) << IS_LAST)) != 0;
+    info->idxNum = (int)(info->colUsed & ((2U << TYPED_VALUE) - 1));
     return user_table_best_index(table, info);
 }
 
@@ -92,6 +93,7 @@ static int changes_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
     struct changes_cursor *cursor = mem_zero(sizeof(*cursor));
 
     cursor->sql = user_table_sql(table);
+    cursor->scan = records_scan_open(cursor->sql->run->records);
     *cursor_out = &cursor->base;
     return SQLITE_OK;
 }
@@ -110,6 +112,7 @@ static int changes_close(sqlite3_vtab_cursor *base)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
 
+    records_scan_close(cursor->scan);
     change_deinit(&cursor->change);
     change_schemas_deinit(&cursor->schemas);
     for (size_t i = 0; i <= TYPED_VALUE; i++) {
@@ -121,7 +124,7 @@ static int changes_close(sqlite3_vtab_cursor *base)
     return SQLITE_OK;
 }
 
-static int changes_filter(sqlite3_vtab_cursor *base, int needs_last, const char *name, int argc,
+static int changes_filter(sqlite3_vtab_cursor *base, int columns, const char *name, int argc,
                           sqlite3_value **argv)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
@@ -132,8 +135,14 @@ static int changes_filter(sqlite3_vtab_cursor *base, int needs_last, const char 
     (void)argv;
     free(cursor->order);
     cursor->order = change_order(run->records, run->first, run->limit, &cursor->count);
-    if (needs_last != 0) {
+    if ((columns & 1 << IS_LAST) != 0) {
         mark_last(cursor);
+    }
+    if ((columns & (1 << KEY | 1 << KAFKA_KEY)) != 0) {
+        cursor->scan->columns |= 1U << BATCH_KEY;
+    }
+    if ((columns & (1 << VALUE | 1 << KAFKA_VALUE)) != 0) {
+        cursor->scan->columns |= 1U << BATCH_VALUE;
     }
     changes_go_to(cursor, 0);
     return SQLITE_OK;
@@ -151,7 +160,11 @@ static int changes_eof(sqlite3_vtab_cursor *base)
 {
     const struct changes_cursor *cursor = (struct changes_cursor *)base;
 
-    return cursor->at >= cursor->count;
+    if (cursor->at < cursor->count) {
+        return false;
+    }
+    cursor->scan->is_mixed = true; /* rows that come now were sorted or stored */
+    return true;
 }
 
 /* Gives `key`, `value`, or one of their typed forms. */

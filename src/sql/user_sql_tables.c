@@ -176,20 +176,14 @@ static int batch_open(sqlite3_vtab *table, sqlite3_vtab_cursor **cursor_out)
     struct batch_cursor *cursor = mem_zero(sizeof(*cursor));
 
     cursor->sql = user_table_sql(table);
-    cursor->scan = &cursor->sql->run->records->scan;
-    cursor->scan->cursors++;
-    cursor->scan->is_mixed |= cursor->scan->cursors > 1;
+    cursor->scan = records_scan_open(cursor->sql->run->records);
     *cursor_out = &cursor->base;
     return SQLITE_OK;
 }
 
 static int batch_close(sqlite3_vtab_cursor *cursor)
 {
-    struct records_scan *scan = ((struct batch_cursor *)cursor)->scan;
-
-    if (--scan->cursors == 0) {
-        *scan = (struct records_scan){0};
-    }
+    records_scan_close(((struct batch_cursor *)cursor)->scan);
     free(cursor);
     return SQLITE_OK;
 }

@@ -1,12 +1,18 @@
 """What a record keeps on its way through SQL: its bytes if it is unchanged, and else the types of its unions. All
 bytes here are ASCII, so they are written as texts."""
 
+import subprocess
+
+import pytest
+
+from service import program
 from test_formats import confluent, new_job, registry  # noqa: F401
 
 FORMATS = {"key.format": "registry", "output.key.format": "registry", "output.value.format": "registry"}
 SOURCES = [
     "batch",
     "batch ORDER BY value",
+    "(SELECT kafka_key AS key, kafka_value AS value FROM batch_changes) ORDER BY value",
     "batch b WHERE EXISTS (SELECT 1 FROM batch o WHERE o.offset <> b.offset)",
     "(SELECT key, value, row_number() OVER (PARTITION BY key ORDER BY offset) AS n FROM batch) WHERE n > 0",
 ]
@@ -52,3 +58,24 @@ def test_a_changed_record_keeps_the_types_of_its_unions(new_job, confluent, regi
     assert job.run("--until-end") == 0, job.log_tail()
     assert sent(confluent, job, 4) == [(key, framed(number, what + "\2b")) for what in whats] + [
         (None, framed(number, whats[2] + "\2c"))]
+
+
+@pytest.mark.parametrize("is_retried", [False, True], ids=["read", "retried"])
+def test_records_that_grow_as_json_fill_a_batch_sooner(new_job, confluent, registry, is_retried):  # noqa: F811
+    """Each of these 5 KB becomes 4.5 MB, so nine of them are past batch.max.bytes and the spare 32 MiB."""
+    count = 30
+    noting = """CREATE TABLE IF NOT EXISTS seen (offset, size, among);
+                INSERT INTO seen SELECT offset, length(value), (SELECT count(*) FROM batch) FROM batch;"""
+    refusing = "INSERT INTO set_aside SELECT topic, partition, offset, 'later' FROM batch;"
+    job = new_job(refusing if is_retried else noting, **{"batch.max.bytes": 4 << 20, "on.bad.record": "set-aside"})
+    schema = registry.register(f"{job.input}-value", {"type": "array", "items": record("R", **{"n" * 900: "boolean"})})
+    confluent.write(job.input, None, [{"value": framed(schema, ("\x7e" + "\0" * 63) * 80 + "\0")}] * count)
+    assert job.run("--until-end") == 0, job.log_tail()
+    if is_retried:
+        (job.folder / "pipeline.sql").write_text(noting)
+        subprocess.run([program("oncesink-recover"), "retry", "--yes", job.file], check=True)
+        assert job.run("--until-end") == 0, job.log_tail()
+    seen = job.rows("SELECT * FROM seen")
+    assert [row["offset"] for row in seen] == list(range(count))
+    assert min(row["size"] for row in seen) > 4_500_000
+    assert max(row["among"] for row in seen) <= 9

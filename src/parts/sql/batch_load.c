@@ -4,16 +4,14 @@
 
 #include "base/mem.h"
 #include "core/source_partition.h"
+#include "formats/decoded.h"
 #include "kafka/record_headers.h"
 
 enum { IDLE_STEP_MS = 100 };
 
 struct load {
     struct reader *reader;
-    struct translator *translator;
-    const struct patience *patience;
-    struct records *records;
-    size_t bytes_max;
+    struct batch_loader loader;
     rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     bool is_full;
 };
@@ -42,12 +40,23 @@ static void add_message(struct records *records, size_t range, const rd_kafka_me
     mem_free_rare(headers);
 }
 
-bool batch_load_add(struct records *records, size_t range, rd_kafka_message_t **messages,
-                    size_t count, struct translator *translator, const struct patience *patience,
-                    struct err *err)
+bool batch_load_message(const struct batch_loader *loader, size_t range,
+                        const rd_kafka_message_t *message, struct err *err)
 {
-    bool ok = true;
+    add_message(loader->records, range, message);
+    return translator_read(loader->translator, loader->records, loader->records->count - 1,
+                           rd_kafka_topic_name(message->rkt), loader->patience, err);
+}
 
+bool batch_load_is_overfull(const struct batch_loader *loader)
+{
+    return loader->translator != NULL && loader->bytes_max > 0 &&
+           records_size(loader->records) > loader->bytes_max + decoded_bytes_max(0);
+}
+
+bool batch_load_add(const struct batch_loader *loader, size_t range, struct source_reading *reading,
+                    rd_kafka_message_t **messages, size_t count, struct err *err)
+{
     for (size_t i = 0; i < count; i++) {
         if (i + RECORDS_AHEAD < count) { /* another thread has fetched its bytes */
             const rd_kafka_message_t *later = messages[i + RECORDS_AHEAD];
@@ -55,19 +64,26 @@ bool batch_load_add(struct records *records, size_t range, rd_kafka_message_t **
             bytes_prefetch(bytes_of(later->key, 1));
             bytes_prefetch(bytes_of(later->payload, later->len));
         }
-        if (ok) {
-            add_message(records, range, messages[i]);
-            ok = translator_read(translator, records, records->count - 1,
-                                 rd_kafka_topic_name(messages[i]->rkt), patience, err);
+        if (!batch_load_message(loader, range, messages[i], err)) {
+            source_partition_drop(messages + i, count - i);
+            return false;
+        }
+        if (i + 1 < count && batch_load_is_overfull(loader)) {
+            source_reading_end_after(reading, messages[i]->offset,
+                                     rd_kafka_message_leader_epoch(messages[i]));
+            source_partition_drop(messages + i, count - i);
+            return true;
         }
         rd_kafka_message_destroy(messages[i]);
     }
-    return ok;
+    return true;
 }
 
 static void note_size(struct load *load)
 {
-    load->is_full = load->bytes_max > 0 && records_size(load->records) >= load->bytes_max;
+    const struct batch_loader *loader = &load->loader;
+
+    load->is_full = loader->bytes_max > 0 && records_size(loader->records) >= loader->bytes_max;
 }
 
 static bool take(struct load *load, size_t range, bool *moved, struct err *err)
@@ -79,8 +95,8 @@ static bool take(struct load *load, size_t range, bool *moved, struct err *err)
         source_partition_drop(load->messages, count);
         return false;
     }
-    ok = batch_load_add(load->records, range, load->messages, count, load->translator,
-                        load->patience, err);
+    ok = batch_load_add(&load->loader, range, &load->reader->readings[range], load->messages, count,
+                        err);
     note_size(load);
     return ok;
 }
@@ -140,15 +156,10 @@ static void note_positions(const struct reader *reader, int64_t *until_out, int3
     }
 }
 
-bool batch_load(struct reader *reader, const int64_t *from, size_t bytes_max,
-                struct translator *translator, const struct patience *patience,
-                struct records *records, int64_t *until_out, int32_t *epochs, struct err *err)
+bool batch_load(const struct batch_loader *loader, struct reader *reader, const int64_t *from,
+                int64_t *until_out, int32_t *epochs, struct err *err)
 {
-    struct load load = {.reader = reader,
-                        .translator = translator,
-                        .patience = patience,
-                        .records = records,
-                        .bytes_max = bytes_max};
+    struct load load = {.reader = reader, .loader = *loader};
     bool ok;
 
     note_size(&load);
@@ -156,7 +167,7 @@ bool batch_load(struct reader *reader, const int64_t *from, size_t bytes_max,
 
     if (ok) {
         note_positions(reader, until_out, epochs);
-        records_sort(records, reader->active->plan.range_count);
+        records_sort(loader->records, reader->active->plan.range_count);
     }
     reader_end(reader);
     source_fetch_slowly(reader->source);

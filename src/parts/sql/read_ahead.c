@@ -42,6 +42,11 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source,
 static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
 {
     struct source_reading *reading = &ahead->readings[range];
+    const struct batch_loader loader = {
+        .records = &ahead->records,
+        .bytes_max = ahead->bytes_max,
+        .translator = ahead->translator,
+    };
     int32_t epoch = reading->epoch;
     rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     struct source_taken taken;
@@ -50,8 +55,8 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
     if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &met_again)) {
         return false;
     }
-    ahead->lacks_schema = !batch_load_add(&ahead->records, range, messages, taken.count,
-                                          ahead->translator, NULL, &met_again);
+    ahead->lacks_schema =
+        !batch_load_add(&loader, range, reading, messages, taken.count, &met_again);
     *count_out = taken.count;
     ahead->done += reading->done ? 1 : 0;
     if (taken.empty_from >= 0) {

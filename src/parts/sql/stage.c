@@ -134,6 +134,12 @@ static bool load(struct staging *staging, struct err *err)
     int64_t *from = mem_array(batch->range_count, sizeof(*from));
     int64_t *until = mem_array(batch->range_count, sizeof(*until));
     struct patience patience = staging_patience(job);
+    const struct batch_loader loader = {
+        .records = &job->active.records,
+        .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
+        .translator = job->translator,
+        .patience = &patience,
+    };
     bool ok;
 
     staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
@@ -145,8 +151,7 @@ static bool load(struct staging *staging, struct err *err)
             staging->epochs[i] = batch->ranges[i].leader_epoch;
         }
     }
-    ok = batch_load(&job->reader, from, (size_t)job->runtime.config->batch_max_bytes,
-                    job->translator, &patience, &job->active.records, until, staging->epochs, err);
+    ok = batch_load(&loader, &job->reader, from, until, staging->epochs, err);
     if (ok) {
         cut(staging, until);
         count_records(staging);

@@ -131,7 +131,8 @@ bool sql_read_again(struct job *job, const int64_t *from, struct records *record
         begins[i] = is_of_other_topic(job, range) ? range->until : from[i];
         epochs[i] = -1;
     }
-    ok = batch_load(&job->reader, begins, 0, NULL, NULL, records, until, epochs, err);
+    ok = batch_load(&(struct batch_loader){.records = records}, &job->reader, begins, until, epochs,
+                    err);
     free(begins);
     free(until);
     free(epochs);

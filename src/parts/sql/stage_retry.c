@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "parts/sql/batch_load.h"
 #include "ledger/ledger_refused.h"
 
 #include <stdlib.h>
@@ -190,19 +191,42 @@ bool stage_retry_open(struct job *job, struct err *err)
     return ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err);
 }
 
-static bool translate(struct job *job, const struct batch *from, struct records *records,
-                      struct err *err)
+/* The records after the first `count` wait for a later batch. */
+static void loading_cut(struct loading *loading, size_t count)
 {
-    struct patience patience = staging_patience(job);
-    bool ok = true;
+    const struct input_record *last = &loading->records->items[count - 1];
+    struct batch *from = &loading->retry->from;
 
-    for (size_t i = 0; ok && i < records->count; i++) {
+    loading->records->count = count;
+    loading->retry->count = count;
+    loading->is_full = true;
+    from->range_count = last->range + 1;
+    from->ranges[last->range].until = last->offset + 1;
+}
+
+static bool loading_translate(struct loading *loading, struct job *job, struct err *err)
+{
+    const struct batch *from = &loading->retry->from;
+    struct records *records = loading->records;
+    struct patience patience = staging_patience(job);
+    const struct batch_loader loader = {
+        .records = records,
+        .bytes_max = loading->bytes_max,
+        .translator = job->translator,
+    };
+
+    for (size_t i = 0; i < records->count; i++) {
         const struct range *range = &from->ranges[records->items[i].range];
 
-        ok = translator_read(job->translator, records, i,
-                             from->definition.inputs[range->input].topic, &patience, err);
+        if (!translator_read(job->translator, records, i,
+                             from->definition.inputs[range->input].topic, &patience, err)) {
+            return false;
+        }
+        if (batch_load_is_overfull(&loader)) {
+            loading_cut(loading, i + 1);
+        }
     }
-    return ok;
+    return true;
 }
 
 static bool loading_run(struct loading *loading, struct job *job, struct err *err)
@@ -215,7 +239,7 @@ static bool loading_run(struct loading *loading, struct job *job, struct err *er
     loading->retry->has_rows = loading->retry->count > 0;
     return loading->retry->has_rows ||
            (ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
-            translate(job, &loading->retry->from, loading->records, err));
+            loading_translate(loading, job, err));
 }
 
 bool sql_plan_retry(struct job *job, struct err *err)
