@@ -12,7 +12,7 @@
 
 /* ---- noting it ---- */
 
-/* e346a17 kept the columns of each table that output.table fills among the registries' answers. */
+/* Release 0.3 kept the columns of the tables of output.table among the registries' answers. */
 static const char LIST_SQL[] =
     "INSERT INTO main.oncesink_old_table (in_database, name) "
     "SELECT 1, path FROM main.oncesink_schema WHERE registry = 'postgresql' UNION ALL "
@@ -53,10 +53,10 @@ bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_out, struct
     }
     if (schema == 0) {
         *origin_out = ORIGIN_TODAY;
-    } else if (schema <= LEDGER_SCHEMA_66D87B3) {
-        *origin_out = ORIGIN_66D87B3;
+    } else if (schema <= LEDGER_SCHEMA_0_2) {
+        *origin_out = ORIGIN_0_2;
     } else {
-        *origin_out = ORIGIN_E346A17;
+        *origin_out = ORIGIN_0_3;
     }
     return true;
 }

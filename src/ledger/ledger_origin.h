@@ -12,8 +12,8 @@
  * came from before that is ledger_identity()->upgraded_from. */
 enum ledger_origin {
     ORIGIN_TODAY,
-    ORIGIN_E346A17,
-    ORIGIN_66D87B3, /* or older */
+    ORIGIN_0_3,
+    ORIGIN_0_2, /* or older */
 };
 
 MUST_CHECK bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_out,

@@ -129,7 +129,7 @@ static bool copy_origin(struct ledger *ledger, struct err *err)
     if (schema <= 0) {
         return ledger_damaged(ledger, err, "user_version");
     }
-    if (schema <= LEDGER_SCHEMA_66D87B3) {
+    if (schema <= LEDGER_SCHEMA_0_2) {
         ok = ledger_run(ledger, err, "UPDATE main.oncesink_ledger SET upgraded_from = ?", schema);
     } else {
         ok = ledger_exec(ledger,

@@ -72,7 +72,7 @@ bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
     return true;
 }
 
-/* Release e346a17 wrote neither `began` nor the repeats: so any batch may have retried. */
+/* Release 0.3 wrote neither `began` nor the repeats: so any batch may have retried. */
 bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                               struct postgres_job *found, struct ledger_inputs *inputs_out,
                               struct err *err)

@@ -304,7 +304,7 @@ bool writing_init(struct writing *writing, struct err *err)
     writing->lines = rows_lines(rows);
     writing->steps = mem_grow(NULL, rows->count + 1, sizeof(*writing->steps));
     for (size_t row = 0; row < rows->count; row++) {
-        /* e346a17 has staged deletes that can find no row. */
+        /* Release 0.3 has staged deletes that can find no row. */
         bool is_void = rows->roles == NULL && !writing->is_keyed &&
                        rows_op(rows, writing->lines[row]) == ROWS_DELETE;
 

@@ -41,7 +41,7 @@ struct rows_table {
     char *name;     /* as PostgreSQL reads it: with quotes where it needs them */
     char **columns; /* as they are */
     size_t column_count;
-    /* A rows_role for each column but the last. NULL: the rows are SQL's, or e346a17 has made
+    /* A rows_role for each column but the last. NULL: the rows are SQL's, or 0.3 has made
      * them. Then the primary key tells a row, and beside ROWS_DELETES a null is the default. */
     char *roles;
     bool is_retry;         /* their records may be older than those that the table has got since */

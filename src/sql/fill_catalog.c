@@ -175,7 +175,7 @@ static bool catalog_has_whole_keys(struct ledger *ledger, const struct table_def
                                          column->sql_name, def->name, column->name));
 }
 
-/* 66d87b3 and then e346a17 have filled the table, and wrote some keys differently. */
+/* Releases 0.2 and then 0.3 have filled the table, and wrote some keys differently. */
 static void catalog_warn_of_two_forms(const struct user_sql *sql, const struct table_def *def)
 {
     const struct table_key *key = table_def_primary(def);
@@ -206,9 +206,8 @@ static void catalog_warn_of_two_forms(const struct user_sql *sql, const struct t
 static bool catalog_define(struct user_sql *sql, struct target *target, struct table_def *def,
                            struct err *err)
 {
-    static const enum table_release RELEASES[] = {[ORIGIN_TODAY] = RELEASE_NONE,
-                                                  [ORIGIN_E346A17] = RELEASE_E346A17,
-                                                  [ORIGIN_66D87B3] = RELEASE_66D87B3};
+    static const enum table_release RELEASES[] = {
+        [ORIGIN_TODAY] = RELEASE_NONE, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
     enum ledger_origin origin = ORIGIN_TODAY;
 
     if (def != NULL &&
@@ -220,7 +219,7 @@ static bool catalog_define(struct user_sql *sql, struct target *target, struct t
         def->release = RELEASES[origin];
         def->has_whole_keys = !def->in_database && catalog_has_whole_keys(sql->ledger, def);
     }
-    if (def != NULL && !def->in_database && target->def == NULL && origin == ORIGIN_E346A17 &&
+    if (def != NULL && !def->in_database && target->def == NULL && origin == ORIGIN_0_3 &&
         ledger_identity(sql->ledger)->upgraded_from > 0) {
         catalog_warn_of_two_forms(sql, def);
     }
@@ -237,7 +236,7 @@ bool fill_catalog_ask(struct user_sql *sql, struct target *target, struct err *e
     bool ok;
 
     if (sql->fill->targets->config->database != NULL) {
-        /* e346a17 kept something else there, which is no definition. */
+        /* Release 0.3 kept something else there, which is no definition. */
         ok = ledger_answer_find(sql->ledger, KEPT_AS, target->name, &text, err);
         def = ok && text != NULL ? table_def_new(text) : NULL;
     } else {

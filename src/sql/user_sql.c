@@ -306,7 +306,7 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
     return true;
 }
 
-/* 66d87b3 took any bytes. Its jobs go on, also if e346a17 has refused them in between. */
+/* Release 0.2 took any bytes. Its jobs go on, also if 0.3 has refused them in between. */
 static bool check_encoding(const struct user_sql *sql, struct err *err)
 {
     const struct sql_piece foreign = sql_foreign(sql->text);

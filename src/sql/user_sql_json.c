@@ -567,7 +567,7 @@ bool user_sql_json_watch(struct user_sql *sql, struct err *err)
         return false;
     }
     json->warns_of_names = true;
-    json->warns_of_numbers = origin == ORIGIN_66D87B3;
+    json->warns_of_numbers = origin == ORIGIN_0_2;
     return !walks_json(sql->text) ||
            ledger_ask_if(sql->ledger, &json->warns_of_zeros, err, CUTS_SQL);
 }

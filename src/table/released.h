@@ -7,26 +7,26 @@
 
 #include "table/table_def.h"
 
-/* 66d87b3 took each value for the row itself, also a change event. */
+/* Release 0.2 took each value for the row itself, also a change event. */
 static inline bool released_opens_envelopes(const struct table_def *def)
 {
-    return def->release != RELEASE_66D87B3;
+    return def->release != RELEASE_0_2;
 }
 
-/* 66d87b3 gave a key of one column the record's whole key, such as {"id":1}. e346a17 went on so
+/* Release 0.2 gave a key of one column the record's whole key, such as {"id":1}. 0.3 went on so
  * where it found such keys in the table. */
 static inline bool released_keeps_whole_key(const struct table_def *def)
 {
-    return def->release == RELEASE_66D87B3 || def->has_whole_keys;
+    return def->release == RELEASE_0_2 || def->has_whole_keys;
 }
 
-/* 66d87b3 left it to SQLite to make a text of a number: 1.50 was 1.5, and true was 1. */
+/* Release 0.2 left it to SQLite to make a text of a number: 1.50 was 1.5, and true was 1. */
 static inline bool released_keeps_digits(const struct table_def *def)
 {
-    return def->release != RELEASE_66D87B3;
+    return def->release != RELEASE_0_2;
 }
 
-/* e346a17 stored a time as its number where the column takes anything, which did no harm. */
+/* Release 0.3 stored a time as its number where the column takes anything, which did no harm. */
 static inline bool released_keeps_times(const struct table_def *def)
 {
     return def->release != RELEASE_NONE;
@@ -37,7 +37,7 @@ static inline bool released_keeps_times(const struct table_def *def)
 static inline bool released_takes_types(const struct table_def *def, const struct column *column,
                                         bool in_key)
 {
-    if (def->release == RELEASE_66D87B3) {
+    if (def->release == RELEASE_0_2) {
         return false;
     }
     if (def->release == RELEASE_NONE || !in_key) {

@@ -95,7 +95,7 @@ enum table_order {
 };
 
 /* The last release that has filled the table before this program did (released.h). */
-enum table_release { RELEASE_NONE, RELEASE_E346A17, RELEASE_66D87B3 };
+enum table_release { RELEASE_NONE, RELEASE_0_3, RELEASE_0_2 };
 
 struct serial_key {
     uint64_t number; /* plus 1 */

@@ -133,7 +133,7 @@ def test_a_restored_ledger_retries_all_if_no_later_one_has(new_case, database):
     assert story.table() == [10, 11]
 
 
-@pytest.mark.parametrize("before", ["retry", "rewind", "e346a17"])
+@pytest.mark.parametrize("before", ["retry", "rewind", "0.3"])
 def test_a_rebuilt_ledger_retries_only_what_surely_waits(new_case, database, before):
     """10 gets its row by a retry, or by being read again. 11 is set aside afterwards."""
     story = Story(new_case, database, STRICT)
@@ -148,7 +148,7 @@ def test_a_rebuilt_ledger_retries_only_what_surely_waits(new_case, database, bef
     story.run()
     (story.service.folder / "pipeline.sql").write_text(STRICT)
     story.add(11)
-    if before == "e346a17":     # the row as that release wrote it
+    if before == "0.3":     # the row as that release wrote it
         database.run("UPDATE oncesink_job SET offsets = jsonb_build_array((offsets -> 0) - '{began,retried,reread}'::text[])")
     story.lose_ledger()
     story.do("rebuild")

@@ -55,7 +55,7 @@ def test_the_new_topic_is_read_from_its_beginning(job, topics):
 
 
 def test_a_ledger_that_has_a_partition_of_the_new_topic(job, topics):
-    """Releases up to 66d87b3 could note a partition that the new topic got before the job stopped."""
+    """Releases up to 0.2 could note a partition that the new topic got before the job stopped."""
     create_again(job, topics, 70)
     topics("add_partitions", topic=f"{job.name}-b", count=3)
     refuse_to_run(job, "deleted and created again")

@@ -23,7 +23,7 @@ def progress(job):
 
 
 def resolve(job, *arguments):
-    """With the ledger before the settings, as release f600cea wanted it."""
+    """With the ledger before the settings, as release 0.1 wanted it."""
     return do("resolve", job.service.ledger, job.service.ledger, job.service.file, *arguments)
 
 

@@ -137,10 +137,11 @@ print("somebody came", flush=True)' >server 3>&- &
     done
 }
 
-@test "--version names the libraries" {
+@test "--version names the release and the libraries" {
     run_it --version
     [ "$status" -eq 0 ]
-    [[ $output == *"oncesinkd "* && $output == *librdkafka* && $output == *SQLite* ]]
+    release=$(sed -n 's/^| \([0-9.]*\) | this one |.*/\1/p' "$BATS_TEST_DIRNAME/../../src/man/oncesinkd.8.md")
+    [[ $output == "oncesinkd $release."* && $output == *librdkafka* && $output == *SQLite* ]]
 }
 
 @test "an unknown name gets its place, the nearest name, and 78" {

@@ -469,7 +469,7 @@ FORMATS
     [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a text there' complaints)" -eq 1 ]
 }
 
-@test "only a ledger of 66d87b3 is warned that a number beyond 64 bits is a text" {
+@test "only a ledger of 0.2 is warned that a number beyond 64 bits is a text" {
     echo "INSERT INTO output (key, value) SELECT value ->> 'a', CAST(value ->> 'a' AS REAL) < 0 FROM batch" >p.sql
     printf '{"payload":{"a":%s}}\n' -1 -18446744073709551615 -18446744073709551614 >sample
     for schema in 12 19 ""; do
@@ -481,14 +481,14 @@ FORMATS
     done
 }
 
-@test "SQL in Windows-1252 goes on with a ledger that comes from 66d87b3" {
+@test "SQL in Windows-1252 goes on with a ledger that comes from 0.2" {
     printf "INSERT INTO output (value) SELECT hex('Gr\xf6\xdfe') FROM batch" >p.sql
     echo '{"payload":""}' >sample
     make_ledger orders.db 19
     run_it --try
     [[ $status -eq 78 && $complaints == *"p.sql:1: a text that isn't UTF-8"* ]]
     sqlite3 orders.db 'UPDATE oncesink_ledger SET upgraded_from = 12'
-    for _ in "e346a17 has opened it" "66d87b3 has left it"; do
+    for _ in "0.3 has opened it" "0.2 has left it"; do
         run_it --try
         [[ $output == *'"payload":"4772F6DF65"}' && $complaints == *"warning: p.sql:1: a text that isn't UTF-8"* ]]
         run_it --init

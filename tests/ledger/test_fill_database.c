@@ -228,8 +228,8 @@ static void a_record_that_is_set_aside_makes_no_other_one_newer(void **state)
     "{\"schema\":{\"type\":\"struct\",\"fields\":[{\"field\":\"id\",\"type\":\"int32\","           \
     "\"name\":\"io.debezium.time.Date\"}]},\"payload\":{\"id\":1}}"
 
-/* e346a17 wrote the number. A column of text has taken it, and one of dates has refused it. */
-static void a_table_of_e346a17_keeps_the_form_of_a_key_only_in_a_column_of_text(void **state)
+/* Release 0.3 wrote the number. A column of text has taken it, and one of dates has refused it. */
+static void a_table_of_0_3_keeps_the_form_of_a_key_only_in_a_column_of_text(void **state)
 {
     static const struct sql_input INPUT = {.key = TYPED_KEY, .value = "{}"};
 
@@ -252,7 +252,7 @@ int main(void)
         TEST(with_the_offset_in_its_primary_key_no_row_deletes),
         TEST(each_topic_has_its_table_and_the_rows_are_in_the_order_of_time),
         TEST(a_record_that_is_set_aside_makes_no_other_one_newer),
-        TEST(a_table_of_e346a17_keeps_the_form_of_a_key_only_in_a_column_of_text),
+        TEST(a_table_of_0_3_keeps_the_form_of_a_key_only_in_a_column_of_text),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#define OLDER .schema = 12 /* 66d87b3 */
-#define OLD   .schema = 19 /* e346a17 */
+#define OLDER .schema = 12 /* 0.2 */
+#define OLD   .schema = 19 /* 0.3 */
 
 #define BY_TEXT     "(id TEXT PRIMARY KEY, a)"
 #define WRAPPED_KEY "{'schema':{},'payload':{'id':1}}"
@@ -16,7 +16,7 @@
 #define KEYS                                                                                       \
     .records = {"{'id':1} {'a':1}", WRAPPED_KEY " {'a':2}", "{'id':2} {'a':3}", "{'id':2} -"}
 
-static void a_table_of_66d87b3_keeps_whole_keys_even_if_it_is_empty(void **state)
+static void a_table_of_0_2_keeps_whole_keys_even_if_it_is_empty(void **state)
 {
     (void)state;
     PLAY(BY_TEXT, OLDER, KEYS, .rows = "'{'id':1}'|1; '" WRAPPED_KEY "'|2");
@@ -29,7 +29,7 @@ static void a_table_of_66d87b3_keeps_whole_keys_even_if_it_is_empty(void **state
         .records = {"{'a':true,'b':1.50} {'paid':true,'price':1.50}", "{'a':false,'b':2.0} {}",    \
                     "{'a':false,'b':2.0} -"}
 
-static void a_table_of_66d87b3_keeps_sqlites_texts_of_numbers(void **state)
+static void a_table_of_0_2_keeps_sqlites_texts_of_numbers(void **state)
 {
     (void)state;
     PLAY(DIGITS, OLDER, .rows = "'1'|'1.5'|'1'|'1.5'");
@@ -38,7 +38,7 @@ static void a_table_of_66d87b3_keeps_sqlites_texts_of_numbers(void **state)
 
 #define GONE .records = {"1 " DELETE("{'id':1}")}
 
-static void a_table_of_66d87b3_takes_an_event_for_a_row(void **state)
+static void a_table_of_0_2_takes_an_event_for_a_row(void **state)
 {
     (void)state;
     PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLDER, GONE, .rows = "'1'|'d'");
@@ -66,7 +66,7 @@ static void what_only_looks_like_an_envelope_is_a_row_with_every_ledger(void **s
         .records = {"- " TYPED(DAY_FIELD("day") "," CENTS_FIELD("price") "," DAY_FIELD("named"),   \
                                "{'day':1,'price':'B88=','named':1}")}
 
-static void a_table_of_e346a17_keeps_times_as_numbers_and_gets_its_decimals_mended(void **state)
+static void a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended(void **state)
 {
     (void)state;
     PLAY(TYPES, OLD, .rows = "'1'|'19.99'|'1970-01-02'");
@@ -75,7 +75,7 @@ static void a_table_of_e346a17_keeps_times_as_numbers_and_gets_its_decimals_mend
 
 #define PRICE_KEY TYPED(CENTS_FIELD("id"), "{'id':'B88='}")
 
-static void a_table_of_e346a17_finds_its_rows_by_the_keys_old_form(void **state)
+static void a_table_of_0_3_finds_its_rows_by_the_keys_old_form(void **state)
 {
     (void)state;
     PLAY(BY_TEXT, OLD, .before = "INSERT INTO t VALUES ('B88=', 1)",
@@ -83,7 +83,7 @@ static void a_table_of_e346a17_finds_its_rows_by_the_keys_old_form(void **state)
     PLAY(BY_TEXT, .records = {PRICE_KEY " {'a':2}"}, .rows = "'19.99'|2");
 }
 
-static void a_table_of_66d87b3_takes_no_types(void **state)
+static void a_table_of_0_2_takes_no_types(void **state)
 {
     (void)state;
     PLAY("(day DATE)", OLDER, .settings.types = TABLE_TYPES_DEBEZIUM, .records = {"- {'day':1}"},
@@ -114,7 +114,7 @@ static void a_table_that_is_made_later_gets_todays_rules(void **state)
          .warnings = {"are guessed"});
 }
 
-static void the_corrections_hold_for_a_table_of_66d87b3_too(void **state)
+static void the_corrections_hold_for_a_table_of_0_2_too(void **state)
 {
     (void)state;
     PLAY("(n TEXT, a, body TEXT)", OLDER,
@@ -125,16 +125,16 @@ static void the_corrections_hold_for_a_table_of_66d87b3_too(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_table_of_66d87b3_keeps_whole_keys_even_if_it_is_empty),
-        cmocka_unit_test(a_table_of_66d87b3_keeps_sqlites_texts_of_numbers),
-        cmocka_unit_test(a_table_of_66d87b3_takes_an_event_for_a_row),
+        cmocka_unit_test(a_table_of_0_2_keeps_whole_keys_even_if_it_is_empty),
+        cmocka_unit_test(a_table_of_0_2_keeps_sqlites_texts_of_numbers),
+        cmocka_unit_test(a_table_of_0_2_takes_an_event_for_a_row),
         cmocka_unit_test(what_only_looks_like_an_envelope_is_a_row_with_every_ledger),
-        cmocka_unit_test(a_table_of_e346a17_keeps_times_as_numbers_and_gets_its_decimals_mended),
-        cmocka_unit_test(a_table_of_e346a17_finds_its_rows_by_the_keys_old_form),
-        cmocka_unit_test(a_table_of_66d87b3_takes_no_types),
+        cmocka_unit_test(a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended),
+        cmocka_unit_test(a_table_of_0_3_finds_its_rows_by_the_keys_old_form),
+        cmocka_unit_test(a_table_of_0_2_takes_no_types),
         cmocka_unit_test(keys_in_the_forms_of_both_releases_are_warned_of_once),
         cmocka_unit_test(a_table_that_is_made_later_gets_todays_rules),
-        cmocka_unit_test(the_corrections_hold_for_a_table_of_66d87b3_too),
+        cmocka_unit_test(the_corrections_hold_for_a_table_of_0_2_too),
     };
 
     return cmocka_run_group_tests(tests, scene_setup, scene_teardown);

@@ -41,7 +41,7 @@ static struct ledger *must_copy(void)
 static void assert_answers(struct ledger *ledger, const char *expected)
 {
     static const char *const ORIGINS[] = {
-        [ORIGIN_TODAY] = "today", [ORIGIN_E346A17] = "e346a17", [ORIGIN_66D87B3] = "66d87b3"};
+        [ORIGIN_TODAY] = "today", [ORIGIN_0_3] = "0.3", [ORIGIN_0_2] = "0.2"};
     static const char *const NAMES[] = {"T", "a \"b", "Words", "u", "public.orders"};
     enum ledger_origin origin;
     enum ledger_origin of_table;
@@ -86,27 +86,27 @@ static void a_new_ledger_and_its_tables_are_todays(void **state)
     assert_origins("today from 0:");
 }
 
-static void the_first_release_counts_as_66d87b3(void **state)
+static void the_first_release_counts_as_0_2(void **state)
 {
     (void)state;
     leave_ledger(3, "CREATE TABLE t (v)");
-    assert_origins("66d87b3 from 3: T");
+    assert_origins("0.2 from 3: T");
 }
 
 static void a_table_that_is_made_later_is_todays(void **state)
 {
     (void)state;
     leave_ledger(12, TABLES);
-    assert_origins("66d87b3 from 12: T a \"b Words");
+    assert_origins("0.2 from 12: T a \"b Words");
     tell(&place, "CREATE TABLE u (v);" ANSWERS);
-    assert_origins("66d87b3 from 12: T a \"b Words");
+    assert_origins("0.2 from 12: T a \"b Words");
 }
 
-static void e346a17_has_tables_in_the_database_too(void **state)
+static void release_0_3_has_tables_in_the_database_too(void **state)
 {
     (void)state;
     leave_ledger(19, TABLES ANSWERS);
-    assert_origins("e346a17 from 0: T a \"b Words db.public.orders");
+    assert_origins("0.3 from 0: T a \"b Words db.public.orders");
     assert_int_equal(ask_integer(&place, "SELECT count(*) FROM oncesink_schema"), 2);
 }
 
@@ -114,7 +114,7 @@ static void the_release_that_worked_with_the_ledger_last_counts(void **state)
 {
     (void)state;
     leave_ledger(19, TABLES "UPDATE oncesink_ledger SET upgraded_from = 12");
-    assert_origins("e346a17 from 12: T a \"b Words");
+    assert_origins("0.3 from 12: T a \"b Words");
 }
 
 static void a_table_that_a_person_makes_again_is_todays(void **state)
@@ -123,7 +123,7 @@ static void a_table_that_a_person_makes_again_is_todays(void **state)
     leave_ledger(12, TABLES);
     ledger_close(must_open(&place));
     tell(&place, "DROP TABLE t; CREATE TABLE t (id TEXT PRIMARY KEY, n INT)");
-    assert_origins("66d87b3 from 12: a \"b Words");
+    assert_origins("0.2 from 12: a \"b Words");
 }
 
 static void a_table_keeps_its_origin_while_it_keeps_its_rows(void **state)
@@ -133,7 +133,7 @@ static void a_table_keeps_its_origin_while_it_keeps_its_rows(void **state)
     ledger_close(must_open(&place));
     tell(&place, "ALTER TABLE t ADD COLUMN more; ALTER TABLE t DROP COLUMN n;"
                  "ALTER TABLE t RENAME COLUMN more TO m; ALTER TABLE t RENAME TO u; VACUUM");
-    assert_origins("66d87b3 from 12: a \"b Words u");
+    assert_origins("0.2 from 12: a \"b Words u");
 }
 
 static void a_table_that_is_filled_anew_is_todays(void **state)
@@ -159,7 +159,7 @@ static void a_table_that_is_filled_anew_is_todays(void **state)
     filled_tables_deinit(&tables);
     ledger_close(scratch);
     ledger_close(ledger);
-    assert_origins("e346a17 from 0: a \"b");
+    assert_origins("0.3 from 0: a \"b");
 }
 
 int main(void)
@@ -167,9 +167,9 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, place_setup, place_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_new_ledger_and_its_tables_are_todays),
-        TEST(the_first_release_counts_as_66d87b3),
+        TEST(the_first_release_counts_as_0_2),
         TEST(a_table_that_is_made_later_is_todays),
-        TEST(e346a17_has_tables_in_the_database_too),
+        TEST(release_0_3_has_tables_in_the_database_too),
         TEST(the_release_that_worked_with_the_ledger_last_counts),
         TEST(a_table_that_a_person_makes_again_is_todays),
         TEST(a_table_keeps_its_origin_while_it_keeps_its_rows),

@@ -38,7 +38,7 @@ static void unpack(const struct release *release)
     char command[1024];
 
     snprintf(command, sizeof(command),
-             "cd '%.*s/../releases/f600cea/ledgers' && rm -f '%s'* && gzip -dc %s.db.gz >'%s' && "
+             "cd '%.*s/../releases/0.1/ledgers' && rm -f '%s'* && gzip -dc %s.db.gz >'%s' && "
              "if [ -f %s.db-wal.gz ]; then gzip -dc %s.db-wal.gz >'%s-wal'; fi",
              (int)(strrchr(__FILE__, '/') - __FILE__), __FILE__, place.path, release->ledger,
              place.path, release->ledger, release->ledger, place.path);

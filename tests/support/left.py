@@ -1,5 +1,5 @@
 """What a release has left: ledgers in all states, each beside the brokers that it belongs to, since it knows topic ids,
-leader epochs and transactions. `tests/releases/make_ledgers COMMIT` makes it with that commit's programs, and
+leader epochs and transactions. `tests/releases/make_ledgers RELEASE` makes it with that release's programs, and
 broker/test_releases.py goes on there with today's.
 
 A case is a job that has settled a batch, and was killed in the next one if `killed` names a failpoint.
@@ -57,21 +57,21 @@ EACH = {
     "none": Case("transaction-before-commit", {**TRANSACTIONAL, "output.provenance": "none"}, "none"),
     "set-aside": Case("set-aside-after-commit", {"on.bad.record": "set-aside", "error.topic": "set-aside-error"}),
 }
-SINCE_66D87B3 = EACH | {
+SINCE_0_2 = EACH | {
     "headers": Case("deliver-middle", view=VIEW),
     "sql": Case("stage-after-commit"),
     "shared": Case("transaction-before-commit", SHARED),
     "mirror": Case("deliver-middle"),
 }
 CASES = {
-    "f600cea": EACH | {
+    "0.1": EACH | {
         "headers": Case("deliver-middle", view=OLD_VIEW),
         "positions": Case("deliver-middle", {"output.provenance": "positions"}, "none"),
     },
-    "66d87b3": SINCE_66D87B3,
-    "e346a17": SINCE_66D87B3,
+    "0.2": SINCE_0_2,
+    "0.3": SINCE_0_2,
 }
-WITH_TABLES = ["e346a17"]       # these have the cases of left_tables.py, too
+WITH_TABLES = ["0.3"]       # these have the cases of left_tables.py, too
 
 
 def clusters(release):

@@ -24,7 +24,7 @@ CREATE TABLE oncesink_job (job text PRIMARY KEY, ledger text NOT NULL DEFAULT ''
     stamp text NOT NULL DEFAULT '', incarnation text NOT NULL DEFAULT '', offsets jsonb NOT NULL DEFAULT '[]',
     written timestamptz NOT NULL DEFAULT now());
 """
-# No more than e346a17's manual asks for.
+# No more than 0.3's manual asks for.
 GRANTS = """
 CREATE ROLE "{role}" LOGIN PASSWORD 'p';
 REVOKE ALL ON DATABASE "{role}" FROM PUBLIC;
