@@ -1,10 +1,4 @@
-/* The blob. Numbers are written in groups of seven bits, the lowest first; the highest bit says
- * that another group follows. schema/README.md promises the layout:
- *
- *     version (1) │ topics │ each: size, name │ records │ each:
- *         parts that are the same (bits), 8 = has a reason │ topic │ partition │ timestamp, as the
- *         difference to the record before │ with parts: range, offset from its beginning
- *         │ for each other part: size + 1, bytes; 0 = null │ with a reason: size, text */
+/* The outbox, and its blob. outbox.h has the layout. */
 #include "protocol/outbox.h"
 
 #include "base/mem.h"

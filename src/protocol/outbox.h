@@ -5,7 +5,25 @@
  *
  * The ledger keeps the outbox until the batch is settled, packed into one blob. Bytes that come
  * unchanged from an input record aren't in it: it names that record, and recovery reads the input
- * again. */
+ * again.
+ *
+ * The blob is oncesink_outbox.data. It outlives an upgrade, so its layout must stay readable.
+ * Numbers are varints: groups of seven bits, the lowest first; the highest bit of a byte says that
+ * another group follows.
+ *
+ *     version        1
+ *     topics         their count; for each the size of its name, and the name
+ *     records        their count; then for each record, in the order of sending:
+ *       flags        1, 2, 4: key, value, headers are those of an input record; 8: a dead letter
+ *       topic        index into the topics
+ *       partition    its number
+ *       timestamp    difference d to the record before, or to planned_wall_ms for the first one;
+ *                    zigzag: 2d, or −2d − 1 if d is negative
+ *       input        only with flag 1, 2 or 4: index of its range among the batch's, which are
+ *                    sorted by topic and partition; then the offset from that range's beginning
+ *       parts        for each of key, value and headers that isn't the input's: 0 for null, or its
+ *                    size plus 1 and its bytes. packed_headers.h has the layout of the headers
+ *       reason       only with flag 8: its size, and its text */
 #ifndef OUTBOX_H
 #define OUTBOX_H
 

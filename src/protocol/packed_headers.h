@@ -1,5 +1,12 @@
 /* A record's headers as one block of bytes: in the ledger, and in the SQL's `headers`.
- * schema/README.md promises the layout. Any thread. */
+ * A record without headers has null. Otherwise the block has for each header, in order:
+ *
+ *     4 bytes   size of the name: unsigned, big-endian
+ *               the name
+ *     4 bytes   size of the value: signed, big-endian; −1 = null, and no value follows
+ *               the value
+ *
+ * Users read this layout, so it must not change. Any thread. */
 #ifndef PACKED_HEADERS_H
 #define PACKED_HEADERS_H
 

@@ -40,7 +40,7 @@ enum record_place {
 
 struct input_record {
     struct bytes key, value;
-    struct bytes headers; /* packed (schema/README.md has the layout); null = none */
+    struct bytes headers; /* packed (packed_headers.h has the layout); null = none */
     int64_t offset;
     int64_t timestamp_ms;
     uint32_t range;                  /* index into the batch's ranges */

@@ -3,7 +3,36 @@
  *
  * A row is a line in the text format of PostgreSQL's COPY. Its first value says which record the
  * SQL had read last, and the others belong to the table's columns. A value may have a mark, which
- * COPY doesn't know. The ledger keeps the rows in one blob (schema/README.md has the layout). */
+ * COPY doesn't know. The ledger keeps the rows in one blob, oncesink_rows.rows. It outlives an
+ * upgrade, so its layout must stay readable.
+ *
+ * The blob is a text. If it is shorter than oncesink_rows.size, it is compressed as one lz4 block.
+ * Each line ends with a line feed, and tabs separate its values. The text has one section for each
+ * INSERT INTO db.TABLE that has made rows, in the order of the SQL. With output.table it has one
+ * for each run of rows with the same table, columns and key. A section is:
+ *
+ *     one line     The table's name as PostgreSQL reads it, then the names of the columns.
+ *                  output.table adds one value: \R; 1 or 0 for a retry; 1 or 0 for a table that
+ *                  one partition fills; and for each column but the last k (key), v (version) or -.
+ *     each row     The record: index of its input topic in the batch's definition, partition and
+ *                  offset, with blanks between them. Then one value for each column.
+ *     empty line
+ *
+ * \N is null. \\, \t, \n, \r and \000 are a backslash, a tab, a line feed, a carriage return and a
+ * zero byte. A BLOB is \\x and its hex digits. \T comes before a string that looks like a number.
+ * These marks replace a value:
+ *
+ *     \D   the column gets its default
+ *     \M   the same, because its field is missing
+ *     \K   the column keeps its value; in a new row it gets its default
+ *     \U   the column keeps its value; a new row is refused
+ *
+ * With output.table the last column is oncesink_deletes. Its last letter says what the row does:
+ * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
+ * first. A line with the other values comes before m and r.
+ *
+ * A section without \R comes from SQL, or from release 0.3. There the primary key identifies a row,
+ * and beside oncesink_deletes a null means the default. */
 #ifndef ROWS_H
 #define ROWS_H
 

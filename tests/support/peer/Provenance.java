@@ -4,7 +4,7 @@ import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.header.Headers;
 
 /**
- * The header `oncesink` of an output record, as schema/README.md lays it out:
+ * The header `oncesink` of an output record, as src/protocol/provenance.h lays it out:
  * 1/JOB/LEDGER/INCARNATION/BATCH/TOPIC/PARTITION/OFFSET/INDEX, JOB and INCARNATION 8 hex digits,
  * LEDGER 12, the rest decimal. With 3 for 1, the input's cluster stands before TOPIC.
  */
