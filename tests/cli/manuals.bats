@@ -7,6 +7,7 @@ setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     man=$root/src/man
     conf=$man/oncesink.conf.5.md
+    rates=$man/oncesink-rates.7.md
     PATH=$root/build/${ONCESINK_PRESET:-debug}:$PATH
     cd "$BATS_TEST_TMPDIR"
     printf 'job.name = orders\nbootstrap.servers = localhost:9092\ninput.topics = orders\n' >job.conf
@@ -71,7 +72,7 @@ setup() {
     done
 }
 
-# ── oncesink.conf(5) and the table of settings ──────────────────────────────────────────────────
+# ── oncesink.conf(5), oncesink-rates(7) and the table of settings ───────────────────────────────
 
 # The settings as --help prints them, each in the words that the manual must have for it.
 settings_in_help() {
@@ -97,19 +98,20 @@ settings_in_manual() {
     diff manual help || { echo "oncesink.conf(5) (<) and oncesinkd --help (>) differ"; return 1; }
 }
 
-@test "oncesink.conf(5) has every other name of a setting" {
+@test "every other name of a setting is in oncesink.conf(5), or among the names from Spark" {
+    { cat "$conf"; items "COMING FROM SPARK"; } >described
     oncesinkd --help | sed -n 's/^    also: //p' >known
     [ "$(wc -l <known)" -ge 20 ]
     while read -r name; do
-        grep -qF -e "\`$name\`" -e "\`$name=" "$conf" || { echo "$name is missing"; return 1; }
+        grep -qF -e "\`$name\`" -e "\`$name=" described || { echo "$name is missing"; return 1; }
     done <known
 }
 
 # The names between backticks in $1, one a line.
 names_in() { grep -o '`[^`]*`' <<<"$1" | tr -d '`'; }
 
-# The items of the section $1 (as long as no other begins), one a line.
-items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 } on && /^- /' "$conf"; }
+# The items of the section $1 of oncesink-rates(7), one a line.
+items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 } on && /^- /' "$rates"; }
 
 @test "every name from Spark is taken, and becomes the setting that the manual names" {
     oncesinkd --help >help
@@ -149,7 +151,7 @@ items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 }
         ! oncesinkd --check -X "$name=7" job.conf >answer 2>complaints || { echo "$name = 7 is accepted"; return 1; }
         grep -qE "$name (can't be set|is always|is 1 or not set)" complaints || { cat complaints; return 1; }
     done <names
-    # Those of earlier versions that aren't librdkafka's come last: the manual doesn't have them any more.
+    # The names that aren't librdkafka's come last in the code, and aren't in the manual's list.
     sed -n '/^} FIXED\[\]/,/Not librdkafka/s/^    {"\([a-z._]*\)".*/\1/p' "$root"/src/config/*.c >in_code
     [ "$(wc -l <in_code)" -ge 30 ]
     while read -r name; do
@@ -157,9 +159,9 @@ items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 }
     done <in_code
 }
 
-# The rows of the table in the section $1 of ours, cell by cell, tabs between.
+# The rows of the table in the section $1 of oncesink-rates(7), cell by cell, tabs between.
 table() {
-    awk -v heading="## $1" '$0 == heading { on = 1; next } /^#/ { on = 0 } on && /^\|/' "$conf" |
+    awk -v heading="## $1" '$0 == heading { on = 1; next } /^#/ { on = 0 } on && /^\|/' "$rates" |
         sed '1,2d; s/^| *//; s/ *|$//; s/ *| */\t/g'
 }
 
@@ -186,6 +188,15 @@ takes() {
         rows=$((rows + 1))
     done < <(table "What a batch takes")
     [ "$rows" -eq 6 ]
+}
+
+@test "oncesink-rates(7) has every value of limited_by" {
+    echo '-1 10' >load
+    oncesink-simulate run --config job.conf --arrivals load --speed 100 --json | tail -n 1 |
+        /usr/bin/python3 -c 'import json, sys; print(*json.load(sys.stdin)["limited_by"], sep="\n")' |
+        sort >in_code
+    [ "$(wc -l <in_code)" -ge 7 ]
+    sed -n '/^## What limited a batch/,/^## /s/^- `\([a-z]*\)`: .*/\1/p' "$rates" | sort | diff - in_code
 }
 
 # ── oncesink-simulate(1) ────────────────────────────────────────────────────────────────────────
