@@ -1,6 +1,6 @@
--- Sends the orders over 100 euros. `amount` gets the name `total`, and `card` is taken out.
+-- Forwards orders over 100 euros, renames `amount` to `total`, and removes `card`.
 INSERT INTO set_aside
-SELECT topic, partition, offset, 'amount: no number' FROM batch
+SELECT topic, partition, offset, 'amount: not a number' FROM batch
 WHERE NOT json_valid(value) OR value ->> 'amount' GLOB '*[^-0-9.]*'
    OR NOT ifnull(json_valid(value ->> 'amount'), 0);
 

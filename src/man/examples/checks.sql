@@ -1,11 +1,11 @@
--- Sets aside what is no order, and sends the others on.
+-- Sends invalid orders to the dead-letter topic, and forwards the others.
 INSERT INTO set_aside
 SELECT topic, partition, offset, reason
 FROM (SELECT *, CASE
           WHEN value IS NULL                                THEN 'no value'
           WHEN NOT json_valid(value)                        THEN 'not JSON'
-          WHEN json_type(value, '$.shop') IS NOT 'text'     THEN 'shop: no text'
-          WHEN json_type(value, '$.cents') IS NOT 'integer' THEN 'cents: no whole number'
+          WHEN json_type(value, '$.shop') IS NOT 'text'     THEN 'shop: not a string'
+          WHEN json_type(value, '$.cents') IS NOT 'integer' THEN 'cents: not an integer'
       END AS reason FROM batch)
 WHERE reason IS NOT NULL;
 

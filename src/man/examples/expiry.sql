@@ -1,4 +1,4 @@
--- Tells which devices have been silent for a minute, and forgets them.
+-- Reports devices that have been silent for a minute, and forgets them.
 CREATE TABLE IF NOT EXISTS device (name TEXT PRIMARY KEY, until INTEGER NOT NULL) STRICT;
 CREATE INDEX IF NOT EXISTS device_until ON device (until);
 

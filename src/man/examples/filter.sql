@@ -1,3 +1,3 @@
--- Sends the orders from Germany on, as they are.
+-- Forwards the orders from Germany unchanged.
 INSERT INTO output (key, value, headers, timestamp)
 SELECT key, value, headers, timestamp FROM batch WHERE value ->> 'country' = 'DE';

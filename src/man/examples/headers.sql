@@ -1,4 +1,4 @@
--- Adds the header `tenant`, and takes the header `trace` out.
+-- Adds the header `tenant`, and removes the header `trace`.
 INSERT INTO output (key, value, timestamp, headers)
 SELECT key, value, timestamp,
        set_header(headers, 'tenant', value ->> 'tenant', 'trace', NULL)

@@ -1,4 +1,4 @@
--- Keeps the last record of each key in a table. A record without a value deletes its key.
+-- Keeps the last record of each key in a table. A tombstone deletes its key.
 CREATE TABLE IF NOT EXISTS latest (key TEXT PRIMARY KEY, value TEXT) STRICT;
 
 INSERT INTO latest SELECT key, value FROM batch

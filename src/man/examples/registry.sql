@@ -1,4 +1,4 @@
--- Reads JSON behind the five bytes of a schema registry, and sends it without them.
+-- Reads JSON after a schema registry's five-byte prefix, and sends it without the prefix.
 CREATE TEMP VIEW plain AS
 SELECT *, CAST(substr(CAST(value AS BLOB), 6) AS TEXT) AS json FROM batch;
 

@@ -1,5 +1,5 @@
--- Sends each shop's revenue of each minute, by the records' own time. A minute is closed when all
--- partitions are 30 s past its end. What comes later for that minute is set aside.
+-- Sends each shop's revenue per minute of event time (tumbling windows). A window closes when all
+-- partitions are 30 s past its end. Late records are set aside.
 CREATE TABLE IF NOT EXISTS minute (
     start INTEGER, shop TEXT, cents INTEGER NOT NULL, PRIMARY KEY (start, shop)) STRICT;
 CREATE TABLE IF NOT EXISTS closed (id INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;
@@ -7,15 +7,15 @@ CREATE TABLE IF NOT EXISTS reached (
     topic TEXT, partition INTEGER, time INTEGER NOT NULL, seen INTEGER NOT NULL,
     PRIMARY KEY (topic, partition)) STRICT;
 
--- How far each partition is. A time in the future is some clock's mistake.
+-- Each partition's watermark. Timestamps in the future count as now.
 INSERT INTO reached
 SELECT topic, partition, max(min(timestamp, batch_time())), batch_time() FROM batch GROUP BY 1, 2
 ON CONFLICT DO UPDATE SET time = max(time, excluded.time), seen = excluded.seen;
 
--- Nobody waits for a partition that is quiet.
+-- Idle partitions don't hold a window open.
 DELETE FROM reached WHERE seen < batch_time() - 60000 OR NOT EXISTS (SELECT 1 FROM batch);
 
--- Checks have their place here.
+-- Put your checks here.
 INSERT INTO set_aside
 SELECT topic, partition, offset, 'late' FROM batch WHERE timestamp < (SELECT until FROM closed);
 
