@@ -33,10 +33,10 @@ _numbers = itertools.count(1)
 # tests/bench, too; the rate limits' rules are in unit/test_plan_limits.c.
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/test_attack_broker", "broker/test_attack_chaos", "broker/test_coordinator_moves", "broker/test_fetch_wait",
-    "broker/test_footprint", "broker/test_idle_marks", "broker/test_leader_moves", "broker/test_log_ends",
-    "broker/test_many_topics", "broker/test_memory", "broker/test_package", "broker/test_rate_rules",
-    "broker/test_read_timeouts", "broker/test_requests", "broker/test_slow_sink", "broker/test_speculation",
-    "crash/test_sharing_storm")]
+    "broker/test_footprint", "broker/test_idle_marks", "broker/test_kubernetes_api", "broker/test_leader_moves",
+    "broker/test_log_ends", "broker/test_many_topics", "broker/test_memory", "broker/test_package",
+    "broker/test_rate_rules", "broker/test_read_timeouts", "broker/test_requests", "broker/test_slow_sink",
+    "broker/test_speculation", "crash/test_sharing_storm")]
 
 
 @pytest.fixture(scope="session")

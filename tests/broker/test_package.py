@@ -7,12 +7,15 @@ import subprocess
 import pytest
 
 from bare_debian import BareDebian
+from control_group import MemoryLimit
 from full import in_full_size
 from machine import CHECKOUT, Machine
 from manual import blocks
+from pods import Node, manifest
 from service import SLOWNESS
 
 COUNT = 3000
+CA_FILE = "/etc/ssl/certs/ca-certificates.crt"
 BUILD = "cmake --build --preset release --target package"
 
 
@@ -72,10 +75,26 @@ def docker_steps():
     return re.findall(r"^RUN (.*)$", (CHECKOUT / "tools/docker/Dockerfile").read_text(), re.M)
 
 
+def copy_in_a_pod(debian, job, folder):
+    """A backlog that is larger than the pod's memory limit."""
+    count = 200_000
+    job.feed(count, size=1000)
+    container, = manifest("job.yaml")["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+    settings = {name: value for name, value in job.service.settings.items() if name != "ledger.path"}
+    with MemoryLimit(int(container["resources"]["limits"]["memory"].removesuffix("Mi")) << 20) as limit, \
+            Node(folder, {**settings, "security.protocol": "PLAINTEXT"}, debian.root, limit.under) as node:
+        node.secrets["orders"] = {"password": "unused", "ca.crt": debian.path(CA_FILE).read_text()}
+        node.kubectl("kubectl apply -f job.yaml\nkubectl rollout status statefulset orders")
+        job.await_committed(count)
+        node.kubectl("kubectl delete pod orders-0")
+        assert limit.kills() == 0
+    job.assert_exactly_once(count)
+
+
 @in_full_size
 @pytest.mark.parametrize("release", ["trixie", "bookworm"])
 def test_a_container_copies(package, new_job, tmp_path, release):
-    """The Dockerfile's steps, each in a bare Debian."""
+    """The Dockerfile's steps, each in a bare Debian. Then a job runs there as the pod of tools/kubernetes."""
     job = new_job()
     job.feed(COUNT)
     debian = BareDebian(release, tmp_path)
@@ -86,6 +105,9 @@ def test_a_container_copies(package, new_job, tmp_path, release):
         debian.path("/etc/oncesink/job.conf").write_text(settings_of(job))
         debian.run("cd /var/lib/oncesink; oncesinkd --until-end /etc/oncesink/job.conf", user="oncesink")
         assert debian.run("oncesink-recover verify /var/lib/oncesink/*.db").stdout == "sound\n"
+        debian.run("command -v sqlite3 tar; ldconfig -p >/tmp/libraries; grep libpq.so.5 /tmp/libraries; "
+                   "grep libcurl.so.4 /tmp/libraries; grep libmicrohttpd.so.12 /tmp/libraries")
+        job.assert_exactly_once(COUNT)
+        copy_in_a_pod(debian, new_job(), tmp_path)
     finally:
         shutil.rmtree(debian.root)
-    job.assert_exactly_once(COUNT)

@@ -1,9 +1,11 @@
 # Oncesink in a container. In the checkout, after `cmake --build --preset release --target package`:
 #     docker build -f tools/docker/Dockerfile -t oncesink .
 #     docker run -v orders:/var/lib/oncesink -v ./orders.conf:/etc/oncesink/job.conf:ro oncesink
+# For Kubernetes see oncesink-kubernetes(7).
 FROM debian:12-slim
 COPY build/release/oncesink_*.deb /tmp/
-RUN apt-get update && apt-get install -y /tmp/oncesink_*.deb && rm -r /tmp/oncesink_*.deb /var/lib/apt/lists/*
+# The package recommends sqlite3, and the libraries for PostgreSQL, HTTP and OAuth.
+RUN apt-get update && apt-get install -y --install-recommends /tmp/oncesink_*.deb ca-certificates && rm -r /tmp/oncesink_*.deb /var/lib/apt/lists/*
 RUN install -d -o oncesink -g oncesink /var/lib/oncesink
 USER oncesink
 WORKDIR /var/lib/oncesink

@@ -1,0 +1,147 @@
+"""oncesink-kubernetes(7) without Kubernetes: its commands as they stand there, and the manifests with no other edit
+than the brokers' address, on a real Kafka with TLS, a password and ACLs. pods.py stands in for kubelet and kubectl."""
+
+import shutil
+import socket
+
+import pytest
+
+from manual import blocks
+from peer import PeerError
+from pods import MANIFESTS, PAGE, Node, manifest
+from secured import SecuredKafka
+from trouble import await_true
+
+COUNT = 300
+PASSWORD = "correct horse ${battery}"
+TOPICS = {"orders": {"partitions": 3}, "orders-copy": {"partitions": 3}}
+
+_, START, RESTART = blocks(PAGE, "STARTING A JOB")
+SECRET = START.splitlines()[0]
+TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
+BACK_UP, RESTORE = blocks(PAGE, "Backups")
+START_SHARED, STOP_SHARED = blocks(PAGE, "A SHARED COPY")
+
+
+@pytest.fixture(scope="module")
+def secured(peer):
+    with SecuredKafka() as running, running.provider:
+        at = peer.at(running.bootstrap)
+        at("password", user="orders", password=PASSWORD)
+        at("acls", user="orders", acls=[
+            *(["topic", topic, right] for topic in TOPICS for right in ("read", "describe_configs")),
+            ["topic", "orders-copy", "write"], ["group", "orders", "read"],
+            ["transactional_id", "orders", "write", "prefixed"], ["cluster", "kafka-cluster", "describe_configs"]])
+        yield running
+
+
+@pytest.fixture
+def at(secured, peer):
+    at = peer.at(secured.bootstrap)
+    at("create_topics", topics=TOPICS)
+    yield at
+    at("delete_topics", topics=list(TOPICS))        # and with them the group's offsets
+
+
+@pytest.fixture
+def node(secured, tmp_path):
+    (tmp_path / "password").write_text(PASSWORD + "\n")
+    (tmp_path / "ca.crt").write_text(secured.authority.text("ca.crt"))
+    with Node(tmp_path, {"bootstrap.servers": secured.at("SCRAM")}) as node:
+        yield node
+
+
+def feed(at):
+    first = sum(each["high"] for each in at("ends", topics=["orders"])["orders"].values())
+    at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=first)
+
+
+def await_copied(at, node):
+    """Every record is in the copy once, says the checker."""
+    def is_copied():
+        for pod in node.pods.values():
+            assert pod.process.poll() is None, pod.log()
+        found = at("check", routes={"orders": "orders-copy"}, partitioner="same", provenance="headers",
+                   isolation_out="read_committed")
+        assert found["clean"] or found["missing"], found
+        return found["clean"]
+    await_true("all is copied", is_copied)
+
+
+def test_all_pods_have_the_same_image_user_and_files():
+    job, shared = manifest("job.yaml")["StatefulSet"], manifest("shared.yaml")["Deployment"]
+    pods = [job["spec"]["template"], shared["spec"]["template"],
+            manifest("recover.yaml")["Pod"], manifest("recover-shared.yaml")["Pod"]]
+    assert len(list(MANIFESTS.iterdir())) == len(pods)
+    first, *others = [pod["spec"] for pod in pods]
+    assert others[0]["containers"] == first["containers"]
+    for other in others:
+        assert other["securityContext"] == first["securityContext"]
+        for field in ("image", "workingDir", "securityContext", "volumeMounts"):
+            assert other["containers"][0][field] == first["containers"][0][field]
+    assert f" -t {first['containers'][0]['image']} " in blocks(PAGE, "STARTING A JOB")[0]
+
+
+def test_a_start_that_waits_for_brokers_is_not_ready_and_is_not_killed(node):
+    with socket.socket() as nobody:     # bound, so that no other test's server gets the port
+        nobody.bind(("127.0.0.1", 0))
+        node.settings["bootstrap.servers"] = f"127.0.0.1:{nobody.getsockname()[1]}"
+        node.kubectl(f"{SECRET}\nkubectl apply -f job.yaml")
+        pod = node.pods["orders-0"]
+        pod.await_probe("startupProbe")
+        assert pod.probe("livenessProbe")[0] == 200
+        assert pod.probe("readinessProbe")[0] == 503
+        node.kubectl("kubectl delete pod orders-0")
+
+
+def test_a_job_is_backed_up_and_recovered_after_77(at, node):
+    feed(at)
+    node.kubectl(START)
+    await_copied(at, node)
+    assert "sound" in node.kubectl(BACK_UP)
+    feed(at)
+    await_copied(at, node)
+    assert " warning: " not in node.pods["orders-0"].log()
+
+    # The volume is lost: the pod gets an empty one.
+    node.kubectl("kubectl scale statefulset orders --replicas=0")
+    shutil.rmtree(node.folder / "ledger-orders-0")
+    feed(at)
+    node.kubectl("kubectl scale statefulset orders --replicas=1")
+    assert node.pods["orders-0"].wait() == 77
+    node.kubectl(RESTART)
+    assert node.pods["orders-0"].wait() == 77
+
+    assert "oncesink-recover " in node.kubectl(TAKE_VOLUME)
+    node.kubectl(RESTORE)
+    assert "the ledger is stale" in node.kubectl(MEND)
+    node.kubectl(GIVE_BACK)
+    await_copied(at, node)
+    node.kubectl("kubectl delete pod orders-0")
+
+
+def test_a_shared_copy_is_recovered_after_77(at, node):
+    feed(at)
+    node.kubectl(f"{SECRET}\n{START_SHARED}")
+    await_copied(at, node)
+    node.kubectl("kubectl scale deployment orders --replicas=0")
+
+    def set_offsets():      # as a consumer would that uses the job's group by mistake
+        try:
+            at("alter_group", group="orders", offsets={"orders": {0: 20}}, metadata="")
+            return True
+        except PeerError:
+            return False
+    await_true("the group is empty", set_offsets)
+    feed(at)
+    node.kubectl("kubectl scale deployment orders --replicas=1")
+    assert node.pods["orders-0"].wait() == 77
+
+    node.kubectl(STOP_SHARED)
+    mend = node.pods["orders-recover"].run(*MEND.splitlines()[-1].split(" -- ")[1].split())
+    assert mend.returncode == 77, mend
+    command, = [line[line.index("oncesink-recover "):] for line in mend.stdout.decode().splitlines()
+                if "--to-last-copied" in line]
+    node.kubectl(f"kubectl exec orders-recover -- {command} --yes")
+    node.kubectl("kubectl delete pod orders-recover\nkubectl scale deployment orders --replicas=1")
+    await_copied(at, node)
