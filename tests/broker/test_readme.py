@@ -1,19 +1,18 @@
-"""The commands of the front page (README.md) do what they are there for, as they stand. Only the broker's address is
-another one, and build/release/ is the build under test."""
+"""The front page (README.md) and the Debezium guide work as they stand, on a machine that gets the package as the front
+page says. Only the servers' addresses are other ones."""
 
-import os
 import re
 import shlex
-import shutil
-import signal
-import subprocess
 import time
 
 import pytest
 
-from kafka import die_with_parent, java
+from copies import GUIDE, guide_connector
+from full import in_full_size
+from kafka import java
 from machine import CHECKOUT, Machine
-from service import BUILD, PRESET, SLOWNESS
+from manual import blocks
+from service import SLOWNESS
 
 README = (CHECKOUT / "README.md").read_text()
 ADDRESS = "localhost:9092"
@@ -27,89 +26,85 @@ TOOLS = {
 }
 
 
-def section(heading):
-    return re.search(rf"^## {heading}\n(.*?)^## ", README, re.M | re.S).group(1)
+def block(heading, language="sh"):
+    section = re.search(rf"^## {heading}\n(.*?)^## ", README, re.M | re.S)[1]
+    return re.search(rf"^```{language}\n(.*?)^```$", section, re.M | re.S)[1]
 
 
-def commands(heading):
-    """The shell commands under a heading."""
-    return re.search(r"^```sh\n(.*?)^```$", section(heading), re.M | re.S).group(1)
-
-
-@pytest.fixture(scope="module")
-def clone(tmp_path_factory):
-    """A folder that looks like a clone after the demo, and the PATH of somebody who has Kafka's tools."""
-    folder = tmp_path_factory.mktemp("clone")
-    (folder / "build").mkdir()
-    (folder / "build" / "release").symlink_to(BUILD)
-    (folder / "src").symlink_to(CHECKOUT / "src")
-    tools = folder / "kafka"
-    tools.mkdir()
-    for name, program in TOOLS.items():
-        (tools / name).write_text(f'#!/bin/sh\nexec {shlex.join(java("128m", program))} "$@"\n')
-        (tools / name).chmod(0o755)
-    return folder, {**os.environ, "PATH": f"{tools}:{os.environ['PATH']}"}
+def await_true(machine, unit, condition):
+    deadline = time.monotonic() + 120 * SLOWNESS
+    while not condition():
+        assert time.monotonic() < deadline, machine.run(f"journalctl -u {unit}").stdout
+        time.sleep(0.5)
 
 
 @pytest.fixture(scope="module")
-def first_job(kafka, clone):
-    """Ran until its first batch was settled, and was stopped by Ctrl-C: its folder, its exit code, what it said."""
-    folder, environment = clone
-    log = folder / "log"
-    with log.open("w") as said:
-        job = subprocess.Popen(
-            ["bash", "-e", "-c", commands("The first job").replace(ADDRESS, kafka.bootstrap)], cwd=folder,
-            env=environment, stdin=subprocess.DEVNULL, stdout=said, stderr=said, start_new_session=True,
-            preexec_fn=die_with_parent)
-    try:
-        deadline = time.monotonic() + 120 * SLOWNESS
-        while " settled: " not in log.read_text():
-            assert job.poll() is None and time.monotonic() < deadline, log.read_text()
-            time.sleep(0.1)
-        os.killpg(job.pid, signal.SIGINT)
-        return folder, job.wait(120 * SLOWNESS), log.read_text()
-    finally:
-        if job.poll() is None:
-            os.killpg(job.pid, signal.SIGKILL)
-            job.wait()
+def machine():
+    """With the package, and with Kafka's tools."""
+    with Machine() as made:
+        made.run("set -e\n" + block("Install"), folder=CHECKOUT, timeout_s=300 * SLOWNESS)
+        assert made.run("command -v oncesinkd").stdout.startswith("/usr/")
+        for name, program in TOOLS.items():
+            tool = made.path(f"/usr/local/bin/{name}")
+            tool.write_text(f'#!/bin/sh\nexec {shlex.join(java("128m", program))} "$@"\n')
+            tool.chmod(0o755)
+        yield made
 
 
-def test_the_first_job_copies_every_record(first_job, topics, clone):
-    folder, code, said = first_job
-    assert code == 0, said
+@pytest.fixture(scope="module")
+def follow(machine, kafka):
+    """Types the commands under a heading; returns what they said."""
+    return lambda heading: machine.run("set -e\n" + block(heading).replace(ADDRESS, kafka.bootstrap),
+                                       timeout_s=120 * SLOWNESS).stdout
+
+
+@pytest.fixture(scope="module")
+def copied(follow):
+    return follow("A copy")
+
+
+def test_the_first_job_copies_every_record(copied, topics):
     result = topics("check", routes=ROUTES, partitioner="same")
     assert result["clean"] and result["out"] == RECORDS, result
-
-    look = re.search(r"What it did: `([^`]+)`", section("The first job")).group(1)
-    told = subprocess.run(["bash", "-c", look], cwd=folder, env=clone[1], capture_output=True, text=True, check=True)
-    assert f"{RECORDS:,} records in" in told.stdout, told
+    assert f"{RECORDS:,} records in" in copied, copied
 
 
-def test_the_job_with_sql_counts_every_sale(kafka, clone, topics):
-    folder, environment = clone
-    done = subprocess.run(["bash", "-e", "-c", commands("With SQL").replace(ADDRESS, kafka.bootstrap)], cwd=folder,
-                          env=environment, capture_output=True, text=True, check=False, timeout=120 * SLOWNESS)
-    assert done.returncode == 0, done
-    assert re.findall(r"(\w+) +│ +(\d+) ", done.stdout) == [("Oslo", "1250"), ("Porto", "900")], done
+def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
+    machine.path("/root/revenue.sql").write_text(block("With SQL", "sql"))
+    said = follow("With SQL")
+    assert re.findall(r"(\w+) +│ +(\d+) ", said) == [("Oslo", "1250"), ("Porto", "900")], said
     ends = topics("ends", topics=["sales_out", "sales_error"])
     assert {name: sum(each["high"] for each in parts.values()) for name, parts in ends.items()} == {
         "sales_out": 2, "sales_error": 1}
 
 
-def test_the_same_job_goes_on_as_a_service(first_job, topics):
-    with Machine() as machine:
-        for file in first_job[0].glob("orders.*"):
-            shutil.copy(file, machine.path(CHECKOUT))
-        steps = commands("The same as a service").replace("build/release", f"build/{PRESET}")
-        said = machine.run("set -e\n" + steps, folder=CHECKOUT).stdout
-        assert "active (running)" in said, said
+def test_the_same_job_goes_on_as_a_service(machine, follow, copied, topics):
+    said = follow("As a service")
+    assert "active (running)" in said, said
 
-        topics("feed", topics={"orders": [0, 1, 2]}, count=RECORDS, seed=3)
-        deadline = time.monotonic() + 120 * SLOWNESS
-        while True:
-            result = topics("check", routes=ROUTES, partitioner="same")
-            if result["out"] == 2 * RECORDS:
-                break
-            assert time.monotonic() < deadline, machine.run("journalctl -u oncesinkd@orders").stdout
-            time.sleep(0.5)
-        assert result["clean"], result
+    topics("feed", topics={"orders": [0, 1, 2]}, count=RECORDS, seed=3)
+    await_true(machine, "oncesinkd@orders",
+               lambda: topics("check", routes=ROUTES, partitioner="same")["out"] == 2 * RECORDS)
+    assert topics("check", routes=ROUTES, partitioner="same")["clean"]
+
+
+@in_full_size
+def test_the_debezium_guide_leads_to_an_equal_copy(machine, kafka, source, new_capture, database, name):
+    """test_debezium.py looks closer, with the build under test."""
+    _, commands = blocks(GUIDE, "2. The job")
+    check, run = commands.splitlines()
+    comparison, = blocks(GUIDE, "3. Compare")
+    source.run("CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"
+               "INSERT INTO orders VALUES (1, 12.50, '2026-03-01'), (2, NULL, NULL)")
+    new_capture(source, settings=guide_connector(name, source)).catch_up()
+    database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
+    machine.path("/root/shop.conf").write_text(
+        block("Debezium to PostgreSQL", "ini").replace(ADDRESS, kafka.bootstrap).replace("^shop", f"^{name}")
+        .replace("postgresql://loader@localhost/copy", database.address_for(f"{name}:p")))
+
+    assert "CREATE TABLE" in machine.run(check).stdout
+    machine.run(f"systemd-run --unit=guide --working-directory=/root {run}")
+    source.run("UPDATE orders SET total = 19.99 WHERE id = 2; DELETE FROM orders WHERE id = 1")
+    await_true(machine, "guide", lambda: "public.orders" in database.types() and
+               database.run(comparison) == source.run(comparison))
+    assert "lag" in machine.run("oncesink-recover status shop.conf").stdout
