@@ -184,7 +184,7 @@ static void check_inputs(struct check *check)
 
             check_say(check, "input", topic, "isn't there");
             err_set(&missing, ERR_DECISION, 0,
-                    "mend the name in input.topics, or create it: "
+                    "fix the name in input.topics, or create it: "
                     "kafka-topics.sh %s --create --topic %s",
                     check->reach[SIDE_INPUTS], topic);
             topic_metadata_suggest(check->metadata.known[SIDE_INPUTS], topic, &missing);
@@ -243,7 +243,7 @@ static void check_target(struct check *check, bool is_copy, const char *topic,
     const struct topic_info *to = topic_sides_find(&check->metadata, SIDE_OUTPUTS, topic);
 
     if (to->partitions == 0 && check->config->create_topics) {
-        check_say(check, what, topic, "isn't there: the job will make it");
+        check_say(check, what, topic, "isn't there: the job will create it");
         return;
     }
     if (to->partitions == 0) {
@@ -302,7 +302,7 @@ static void check_default_topic(struct check *check)
         return;
     }
     if (check->config->create_topics) {
-        check_say(check, "output", topic, "isn't there: the job will make it");
+        check_say(check, "output", topic, "isn't there: the job will create it");
         return;
     }
     for (size_t i = 0; i < inputs->count; i++) {
@@ -425,7 +425,7 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         }
         check_ledger(&check);
         ok = check.faults == 0 || err_set(err, ERR_DECISION, 0,
-                                          "%u thing%s to be mended before the job can run, "
+                                          "%u thing%s to be fixed before the job can run, "
                                           "marked with !",
                                           check.faults, check.faults == 1 ? " has" : "s have");
     }

@@ -56,13 +56,13 @@ static void check_folder(struct check *check, bool is_new)
 
     if (is_new) {
         check_say(check, "ledger", check->config->ledger_path,
-                  "is new: the first start makes it; %" PRIu64 " MiB are free there",
+                  "is new: the first start creates it; %" PRIu64 " MiB are free there",
                   statvfs(folder, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize / MIB : 0);
     } else if (access(check->config->ledger_path, W_OK) != 0) {
         check_fault(check, "this user can't write into it: %s", strerror(errno));
     }
     if (access(folder, W_OK | X_OK) != 0) {
-        check_fault(check, "this user can't make files in %s: %s", folder, strerror(errno));
+        check_fault(check, "this user can't create files in %s: %s", folder, strerror(errno));
     }
     free(path);
 }
@@ -142,7 +142,7 @@ void check_ledger(struct check *check)
                 "the job has run with another ledger: use that one (ledger.path), or, if "
                 "it is lost, %s %s",
                 config_is_sql(check->config)
-                    ? "begin anew, with empty tables: oncesink-recover restart-from-beginning"
+                    ? "start over, with empty tables: oncesink-recover restart-from-beginning"
                     : "oncesink-recover rebuild",
                 config_path(check->config));
         }

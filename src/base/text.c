@@ -158,7 +158,7 @@ const char *text_fault(const char *text, size_t size, size_t *at_out)
         return NULL;
     }
     if (zero > text && text_is_database(text, size)) {
-        return "this is an SQLite database, not a text such as the job's settings; "
+        return "this is an SQLite database, not a text file such as the job's settings; "
                "oncesink-recover "
                "status shows what is in a ledger";
     }

@@ -101,8 +101,8 @@ static bool check_url(const struct config *config, struct err *err)
         }
         if (login != NULL) {
             return err_set(err, ERR_SETTINGS, 0,
-                           "%s: schema.registry.url has a log-in, which would be in the log: put "
-                           "it into schema.registry.basic.auth.user.info, as USER:PASSWORD",
+                           "%s: schema.registry.url has credentials, which would be in the log: "
+                           "put them into schema.registry.basic.auth.user.info, as USER:PASSWORD",
                            origin);
         }
         at += size;

@@ -409,7 +409,7 @@ static bool wait_for_stable(struct output_scan *scan, struct listed_offset *item
                                          items[open].partition, items[open].offset);
 
             log_warning("output '%s'[%d]: a transaction is open at offset %" PRId64
-                        "; waiting for its end, since what is ours may stand behind it; %s",
+                        "; waiting for its end, since what is ours may come after it; %s",
                         items[open].topic, (int)items[open].partition, items[open].offset, advice);
             free(advice);
             told = true;

@@ -51,11 +51,10 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
 
 const char *ownership_use_that(const struct config *config)
 {
-    return config_is_sql(config) && config->database == NULL ? USE_THAT
-               "put a backup of it into this one's place and reconcile that; without one, "
-               "begin anew, with empty tables: oncesink-recover restart-from-beginning"
-                                                             : USE_THAT
-               "move this one away and make it anew: oncesink-recover rebuild";
+    return config_is_sql(config) && config->database == NULL
+               ? USE_THAT "replace this one with a backup of it and reconcile that; without one, "
+                          "start over, with empty tables: oncesink-recover restart-from-beginning"
+               : USE_THAT "move this one away and recreate it: oncesink-recover rebuild";
 }
 
 bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,

@@ -83,12 +83,12 @@ bool producer_new(const struct producer_options *options, struct producer **prod
                      });
     if (!client_new(options->config, &client, &producer->handle, err)) {
         producer_free(producer);
-        return err_wrap(err, "cannot make the producer");
+        return err_wrap(err, "cannot create the producer");
     }
     producer->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (producer->fd < 0) {
         producer_free(producer);
-        return err_set(err, ERR_FAILED, 0, "cannot make an eventfd");
+        return err_set(err, ERR_FAILED, 0, "cannot create an eventfd");
     }
     producer->queue = rd_kafka_queue_get_main(producer->handle);
     rd_kafka_queue_io_event_enable(producer->queue, producer->fd, &(uint64_t){1}, sizeof(uint64_t));

@@ -183,7 +183,7 @@ static bool resume_check(const struct resume *resume, struct err *err)
                        "the offset of group '%s' at '%s'[%d] is %" PRId64 " (%s), but the ledger "
                        "expects between %" PRId64 " and %" PRId64
                        ": somebody moved it, and in transactional mode the group decides; "
-                       "to see both sides and mend it: oncesink-recover reconcile %s",
+                       "to see both sides and fix it: oncesink-recover reconcile %s",
                        config->group_id, found->topic, (int)found->partition, found->offset,
                        found->ours ? "with a mark of this job" : "without a mark of this job",
                        place->from, place->until, config_path(config));
@@ -252,7 +252,7 @@ static bool note_absent(struct recovery *recovery, struct err *err)
         return true; /* a new ledger */
     }
     log_warning("group '%s' carries no mark of a transaction (expired, reset, written over by a "
-                "consumer, or the input was made anew): asking the outputs",
+                "consumer, or the input was recreated): asking the outputs",
                 runtime->config->group_id);
     return runtime_event(runtime, EVENT_MARK, 0, err, "group '%s' carries no mark",
                          runtime->config->group_id);

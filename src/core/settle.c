@@ -193,7 +193,7 @@ static void end_batch(struct job *job, enum batch_move move)
 
 void settle_nothing(struct job *job)
 {
-    log_info("nothing is left of this batch: others have its partitions, they stand still, or "
+    log_info("nothing is left of this batch: others have its partitions, they are paused, or "
              "the settings have changed");
     end_batch(job, MOVE_DROP);
 }

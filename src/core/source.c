@@ -124,7 +124,7 @@ static int64_t near_offsets(const struct source *source)
 
 static void leave(struct source_partition *partition)
 {
-    log_debug("input %s[%" PRId32 "] has little to give behind %" PRId64 " and is left",
+    log_debug("input %s[%" PRId32 "] has little to give after %" PRId64 " and is left",
               partition->topic, partition->partition, partition->next);
     source_unassign(partition);
 }

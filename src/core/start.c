@@ -56,7 +56,7 @@ static bool check_batch(const struct job *job, struct err *err)
 
             err_set(err, ERR_DECISION, 0,
                     "batch %" PRId64 " is in doubt and goes to output '%s' with %" PRId32
-                    " partitions, but there are %" PRId32 " now. Make them, then start again: %s",
+                    " partitions, but there are %" PRId32 " now. Create them, then start again: %s",
                     batch->number, output->topic, output->partitions, there, command);
             free(command);
             return false;

@@ -118,7 +118,7 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
         err, ERR_DECISION, 0,
         "output '%s'[%d] offset %" PRId64 " was written with a header '" PROVENANCE_HEADER
         "' and has none now: something between this job and the brokers removes headers, "
-        "and after a crash batch %" PRId64 " and later ones would be there twice; find it, "
+        "and after a crash batch %" PRId64 " and later ones would be duplicates; find it, "
         "or set output.provenance=none with delivery.mode=transactional",
         topic, (int)message->partition, message->offset, recovery->active->plan.number + 1);
 }

@@ -183,7 +183,7 @@ static void put_wanted(struct json_writer *text, const struct avro_type *type)
         [AVRO_FLOAT] = "a number",
         [AVRO_DOUBLE] = "a number",
         [AVRO_BYTES] = "base64",
-        [AVRO_STRING] = "a text",
+        [AVRO_STRING] = "a string",
         [AVRO_ARRAY] = "a list",
         [AVRO_MAP] = "an object",
         [AVRO_RECORD] = "an object",
@@ -202,7 +202,7 @@ static void put_wanted(struct json_writer *text, const struct avro_type *type)
         put_text(text, " bytes");
     } else if (type->kind == AVRO_DECIMAL) {
         snprintf(number, sizeof(number),
-                 "a number of at most %" PRIu32 " digits, %" PRIu32 " of them behind the point",
+                 "a number of at most %" PRIu32 " digits, %" PRIu32 " of them after the point",
                  type->precision, type->digits);
         put_text(text, number);
     } else if (type->kind == AVRO_UNION || type->kind == AVRO_ENUM) {

@@ -90,14 +90,14 @@ static bool put_bytes(struct encoder *encoder, const struct proto_field *field, 
 
     if (!yyjson_is_str(value)) {
         return unfit(encoder, field, value,
-                     field->type == PROTO_STRING ? "a text" : "a text with base64");
+                     field->type == PROTO_STRING ? "a string" : "a string with base64");
     }
     start = begin_sized(encoder->datum, field->number);
     if (field->type == PROTO_STRING) {
         json_put(encoder->datum, yyjson_get_str(value), yyjson_get_len(value));
     } else if (!json_read_base64(encoder->datum, yyjson_get_str(value), yyjson_get_len(value),
                                  false)) {
-        return unfit(encoder, field, value, "a text with base64");
+        return unfit(encoder, field, value, "a string with base64");
     }
     end_sized(encoder->datum, start);
     return true;
@@ -455,7 +455,7 @@ static bool put_message(struct encoder *encoder, const struct proto_field *field
         }
         return unfit(encoder, field, value,
                      yyjson_is_str(value) && *yyjson_get_str(value) == '{'
-                         ? "an object (in SQL, json() makes one of a text)"
+                         ? "an object (in SQL, json() makes one of a string)"
                          : "an object");
     case PROTO_BARE:
         return put_bare(encoder, field, value, depth);

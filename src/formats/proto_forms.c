@@ -90,7 +90,7 @@ void proto_put_value_number(struct json_writer *json, uint64_t bits)
 bool proto_refuse_bytes(const struct proto_message *message, struct err *err)
 {
     return err_set(err, ERR_CONTENT, 0,
-                   "the bytes are no %s: they are cut short, damaged, or another message",
+                   "the bytes are no %s: they are truncated, damaged, or another message",
                    message->name);
 }
 
@@ -347,8 +347,8 @@ bool proto_read_form(enum proto_form form, const char *text, size_t size, struct
 
 const char *proto_form_wanted(enum proto_form form)
 {
-    return form == PROTO_DURATION     ? "a number of seconds, or a text as \"1.5s\""
+    return form == PROTO_DURATION     ? "a number of seconds, or a string as \"1.5s\""
            : form == PROTO_DECIMAL    ? "a decimal number, without an exponent"
-           : form == PROTO_FIELD_MASK ? "a text with names of fields and commas"
+           : form == PROTO_FIELD_MASK ? "a string with names of fields and commas"
                                       : "a time as \"2026-03-01T10:00:00Z\"";
 }

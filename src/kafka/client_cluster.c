@@ -97,9 +97,9 @@ void client_cluster_token(enum side side, const struct err *err)
     }
     pthread_mutex_unlock(&trouble_lock);
     if (news && err != NULL) {
-        log_warning("no token for the log-in to %s: %s; trying again", name, err->text);
+        log_warning("no token for authentication to %s: %s; trying again", name, err->text);
     } else if (news) {
-        log_notice("there is a token for the log-in to %s again", name);
+        log_notice("there is a token for authentication to %s again", name);
     }
 }
 
@@ -142,7 +142,7 @@ bool client_check_login(struct err *err)
             bool odd =
                 trouble->odd_login != NULL && strstr(trouble->login, "sasl.password") != NULL;
 
-            err_set(err, ERR_SETTINGS, (int)trouble->code, "log-in to %s failed: %s%s%s",
+            err_set(err, ERR_SETTINGS, (int)trouble->code, "authentication to %s failed: %s%s%s",
                     side == SIDE_INPUTS ? "Kafka" : "the outputs' cluster (output.*)",
                     trouble->login, odd ? "; " : "", odd ? trouble->odd_login : "");
         }

@@ -71,7 +71,7 @@ static void create_tell(const struct new_topic *topic, bool grows)
                  topic->settings[i].value);
     }
     log_notice("the topic '%s' %s %" PRId32 " partitions%s", topic->name,
-               grows ? "has now" : "was made, with", topic->partitions, settings);
+               grows ? "has now" : "was created, with", topic->partitions, settings);
 }
 
 /* One topic was asked for, so there is one result, unless the whole question failed. */
@@ -114,7 +114,7 @@ static bool create_judge(const struct new_topic *topic, bool grows, rd_kafka_eve
     forbidden = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
                 code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
     return err_set(err, create_error_kind(code), (int)code, "the topic '%s' can't %s: %s%s",
-                   topic->name, grows ? "get more partitions" : "be made",
+                   topic->name, grows ? "get more partitions" : "be created",
                    words == NULL ? rd_kafka_err2str(code) : words,
                    !forbidden ? ""
                    : grows    ? "; the job's user needs the ACL Alter on it"

@@ -319,8 +319,8 @@ bool login_begin(const struct config *config, enum side side, struct err *err)
         take_settings(config, side);
     }
     pthread_mutex_unlock(&lock);
-    return failed == 0 ||
-           err_set(err, ERR_TEMPORARY, failed, "no thread for the log-in: %s", strerror(failed));
+    return failed == 0 || err_set(err, ERR_TEMPORARY, failed, "no thread for authentication: %s",
+                                  strerror(failed));
 }
 
 void login_renew(const struct config *config)

@@ -66,9 +66,9 @@ static void repeats_judge(const struct repeats *repeats, rd_kafka_t *producer, c
     }
     snprintf(reason, sizeof(reason), "a request for %.270s may be written (%s), and %s", output,
              rd_kafka_err2str(doubt),
-             repeats->is_forgotten
-                 ? "a broker has lost track of the producer"
-                 : "brokers may not recognise such old records again (producer.id.expiration.ms)");
+             repeats->is_forgotten ? "a broker has lost track of the producer"
+                                   : "brokers may not recognise records with such old timestamps "
+                                     "again (producer.id.expiration.ms)");
     rd_kafka_test_fatal_error(producer, REPEATS_ENDED, reason);
 }
 

@@ -94,7 +94,7 @@ static void details_warn(struct topic_metadata *metadata, const char *what, cons
 {
     if (!metadata->warned) {
         metadata->warned = true;
-        log_warning("%s can't be asked: %s; a topic made anew, compaction and short retention go "
+        log_warning("%s can't be asked: %s; a recreated topic, compaction and short retention go "
                     "unnoticed",
                     what, why);
     }

@@ -13,7 +13,7 @@ enum { TELL_AFTER_MS = 5000, FLUSH_BYTES = 64 << 10 };
 
 #define NO_ANSWER                                                                                  \
     "PostgreSQL doesn't answer: the job waits for a lock or a synchronous standby (wait_event in " \
-    "pg_stat_activity tells), or the server hangs (a new start of the job connects anew)"
+    "pg_stat_activity tells), or the server hangs (a new start of the job reconnects)"
 
 /* ---- the library ---- */
 
@@ -74,10 +74,11 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
         }
         wait_ms = postgres->meanwhile != NULL ? postgres->meanwhile(postgres->arg) : WAIT_STEP_MS;
         if (wait_now_ms() - wait->begun_ms >= TELL_AFTER_MS) {
-            wait_tell("%s", pq.PQstatus(postgres->connection) == CONNECTION_OK
-                                ? NO_ANSWER
-                                : "PostgreSQL doesn't answer the log-in: the job gives each "
-                                  "server connect_timeout, and then tries the next");
+            wait_tell("%s",
+                      pq.PQstatus(postgres->connection) == CONNECTION_OK
+                          ? NO_ANSWER
+                          : "PostgreSQL doesn't answer during authentication: the job gives each "
+                            "server connect_timeout, and then tries the next");
             if (!is_told) {
                 log_warning("%s; waiting", wait_reason());
             }

@@ -150,9 +150,10 @@ static void table_warn_of_unsafe(struct postgres_table *table, const struct post
         return;
     }
     if (postgres_is_true(postgres, row, TABLES_IS_FOREIGN)) {
-        log_warning("%s is a foreign table, which commits apart from oncesink_job: after a crash "
-                    "it may get rows twice. Let output.database name the server that has the table",
-                    part);
+        log_warning(
+            "%s is a foreign table, which commits apart from oncesink_job: after a crash "
+            "it may get duplicate rows. Let output.database name the server that has the table",
+            part);
     } else {
         log_warning("the table %s is UNLOGGED: a crash or a failover of PostgreSQL empties it, and "
                     "the job won't notice. To keep its rows: ALTER TABLE %s SET LOGGED",
@@ -223,7 +224,7 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
     return postgres_tables_find(tables, postgres, name, def_out, err) &&
            (*def_out != NULL ||
             err_set(err, ERR_SETTINGS, 0,
-                    "the database %s has no table %s: create it, or mend its name",
+                    "the database %s has no table %s: create it, or fix its name",
                     postgres_name(postgres), name));
 }
 
@@ -237,7 +238,7 @@ static bool table_refuse_column(const struct table_def *def, const char *name, s
         script_list(&names, ", ", "%s", def->columns[i].name);
     }
     err_set(err, ERR_SETTINGS, 0,
-            "the table %s of the database has no column \"%s\": add it, or mend the SQL. A name "
+            "the table %s of the database has no column \"%s\": add it, or fix the SQL. A name "
             "with capitals needs double quotes. The table has: %.*s",
             def->name, name, err_fit(script_text(&names), COLUMNS_SHOWN), script_text(&names));
     json_writer_deinit(&names);

@@ -194,7 +194,8 @@ static bool filling_set_aside(struct filling *filling, size_t record, const char
     const char *why = user_table_topic_fault(run, topic);
 
     if (why != NULL) {
-        return err_set(err, ERR_DECISION, 0, "output.table: the error topic '%s' %s", topic, why);
+        return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
+                       why);
     }
     input->place = RECORD_SET_ASIDE;
     user_sql_add_aside(run, record, reason);

@@ -191,10 +191,11 @@ static void catalog_warn_of_two_forms(const struct user_sql *sql, const struct t
             catalog_finds(sql->ledger, sqlite3_mprintf("SELECT %s AS k FROM %s WHERE typeof(k) = "
                                                        "'text' AND (%s)",
                                                        column->sql_name, def->name, odd))) {
-            log_warning("the table %s may have rows twice: two releases have written the keys in "
-                        "its column %s in different forms. To fill it anew: oncesink-recover "
-                        "restart-from-beginning %s",
-                        def->name, column->name, sql->settings == NULL ? "FILE" : sql->settings);
+            log_warning(
+                "the table %s may have duplicate rows: two releases have written the keys in "
+                "its column %s in different forms. To fill it again: oncesink-recover "
+                "restart-from-beginning %s",
+                def->name, column->name, sql->settings == NULL ? "FILE" : sql->settings);
             return;
         }
     }

@@ -166,7 +166,7 @@ static void print_changes(struct json_writer *sql, const struct printing *printi
     memcpy(newest.parts, printing->def->parts, sizeof(newest.parts));
     condition = newest_for_write(&newest, "excluded");
     script_add(sql,
-               "-- A record without a value deletes its row.\nDELETE FROM %s WHERE (%s%s) IN\n"
+               "-- A tombstone deletes its row.\nDELETE FROM %s WHERE (%s%s) IN\n"
                "    (SELECT %s%s FROM batch_changes WHERE %s AND %s IS NULL);\n\n",
                printing->def->name, is_list ? "1, " : "", printing->key_names.at,
                is_list ? "1, " : "", keys, records, value);

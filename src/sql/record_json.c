@@ -292,7 +292,7 @@ static bool read_object(struct record_json *json, const char *object, struct byt
 
     if (fields[VALUE].size == 0) {
         return err_set(err, ERR_FAILED, 0,
-                       "has no `payload` (null stands for a deletion). If the lines are the "
+                       "has no `payload` (null stands for a tombstone). If the lines are the "
                        "records' values, jq -c '{payload: .}' makes records of them");
     }
     /* Connect writes values with their schema, which is an object or null. The job gets such a

@@ -46,15 +46,15 @@ const char *user_sql_hint(const char *words)
         const char *words, *hint;
     } HINTS[] = {
         {"near \"DO\"", "after INSERT … SELECT write WHERE true before ON CONFLICT"},
-        {"UPSERT not implemented", "leave out ON CONFLICT: in the database, a row takes the place "
-                                   "of the one with its primary key"},
+        {"UPSERT not implemented",
+         "leave out ON CONFLICT: in the database, a row replaces the one with its primary key"},
         {"no such table: db.", "the database only takes rows: INSERT INTO db.TABLE (COLUMN, …)"},
         {"near \"CREATE\"", "is there no semicolon before it?"},
         {"near \"INSERT\"", "is there no semicolon before it?"},
         {"near \"UPDATE\"", "is there no semicolon before it?"},
         {"near \"DELETE\"", "is there no semicolon before it?"},
         {"unsafe use of", "a view or trigger must be TEMP to use it"},
-        {"no such column", "a text stands in single quotes, and a field of a JSON value is "
+        {"no such column", "a string goes in single quotes, and a field of a JSON value is "
                            "value ->> 'name'"},
         {"values were supplied",
          "name the columns that you give, as in INSERT INTO output (key, value)"},
@@ -315,14 +315,15 @@ static bool check_encoding(const struct user_sql *sql, struct err *err)
         return true;
     }
     if (ledger_identity(sql->ledger)->upgraded_from > 0) {
-        log_warning("%s:%d: a text that isn't UTF-8 (is it Windows-1252?) is used with the bytes "
-                    "that it has, so it equals no text of a JSON value. Unless you mean these "
+        log_warning("%s:%d: a string that isn't UTF-8 (is it Windows-1252?) is used with the bytes "
+                    "that it has, so it equals no string of a JSON value. Unless you mean these "
                     "bytes, save the file as UTF-8",
                     sql->file, sql_line_of(sql->text, foreign.at));
         return true;
     }
-    return user_sql_refuse(sql, foreign.at, err,
-                           "a text that isn't UTF-8 (is it Windows-1252?): save the file as UTF-8");
+    return user_sql_refuse(
+        sql, foreign.at, err,
+        "a string that isn't UTF-8 (is it Windows-1252?): save the file as UTF-8");
 }
 
 /* [txn] In the order of the text, so that each statement sees the tables made before it. */
@@ -519,7 +520,7 @@ bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *state
         }
         /* Versions differ about JSON, and an index may be by a field of it. */
         why = "an index doesn't agree with its table: stop the job, drop the index with sqlite3 "
-              "(DROP INDEX), and the next start makes it anew";
+              "(DROP INDEX), and the next start recreates it";
         break;
     case SQLITE_INTERRUPT:
         if (sql->is_stopped) {

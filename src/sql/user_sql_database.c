@@ -219,7 +219,7 @@ bool user_sql_database_add(struct user_sql *sql, struct err *err)
         }
         if (before.at != NULL && sql_is(before, "IGNORE")) {
             return user_sql_refuse(sql, db.at, err,
-                                   "OR IGNORE can't go with the database: a row takes the place of "
+                                   "OR IGNORE can't go with the database: a row replaces "
                                    "the one with its primary key");
         }
         at = behind;

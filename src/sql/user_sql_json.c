@@ -367,7 +367,7 @@ static void give_integer(sqlite3_context *context, const char *text)
     sqlite3_result_subtype(context, SUBTYPE_JSON);
     if (function->json->warns_of_numbers) {
         log_warning("pipeline.sql: a record has a whole number of more than 64 bits. The SQL gets "
-                    "it as a text with all its digits, where earlier releases rounded it. A text "
+                    "it as a string with all its digits, where release 0.2 rounded it. A string "
                     "is greater than any number: to compare it, write CAST(… AS REAL)");
         function->json->warns_of_numbers = false;
     }
@@ -579,8 +579,8 @@ void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_s
 
         if (has_zero_escape(record->key) || has_zero_escape(record->value)) {
             log_warning(
-                "pipeline.sql: a record has a text with U+0000, and json_each and json_tree "
-                "end a text there. With json_each(X) AS j, X ->> j.fullkey is all of it");
+                "pipeline.sql: a record has a string with U+0000, and json_each and json_tree "
+                "end a string there. With json_each(X) AS j, X ->> j.fullkey is all of it");
             json->warns_of_zeros = false;
         }
     }

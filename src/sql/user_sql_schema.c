@@ -53,7 +53,7 @@ static bool create_execute(struct user_sql *sql, struct sql_piece statement, str
     sql->phase = USER_SQL_OFF;
     free(text);
     if (!ok && sql->is_stopped) {
-        return err_set(err, ERR_STOPPED, 0, "asked to stop while an index was made");
+        return err_set(err, ERR_STOPPED, 0, "asked to stop while an index was being created");
     }
     return ok || user_sql_error(sql, ERR_SETTINGS, statement, err);
 }
@@ -74,14 +74,15 @@ static bool create_check(const struct user_sql *sql, struct sql_piece statement,
     bool fleeting = sql_is(create->kind, "VIEW") || sql_is(create->kind, "TRIGGER");
 
     if (!lasting && !fleeting) {
-        return user_sql_refuse(sql, statement.at, err,
-                               "CREATE %.*s isn't allowed: make a TABLE, an INDEX, a TEMP VIEW or "
-                               "a TEMP TRIGGER",
-                               (int)(create->kind.end - create->kind.at), create->kind.at);
+        return user_sql_refuse(
+            sql, statement.at, err,
+            "CREATE %.*s isn't allowed: create a TABLE, an INDEX, a TEMP VIEW or "
+            "a TEMP TRIGGER",
+            (int)(create->kind.end - create->kind.at), create->kind.at);
     }
     if (fleeting && !create->temporary) {
         return user_sql_refuse(sql, statement.at, err,
-                               "write CREATE TEMP %.*s: it is made anew at each start, and other "
+                               "write CREATE TEMP %.*s: it is recreated at each start, and other "
                                "programs that open the file don't meet it",
                                (int)(create->kind.end - create->kind.at), create->kind.at);
     }
@@ -513,7 +514,7 @@ bool user_sql_make_table(struct user_sql *sql, const char *table, const char *st
                      table);
     }
     if (ok && sqlite3_exec(sql->ledger->db, statement, NULL, NULL, NULL) != SQLITE_OK) {
-        ok = err_set(err, ERR_SETTINGS, 0, "output.table: the table %s can't be made: %s", table,
+        ok = err_set(err, ERR_SETTINGS, 0, "output.table: the table %s can't be created: %s", table,
                      sqlite3_errmsg(sql->ledger->db));
     }
     free(type);

@@ -131,7 +131,7 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
     }
     if (column->kind == COLUMN_JSON && size >= 2 && strchr("{[", text[0]) != NULL &&
         text[size - 1] == text[0] + 2 && warn_once(&column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s gets a text with JSON in it, which stays one JSON string. "
+        log_warning("%s: the column %s gets a string with JSON in it, which stays one JSON string. "
                     "To store the document, set output.table.types = debezium, or write SQL with "
                     "json(value ->> 'FIELD')",
                     rules->def->name, column->name);
@@ -174,10 +174,11 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
 {
     if (type != NULL && column_is_narrower(column, type) &&
         warn_once(&column->warned, WARN_OF_CUT)) {
-        log_warning("%s: the column %s, a %s, keeps less than its field's type has, so values are "
-                    "rounded or cut. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s%s",
-                    def->name, column->name, column->type, def->name, column->sql_name,
-                    lack_type_in_database(type->kind), column->is_list ? "[]" : "");
+        log_warning(
+            "%s: the column %s, a %s, keeps less than its field's type has, so values are "
+            "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s%s",
+            def->name, column->name, column->type, def->name, column->sql_name,
+            lack_type_in_database(type->kind), column->is_list ? "[]" : "");
     }
 }
 

@@ -103,7 +103,7 @@ static void warn_of_zone(const struct plain *plain)
     if (column->kind == COLUMN_INSTANT && !plain->def->is_utc && lacks_zone(plain->value) &&
         warn_once(&column->warned, WARN_OF_ZONE)) {
         log_warning("%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
-                    "its own local time. For UTC put a Z behind it, or add "
+                    "its own local time. For UTC put a Z after it, or add "
                     "options=-cTimeZone%%3DUTC to output.database",
                     plain->def->name, column->name, (int)plain->value.size, plain->value.at);
     }

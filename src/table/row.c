@@ -417,7 +417,7 @@ static bool make_truncation(struct making *making)
     if (!making->source->is_one_partition) {
         return making_refuse(making, "truncate",
                              "several partitions fill the table, so which records come before it "
-                             "isn't known. Empty the table yourself, or fill it anew");
+                             "isn't known. Empty the table yourself, or fill it again");
     }
     return making_fill_deletion(making, making->row->cells);
 }

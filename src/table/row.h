@@ -33,7 +33,7 @@ enum { ROW_FAULT_SIZE = 256 };
     "snapshot of the row, or set REPLICA IDENTITY FULL in the source"
 #define ROW_NO_EQUAL                                                                               \
     "the table has no row that equals the old row of this change, which has no key. Give the "     \
-    "source's table a primary key, or fill the table anew"
+    "source's table a primary key, or fill the table again"
 
 /* Zero at first. It keeps its memory from record to record, and serves any table. */
 struct row {

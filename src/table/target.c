@@ -263,7 +263,7 @@ bool target_check(const struct targets *targets, struct target *target, struct e
     if (settings->version != NULL &&
         table_def_column(def, settings->version, strlen(settings->version), 0) == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "output.table.version: the table %s has no column %s: add it, or mend the "
+                       "output.table.version: the table %s has no column %s: add it, or fix the "
                        "setting",
                        def->name, settings->version);
     }

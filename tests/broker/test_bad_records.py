@@ -125,7 +125,7 @@ def test_the_error_topic_is_looked_for_at_the_start(new_job, topics, create):
     job.feed(30)
     job.service.start(ready=False)
     if not create:
-        job.service.await_log(f"the error topic '{error}' isn't there: create it .* --create --topic {error} "
+        job.service.await_log(f"the dead-letter topic '{error}' isn't there: create it .* --create --topic {error} "
                               "--partitions 3.*; waiting for it")
         assert not job.tally()["records"]
         topics("create_topics", topics={error: {"partitions": 1}})

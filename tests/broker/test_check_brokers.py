@@ -23,7 +23,7 @@ def test_a_job_that_can_run_has_no_fault(new_job):
     source, = job.inputs
     target, = job.outputs
     for line in (f"input +{source} +3 partitions, 300 offsets", f"output +{target} +3 partitions, 1 replicas",
-                 f"errors +{source}_error +isn't there: the job will make it", f"group +{job.name} +has no offsets",
+                 f"errors +{source}_error +isn't there: the job will create it", f"group +{job.name} +has no offsets",
                  "ledger .* is new"):
         assert re.search(f"(?m)^{line}", said.stdout), said.stdout
     assert " ! " not in said.stdout
@@ -43,7 +43,7 @@ def test_each_fault_comes_with_what_mends_it(new_job, topics):
     said = check(job)
     assert said.returncode == 77, said
     faults = re.findall("(?m)^ +! (.*)", said.stdout)
-    assert len(faults) == 3 and "3 things have to be mended" in said.stderr, said
+    assert len(faults) == 3 and "3 things have to be fixed" in said.stderr, said
     assert f"--create --topic {source}s" in faults[0], faults
     assert "/nowhere" in faults[2], faults     # and none for the output of the mistyped input
 
@@ -89,7 +89,7 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
 
     job.service.settings["job.name"] += "-2"
     said = check(job)
-    assert f"keep job.name = {job.name}" in said.stdout and "1 thing has to be mended" in said.stderr, said
+    assert f"keep job.name = {job.name}" in said.stdout and "1 thing has to be fixed" in said.stderr, said
     job.service.settings["job.name"] = job.name
     job.service.ledger.unlink()
     assert f"if it is lost, oncesink-recover rebuild {job.service.file}" in check(job).stdout

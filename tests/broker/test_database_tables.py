@@ -152,7 +152,7 @@ TYPES = {
     "cut_day": again("day date", typed(day=({"type": "int64", "name": "io.debezium.time.Timestamp"}, 1500)),
                      ("1970-01-01",), 'ALTER TABLE s.cut_day ALTER "day" TYPE timestamp without time zone'),
     "cut_real": again("x real", typed(x=({"type": "double"}, 0.5)), (0.5,), "TYPE double precision"),
-    "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,), "rounded or cut"),
+    "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,), "rounded or truncated"),
     "pairs": Scene("prices jsonb", [(None, typed(prices=({"type": "map", "keys": DAY, "values": CENTS}, [[1, "B88="]])))],
                    [([["1970-01-02", 19.99]],)]),
     "own_type": Scene("day timestamp, doc jsonb, list text", [(None, {"day": "20261224", "doc": "7", "list": "[1]"})],

@@ -357,7 +357,7 @@ def test_a_refused_log_in_ends_the_start(new_job):
         job = new_job(COPY, **{"schema.registry.url": locked.url, "basic.auth.user.info": "job:wrong-one",
                                "output.value.format": "registry"})
         assert job.run() == 78
-        assert "refuses the log-in" in job.log() and "401" in job.log() and "wrong-one" not in job.log()
+        assert "refuses the credentials" in job.log() and "401" in job.log() and "wrong-one" not in job.log()
         said = check(job)
         assert said.returncode == 77 and "! the schema registry" in said.stdout, said
         job.settings["basic.auth.user.info"] = "job:secret"

@@ -226,7 +226,7 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     # Lost, and the job has made an empty one since.
     shell("rm /var/lib/oncesink/orders/orders.db\n", "systemctl start oncesinkd@orders || :\n", "sleep 2\n")
     assert "oncesink-recover rebuild /etc/oncesink/orders.conf" in status(machine)
-    assert "done: a lost ledger is made anew" in shell(without)
+    assert "done: a lost ledger is recreated" in shell(without)
 
     shell("systemctl start oncesinkd@orders\n")
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)

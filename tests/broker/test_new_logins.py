@@ -38,7 +38,7 @@ def test_a_job_that_waits_for_the_registry_takes_a_new_log_in(new_case):
         case.service.start()
         registry.user_info = "job:sesame-2"
         case.feed((None, f"\0\0\0\0{chr(number)}\2"))
-        case.service.await_log("refuses the log-in")
+        case.service.await_log("refuses the credentials")
         reload(case.service, "sesame-1", "sesame-2")
         case.await_rows(SETTLED, [(1,)])
         assert "sesame" not in case.service.log()

@@ -85,7 +85,7 @@ def test_an_output_is_made_like_its_input_and_grows_with_it(job, topics):
     topics("create_topics", topics={source: {"partitions": 2, "configs": configs}})
     job.outputs[f"{source}_out"], job.routes[source] = 2, f"{source}_out"
     job.service.start()
-    job.service.await_log(f"the topic '{source}_out' was made, with 2 partitions, .*cleanup.policy=compact, "
+    job.service.await_log(f"the topic '{source}_out' was created, with 2 partitions, .*cleanup.policy=compact, "
                           "max.message.bytes=6000")
     topics("feed", topics={source: [0, 1]}, count=COUNT, style="plain")
     job.await_relayed(COUNT)

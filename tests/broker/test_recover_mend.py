@@ -260,7 +260,7 @@ def test_mend_finds_out_which_command_is_meant(new_job, topics):
     put_away(job.service)
     assert "There is no ledger" in recover("mend", job.service.file).text
     done = recover("mend", job.service.file, "--yes")
-    assert done.code == 0 and "done: a lost ledger is made anew" in done.text, done
+    assert done.code == 0 and "done: a lost ledger is recreated" in done.text, done
     finish(job, 600)
     job.service.close_ledger()
     nothing = recover("mend", job.service.file)

@@ -52,7 +52,7 @@ def test_an_error_topic_that_is_missing_is_named_at_once(new_job, topics):
     refuse_to_run(job, "oncesink-recover skip")
     follow(job.service, "skip")
     job.service.start()
-    job.service.await_log(f"the error topic '{error}' isn't there: create it .*; waiting for it", 10)
+    job.service.await_log(f"the dead-letter topic '{error}' isn't there: create it .*; waiting for it", 10)
     topics("create_topics", topics={error: {"partitions": 1}})
     job.await_relayed(COUNT)
     job.service.stop()

@@ -170,7 +170,7 @@ def test_a_restored_ledger_keeps_its_tables_and_goes_on_from_its_offsets(new_ord
     assert_all_there(job, 3 * COUNT, again)
     bad = sum(map(is_bad, range(3 * COUNT)))        # the error topic has some of them twice
     answer = recover("retry", job.service.file, "--record", job.error)
-    assert f"{bad}: from the error topic\n" in answer.text and "has begun anew" in answer.text, answer
+    assert f"{bad}: from the error topic\n" in answer.text and "has started over" in answer.text, answer
 
 
 @pytest.mark.parametrize("mode", MODES)
@@ -249,7 +249,7 @@ def test_a_lost_ledger_is_not_made_anew(new_orders):
     job.feed(COUNT)
     run_to_end(job)
     put_away(job.service)
-    refuse_to_run(job, "another ledger", "put a backup of it into this one's place")
+    refuse_to_run(job, "another ledger", "replace this one with a backup of it")
     put_away(job.service)
     complaint = refused("rebuild", job.service.file, "--yes")
     assert "restart-from-beginning" in complaint and "oncesink-recover reconcile" in complaint

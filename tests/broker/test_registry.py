@@ -128,7 +128,7 @@ def test_answers_that_an_earlier_release_has_kept_are_compared(trial, registry):
     registry.answers["/schemas/ids/1?subject=in-value"] = answer(CLICKS)        # of another context
     assert trial.run(ORDER) == [{"x": 7, "y": 12}] and "An earlier version" in trial.said, trial.said
     registry.answers["/schemas/ids/1"] = answer(CLICKS)
-    assert trial.run(ORDER) is None and "set up anew" in trial.said, trial.said
+    assert trial.run(ORDER) is None and "was it recreated" in trial.said, trial.said
 
 
 @pytest.mark.parametrize("rules, rule, is_written, is_named", [

@@ -111,7 +111,7 @@ def test_a_job_gets_in_and_stays_in_while_tokens_and_log_ins_expire(secured, new
     job = new_job("TOKEN", {"http.listen": LISTEN})
     job.service.start()
     await_told(job.service, provider.url, ready=False)
-    job.service.await_log(f"warning: no token for the log-in to Kafka: {provider.url}.*; trying again")
+    job.service.await_log(f"warning: no token for authentication to Kafka: {provider.url}.*; trying again")
     provider.start()
     count = COUNT
     while provider.asked < 4:
@@ -171,13 +171,13 @@ def bare(secured, folder, listener, settings):
 def test_a_log_in_that_cannot_work_ends_the_start(secured, tmp_path, how):
     listener, settings, words = REFUSED[how]
     service = bare(secured, tmp_path, listener, settings)
-    ends_with(service, 78, "log-in to Kafka failed", secured.at(listener), words)
+    ends_with(service, 78, "authentication to Kafka failed", secured.at(listener), words)
     assert PASSWORD not in service.log() and "not-the-password" not in service.log()
 
 
 def test_a_provider_that_gives_no_token_ends_the_start(secured, tmp_path):
     service = bare(secured, tmp_path, "TOKEN", {"sasl.oauthbearer.client.secret": "not-the-secret"})
-    ends_with(service, 78, "log-in to Kafka failed", secured.provider.url,
+    ends_with(service, 78, "authentication to Kafka failed", secured.provider.url,
               "(HTTP 401): invalid_client: The client's secret is wrong.")
     assert "not-the-secret" not in service.log()
 
@@ -217,7 +217,7 @@ def test_a_key_that_cannot_be_used_is_found_before_a_broker_is_asked(secured, tm
 @pytest.mark.parametrize("protocol, listener, words", [
     ("PLAINTEXT", "MTLS", "as a TLS listener does"),
     ("SSL", None, "as a listener without TLS does"),
-    ("PLAINTEXT", "OPEN_SCRAM", "with a SASL log-in"),
+    ("PLAINTEXT", "OPEN_SCRAM", "with SASL authentication"),
 ])
 def test_a_wrong_port_is_named_and_tried_again(secured, tmp_path, protocol, listener, words):
     """A load balancer that has no broker looks the same: no reason to end."""
@@ -284,9 +284,9 @@ def test_a_refused_client_secret_is_read_from_its_file_again(secured, new_job, t
     job.service.start()
     job.await_relayed(COUNT)
     monkeypatch.setattr(secured.provider, "secret", "another")
-    job.service.await_log("warning: no token for the log-in to Kafka: .*HTTP 401")
+    job.service.await_log("warning: no token for authentication to Kafka: .*HTTP 401")
     file.write_text("another")
-    job.service.await_log("there is a token for the log-in to Kafka again")
+    job.service.await_log("there is a token for authentication to Kafka again")
     job.service.stop()
 
 

@@ -27,6 +27,6 @@ def test_an_output_is_made_where_its_input_is_as_large_as_the_service_allows(pro
     refused = proxy.add(answer(refuse_config), api=CREATE_TOPICS, client=job.name,
                         when=lambda asked: b"6000" in asked.frame)
     job.service.start()
-    job.service.await_log(f"the topic '{job.name}-in_made' was made, with 3 partitions, "
+    job.service.await_log(f"the topic '{job.name}-in_made' was created, with 3 partitions, "
                           ".*max.message.bytes=5000")
     assert len(refused.hits) == 1

@@ -288,7 +288,7 @@ sys.stdin.read()"; }
         "pipeline.sql = orders.sql" >orders.conf
     run_it rebuild orders.conf --yes
     [ "$status" -eq 77 ]
-    [[ $complaints == *"backup"*"oncesink-recover reconcile"*"begin anew"*"restart-from-beginning "*orders.conf ]]
+    [[ $complaints == *"backup"*"oncesink-recover reconcile"*"start over"*"restart-from-beginning "*orders.conf ]]
     [ ! -e orders.db ]
 }
 

@@ -89,7 +89,7 @@ run_it() {
     sqlite3 orders.db 'CREATE TABLE product (sku)'
     run oncesinkd --init job.conf
     [ "$status" -eq 65 ]
-    [[ $output == *"make the ledger with oncesinkd --init, then fill the table again"* ]]
+    [[ $output == *"create the ledger with oncesinkd --init, then fill the table again"* ]]
 }
 
 @test "--check names a mistake in the SQL with file, line and statement, and makes no ledger" {
@@ -466,7 +466,7 @@ FORMATS
     printf '%s\n' '{"payload":["a\u0000b"]}' '' '{"payload":["a\u0000b"]}' >sample
     run_it --try
     [[ ${lines[0]} == *'"payload":"a\u0000b"}' ]]
-    [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a text there' complaints)" -eq 1 ]
+    [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a string there' complaints)" -eq 1 ]
 }
 
 @test "only a ledger of 0.2 is warned that a number beyond 64 bits is a text" {
@@ -486,11 +486,11 @@ FORMATS
     echo '{"payload":""}' >sample
     make_ledger orders.db 19
     run_it --try
-    [[ $status -eq 78 && $complaints == *"p.sql:1: a text that isn't UTF-8"* ]]
+    [[ $status -eq 78 && $complaints == *"p.sql:1: a string that isn't UTF-8"* ]]
     sqlite3 orders.db 'UPDATE oncesink_ledger SET upgraded_from = 12'
     for _ in "0.3 has opened it" "0.2 has left it"; do
         run_it --try
-        [[ $output == *'"payload":"4772F6DF65"}' && $complaints == *"warning: p.sql:1: a text that isn't UTF-8"* ]]
+        [[ $output == *'"payload":"4772F6DF65"}' && $complaints == *"warning: p.sql:1: a string that isn't UTF-8"* ]]
         run_it --init
         [ "$status" -eq 0 ]
         rm orders.db*

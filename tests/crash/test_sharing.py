@@ -337,7 +337,7 @@ def test_a_member_that_has_left_in_vain_soon_stays(new_members, proxied, peer):
     members[0].await_log("this process' now", 120 * SLOWNESS)
     consumer = members.topics.begin("join_group", group=members.name, topics=[source])
     members[0].await_log("nobody has 1 input partitions: leaving", 120 * SLOWNESS)
-    members[0].await_log("though the group has dealt them out anew", 120 * SLOWNESS)
+    members[0].await_log("even after a rebalance", 120 * SLOWNESS)
     time.sleep(5)
     assert len(asked.hits) > 2 and members[0].log().count("nobody has") == 2, members.stories()
     proxy.remove(asked)

@@ -88,7 +88,7 @@ static void a_missing_topic_is_called_by_its_purpose(void **state)
 
     (void)state;
     create_refuse(job->runtime.config, &job->topics.metadata, "gone_error", &err);
-    assert_non_null(strstr(err.text, "the error topic 'gone_error' isn't there"));
+    assert_non_null(strstr(err.text, "the dead-letter topic 'gone_error' isn't there"));
     create_refuse(job->runtime.config, &job->topics.metadata, "gone_out", &err);
     assert_non_null(strstr(err.text, "the output topic 'gone_out' isn't there"));
     free_job(job);
@@ -130,9 +130,10 @@ static void an_output_without_its_records_was_emptied_or_cut(void **state)
 
     (void)state;
     assert_false(lost_refuse(&job->topics, &output, 0, &err));
-    assert_non_null(strstr(err.text, "it had them up to offset 4, and was emptied (cut by"));
+    assert_non_null(strstr(err.text, "it had them up to offset 4, and was emptied (truncated by"));
     assert_false(lost_refuse(&job->topics, &output, 3, &err));
-    assert_non_null(strstr(err.text, "it had them up to offset 4, and now goes on at 3 (cut by"));
+    assert_non_null(
+        strstr(err.text, "it had them up to offset 4, and now goes on at 3 (truncated by"));
     free_job(job);
 }
 

@@ -248,7 +248,7 @@ static void sql_that_always_fails_is_no_records_fault(void **state)
                                      "INSERT INTO output (value) SELECT value FROM batch;"
                                      "INSERT INTO t VALUES (NULL)",
                                      all_fine),
-                           "it fails without any record, too: mend the SQL"));
+                           "it fails without any record, too: fix the SQL"));
 }
 
 static void no_number_at_all(char value[64], int number, bool bad)

@@ -101,7 +101,7 @@ static void keys_in_the_forms_of_both_releases_are_warned_of_once(void **state)
 {
     (void)state;
     PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED,
-         .rows = "2", .warnings = {"To fill it anew: oncesink-recover restart-from-beginning"});
+         .rows = "2", .warnings = {"To fill it again: oncesink-recover restart-from-beginning"});
     PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE, COUNTED, .rows = "1");
     PLAY(BY_TEXT, OLD, .before = WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED, .rows = "2");
 }

@@ -329,7 +329,7 @@ static void mistakes_are_named(void **state)
         {"INSERT INTO output (value) SELECT value FROM batch WHERE country = 'DE'",
          "a field of a JSON value is value ->> 'name'"},
         {"INSERT INTO output (value) SELECT value FROM batch WHERE key = \"k\"",
-         "a text stands in single quotes"},
+         "a string goes in single quotes"},
         {"INSERT INTO output (value) SELECT 1\nINSERT INTO output (value) SELECT 2",
          "p.sql:2: near \"INSERT\": syntax error; is there no semicolon before it?"},
         {"INSERT INTO output (value) SELECT value ->> 'a' FROM batch",

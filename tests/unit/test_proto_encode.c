@@ -92,9 +92,9 @@ static void what_does_not_fit_is_named(void **state)
         {"{\"part\":{\"part\":{\"left\":-2147483649}}}", "left", "-2147483649"},
         {"{\"paid\":2}", NULL, "the field 'paid' of shop.Order wants true or false, not 2"},
         {"{\"small\":1e39}", NULL, "the field 'small' of shop.Order wants a number, not 1e39"},
-        {"{\"note\":5}", NULL, "the field 'note' of shop.Order wants a text, not 5"},
+        {"{\"note\":5}", NULL, "the field 'note' of shop.Order wants a string, not 5"},
         {"{\"raw\":\"a\"}", NULL,
-         "the field 'raw' of shop.Order wants a text with base64, not \"a\""},
+         "the field 'raw' of shop.Order wants a string with base64, not \"a\""},
         {"{\"big\":-1}", NULL,
          "the field 'big' of shop.Order wants a whole number from 0 to 18446744073709551615, not "
          "-1"},
@@ -103,12 +103,13 @@ static void what_does_not_fit_is_named(void **state)
         {"{\"codes\":1}", NULL, "the field 'codes' of shop.Order wants a list, not 1"},
         {"{\"stock\":[]}", NULL, "the field 'stock' of shop.Order wants an object, not []"},
         {"{\"part\":\"{}\"}", NULL,
-         "the field 'part' of shop.Order wants an object (in SQL, json() makes one of a text), not "
+         "the field 'part' of shop.Order wants an object (in SQL, json() makes one of a string), "
+         "not "
          "\"{}\""},
         {"{\"at\":5}", NULL,
          "the field 'at' of shop.Order wants a time as \"2026-03-01T10:00:00Z\", not 5"},
         {"{\"took\":\"long\"}", NULL,
-         "the field 'took' of shop.Order wants a number of seconds, or a text as \"1.5s\", not "
+         "the field 'took' of shop.Order wants a number of seconds, or a string as \"1.5s\", not "
          "\"long\""},
         {"{\"post\":\"a\",\"van\":\"b\"}", NULL,
          "only one of the fields 'post' and 'van' of shop.Order can be set"},

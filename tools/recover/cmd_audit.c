@@ -18,7 +18,7 @@
 static const struct command_line_usage USAGE = {
     .doc = "Reads the outputs back, and proves by the records' headers that each settled batch is "
            "there exactly once. FILE is the job's settings. The service may run.\v"
-           "Names the first record that is missing, there twice, or in the wrong place. Batches of "
+           "Names the first record that is missing, duplicated, or in the wrong place. Batches of "
            "which outputs have deleted records can't be told. A database must have the last batch "
            "that went there.\n\n"
            "Exit: 0 all is there; 2 something differs; 75 no broker answers; 77 nothing can be "
@@ -408,7 +408,7 @@ static void print_result(const struct audit *audit, const struct result *result)
                command_line_number(result->untold, number), result->last_untold);
     }
     if (audit->behind > 0 && result->different == 0) {
-        printf("%s records stand behind newer ones, as oncesink-recover replay leaves them\n",
+        printf("%s records come after newer ones, as oncesink-recover replay leaves them\n",
                command_line_number(audit->behind, number));
     }
 }

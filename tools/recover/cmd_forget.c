@@ -20,7 +20,7 @@ static const struct command_line_usage USAGE = {
         "created again. The job's other topics go on where they are. CONF is the service's "
         "settings file. The service must not run.\v"
         "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job has never read the "
-        "topic; 75 the service runs, or no broker answers; 77 the topic must be mended first; 65, "
+        "topic; 75 the service runs, or no broker answers; 77 the topic must be fixed first; 65, "
         "78 ledger or settings can't be used.",
     .takes = TAKES_YES | TAKES_INPUT,
 };

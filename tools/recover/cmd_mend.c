@@ -26,9 +26,9 @@
 
 static const struct command_line_usage USAGE = {
     .doc = "Finds out what is wrong with a job. Prints a line for each thing, and the command for "
-           "each that a person must decide. With --yes it does all that can't lose or double a "
+           "each that a person must decide. With --yes it does all that can't lose or duplicate a "
            "record. FILE is the job's settings. The service must not run.\v"
-           "Without --yes nothing is changed. Exit: 0 nothing is wrong, or all is mended; 75 the "
+           "Without --yes nothing is changed. Exit: 0 nothing is wrong, or all is fixed; 75 the "
            "service runs, or no broker answers; 77 something is left to decide; 65, 78 ledger or "
            "settings can't be used.",
     .takes = TAKES_YES,
@@ -203,7 +203,7 @@ static bool mend_file(struct mending *it, struct err *err)
 {
     static const struct mend_step REBUILD = {
         .run = rebuild_file,
-        .choices = {{.effect = "to make the ledger anew", .command = "rebuild", .options = ""}}};
+        .choices = {{.effect = "to recreate the ledger", .command = "rebuild", .options = ""}}};
     struct survey *survey = it->survey;
     int64_t faults = 0;
 

@@ -27,8 +27,9 @@ static const struct command_line_usage USAGE = {
     .doc =
         "Sends the records again that an output has lost after Kafka had acknowledged them: its "
         "log "
-        "was cut by an unclean leader election, or its topic was deleted and created again. They "
-        "stand behind newer records then. CONF is the service's settings file. The service must "
+        "was truncated by an unclean leader election, or its topic was deleted and created again. "
+        "They "
+        "come after newer records then. CONF is the service's settings file. The service must "
         "not run.\v"
         "What a SQL pipeline has made can't be made again: use accept-loss.\n\n"
         "If it is interrupted, call it again: it goes on where it was. What can't be sent again is "

@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 static const struct command_line_usage USAGE = {
-    .doc = "Lets the job begin anew: it reads its inputs again from where auto.offset.reset says, "
+    .doc = "Lets the job start over: it reads its inputs again from where auto.offset.reset says, "
            "and the tables that its SQL fills are emptied. What is in the output topics stays, and "
            "comes a second time. If the ledger is lost, a new one takes the job over. FILE is the "
            "job's settings. The service must not run.\v"
@@ -127,7 +127,7 @@ static void tell_ledger(const struct restarting *it)
     char *path = command_line_absolute(it->survey->config->ledger_path);
 
     if (it->is_lost) {
-        answer_add(answer, "There is no ledger %s: a new one is made.", path);
+        answer_add(answer, "There is no ledger %s: a new one is created.", path);
     }
     if (it->other[0] != '\0') {
         answer_add(answer,

@@ -26,11 +26,13 @@
 
 static const struct command_line_usage USAGE = {
     .doc = "Puts records that were set aside through today's SQL, each once: all that the ledger "
-           "has, or those of --record, which also takes older ones from an error topic. What fails "
+           "has, or those of --record, which also takes older ones from a dead-letter topic. What "
+           "fails "
            "again is set aside again. The same goes for rows that the database has refused. FILE "
            "is the job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 there is no such record; "
-           "75 the service runs, or no broker answers; 77 the job has no SQL, or the error topic "
+           "75 the service runs, or no broker answers; 77 the job has no SQL, or the dead-letter "
+           "topic "
            "doesn't keep times; 65, 78 ledger or settings can't be used.",
     .takes = TAKES_YES | TAKES_RECORDS,
 };
@@ -127,7 +129,7 @@ static bool refuse_place(const struct config *config, const struct command_line_
     err_set(err, ERR_USAGE, 0,
             "the ledger has no record of '%s' there that was set aside and hasn't been put through "
             "the SQL again. If it is older than those that the ledger keeps, name its place in the "
-            "error topic: oncesink-recover retry %s --record '%s[PARTITION]:OFFSET'",
+            "dead-letter topic: oncesink-recover retry %s --record '%s[PARTITION]:OFFSET'",
             place->topic, config_path(config), errors);
     free(errors);
     return false;
@@ -337,10 +339,10 @@ static bool read_error_topic(struct retrying *it, const struct command_line_plac
     }
     partitions = survey_partitions(survey, SIDE_OUTPUTS, wanted->topic);
     if (partitions == 0 || partitions <= wanted->partition) {
-        return err_set(err, ERR_USAGE, 0, "there is no %s '%s'%s",
-                       partitions == 0 ? "topic" : "such partition of", wanted->topic,
-                       partitions == 0 ? ", neither among the job's inputs nor as an error topic"
-                                       : "");
+        return err_set(
+            err, ERR_USAGE, 0, "there is no %s '%s'%s",
+            partitions == 0 ? "topic" : "such partition of", wanted->topic,
+            partitions == 0 ? ", neither among the job's inputs nor as a dead-letter topic" : "");
     }
     survey_keep(survey, SIDE_OUTPUTS, is_asked, survey);
     ok = survey_ask_stable(survey, err);
@@ -398,9 +400,9 @@ static void tell_errors(const struct retrying *it)
         int64_t records;
         const char *what;
     } lines[] = {
-        {it->wanted, "from the error topic"},
+        {it->wanted, "from the dead-letter topic"},
         {it->tried, "left out, as they went through the SQL again, or the next start does it"},
-        {it->read_again, "left out, as the job has begun anew since, or gone on with an older "
+        {it->read_again, "left out, as the job has started over since, or gone on with an older "
                          "ledger: it reads them again by itself"},
         {it->unsure,
          "left out, as the database may have their rows: a ledger that is lost may have "

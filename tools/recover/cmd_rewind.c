@@ -69,8 +69,8 @@ static bool check_job(struct survey *survey, struct err *err)
     } else if (survey->is_sql && !survey->line.to_cut) {
         return err_set(
             err, ERR_DECISION, 0,
-            "the tables of a SQL pipeline have counted these records, and can't go back. To begin "
-            "anew, with empty tables and where auto.offset.reset says: oncesink-recover "
+            "the tables of a SQL pipeline have counted these records, and can't go back. To start "
+            "over, with empty tables and where auto.offset.reset says: oncesink-recover "
             "restart-from-beginning %s",
             config_path(survey->config));
     }
@@ -189,7 +189,7 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
     survey->nothing = inputs->count == 0;
     return !survey->in_doubt || inputs->count > 0 ||
            err_set(err, ERR_DECISION, 0,
-                   "no input was cut before batch %" PRId64 ", which is in doubt: start the "
+                   "no input was truncated before batch %" PRId64 ", which is in doubt: start the "
                    "service. If it stops again, because the batch needs input records that are "
                    "gone: oncesink-recover(8), 'When nothing can be proved'",
                    survey->batch.number);

@@ -17,7 +17,7 @@
 static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
            "it doesn't fit the table, or the database refuses its row. The next start sends it to "
-           "its error topic instead. FILE is the job's settings. The service must not run.\v"
+           "its dead-letter topic instead. FILE is the job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job isn't at this "
            "record; 75 the service runs; 65, 78 ledger or settings can't be used.",
     .takes = TAKES_YES | TAKES_RECORD,
@@ -89,7 +89,8 @@ static bool skip_row(struct survey *survey, struct err *err)
         }
     }
     answer_add(&survey->answer,
-               "Row %" PRId64 " of batch %" PRId64 " goes to its error topic if the database still "
+               "Row %" PRId64 " of batch %" PRId64
+               " goes to its dead-letter topic if the database still "
                "refuses it. All other rows are written as before.",
                line->row_position, batch);
     return true;
@@ -136,7 +137,8 @@ static bool skip_record(struct survey *survey, struct err *err)
         return false;
     }
     answer_add(&survey->answer,
-               "%s[%d] offset %" PRId64 " goes to its error topic if it still can't be processed. "
+               "%s[%d] offset %" PRId64
+               " goes to its dead-letter topic if it still can't be processed. "
                "All other records are processed as before.",
                record->topic, (int)record->partition, record->offset);
     return true;

@@ -46,7 +46,8 @@ static const struct {
      {"row", KEY_ROW, "BATCH:POSITION", 0, "Or the row of the SQL that the database refuses", 0}},
     {TAKES_RECORDS,
      {"record", 'r', "TOPIC[PARTITION]:OFFSET", 0,
-      "Only this record, of an input or an error topic; may be given again. TOPIC[PARTITION] and "
+      "Only this record, of an input or a dead-letter topic; may be given again. TOPIC[PARTITION] "
+      "and "
       "TOPIC mean all that are there",
       0}},
     {TAKES_RECORDS,
@@ -63,10 +64,11 @@ static const struct {
      {"to-time", KEY_TO_TIME, "TIME", 0, "To this time, for example 2026-01-31T12:00:00Z", 0}},
     {TAKES_TARGET,
      {"to-cut", KEY_TO_CUT, NULL, 0,
-      "To where inputs have other records now, as an unclean leader election has cut them", 0}},
+      "To where inputs have other records now, as an unclean leader election has truncated them",
+      0}},
     {TAKES_LAST_COPIED,
      {"to-last-copied", KEY_TO_LAST_COPIED, NULL, 0,
-      "A shared job: go on behind the last record that was copied, not at the group's offset", 0}},
+      "A shared job: go on after the last record that was copied, not at the group's offset", 0}},
 };
 enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 

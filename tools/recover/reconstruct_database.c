@@ -52,7 +52,7 @@ static void tell_what_is_lacking(const struct reconstruct *it)
         fprintf(
             stderr,
             "The SQL reads tables that are lost with the ledger: %s. While they are empty, rows "
-            "will be missing or wrong. Before the job starts, make them with oncesinkd --init "
+            "will be missing or wrong. Before the job starts, create them with oncesinkd --init "
             "%s, and fill them.\n",
             survey->read_tables, config_path(survey->config));
     } else if (survey->database.verdict == ROWS_AHEAD) {
@@ -84,12 +84,12 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     memcpy(it->mark.uuid, it->uuid, UUID_SIZE);
     memcpy(it->mark.incarnation, survey->database.found.incarnation, INCARNATION_SIZE);
     it->verdict = it->is_lost ? "lost" : "stale";
-    snprintf(
-        it->words, sizeof(it->words),
-        "the job goes on behind batch %" PRId64 ", the last one that the database has. So each "
-        "row is there once; error topics may lack records of that batch, and get those of later "
-        "ones twice",
-        found);
+    snprintf(it->words, sizeof(it->words),
+             "the job goes on after batch %" PRId64 ", the last one that the database has. So each "
+             "row is there once; dead-letter topics may lack records of that batch, and get those "
+             "of later "
+             "ones twice",
+             found);
     return true;
 }
 

@@ -435,7 +435,7 @@ bool survey_refuse_partitions(const struct survey *survey, const char *topic, in
     char *command = config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before);
 
     err_set(err, ERR_DECISION, 0,
-            "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Make them, then try again: %s",
+            "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Create them, then try again: %s",
             topic, partitions, before, command);
     free(command);
     return false;

@@ -60,11 +60,12 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
     bool ok = ledger_database_retried(survey->ledger, after_batch, &records, err);
 
     if (records != NULL) {
-        fprintf(stderr,
-                "Later batches have retried records, whose rows aren't written again by this. They "
-                "are in an error topic, and this retries all that waits there: oncesink-recover "
-                "retry %s%s\n",
-                config_path(survey->config), records);
+        fprintf(
+            stderr,
+            "Later batches have retried records, whose rows aren't written again by this. They "
+            "are in a dead-letter topic, and this retries all that waits there: oncesink-recover "
+            "retry %s%s\n",
+            config_path(survey->config), records);
     }
     free(records);
     return ok;
@@ -87,7 +88,7 @@ static bool follow_known_input(const struct survey *survey, struct survey_place 
         return err_set(
             err, ERR_DECISION, 0,
             "the offsets in the database are of another topic than today's '%s': where to "
-            "go on can't be proved. To begin anew: oncesink-recover restart-from-beginning %s",
+            "go on can't be proved. To start over: oncesink-recover restart-from-beginning %s",
             place->topic, config_path(survey->config));
     }
     place->to = then->next_offset;

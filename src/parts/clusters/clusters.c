@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define LEADS                                                                                      \
-    "bootstrap.servers leads to another cluster than before (its id is %s, and was %s): mend the " \
+    "bootstrap.servers leads to another cluster than before (its id is %s, and was %s): fix the "  \
     "address. If the job's "
 
 /* Ids that aren't known don't differ. The way out is for both: a wrong address, and a cluster that
@@ -62,8 +62,9 @@ static bool clusters_check_names(const struct topics *topics, const char *id, st
                err, ERR_DECISION, 0,
                "the brokers of bootstrap.servers and those of output.bootstrap.servers say that "
                "they are the same cluster, %s, and records of '%s' would go to an input: the "
-               "job would read what it writes, without end. If it is one, mend the address, or "
-               "set other names for outputs and error topics. If they are two, give one of them "
+               "job would read what it writes, without end. If it is one, fix the address, or "
+               "set other names for outputs and dead-letter topics. If they are two, give one of "
+               "them "
                "another id (Docker's images have a fixed one: set CLUSTER_ID)",
                id, both);
 }

@@ -326,9 +326,9 @@ bool create_refuse(const struct config *config, const struct topic_sides *metada
                                       origin.partitions > 0 ? origin.partitions : 1);
     /* SQL names both, and a person knows only the names in his SQL. */
     err_set(err, ERR_DECISION, 0,
-            "the %s '%s' isn't there: create it (%s), let output.create.topics=true do it, or mend "
+            "the %s '%s' isn't there: create it (%s), let output.create.topics=true do it, or fix "
             "the name",
-            origin.is_for_errors ? "error topic" : "output topic", topic, command);
+            origin.is_for_errors ? "dead-letter topic" : "output topic", topic, command);
     free(command);
     return err_about(err, topic);
 }

@@ -81,7 +81,7 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
     char *statement = lack_has_columns(&target->lack) ? target_statement(targets, target) : NULL;
 
     err_set(err, ERR_SETTINGS, 0,
-            "the database has no table %s: create it, set output.create.tables = true, or mend its "
+            "the database has no table %s: create it, set output.create.tables = true, or fix its "
             "name%s%s",
             target->name,
             statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);

@@ -41,10 +41,12 @@ void lost_warn(const struct topics *topics)
         }
         if (from != NULL && from->configured && to->retention_ms >= 0 &&
             (from->retention_ms < 0 || from->retention_ms > to->retention_ms)) {
-            log_warning("output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
-                        "(%" PRId64 " ms, -1 = for ever): old records may be deleted there while "
-                        "a batch is in doubt, and a recovery would then stop",
-                        to->topic, to->retention_ms, from->topic, from->retention_ms);
+            log_warning(
+                "output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
+                "(%" PRId64
+                " ms, -1 = for ever): records with old timestamps may be deleted there while "
+                "a batch is in doubt, and a recovery would then stop",
+                to->topic, to->retention_ms, from->topic, from->retention_ms);
         }
     }
 }
@@ -61,13 +63,14 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
     if (loss->found_offset > 0) {
         snprintf(goes_on, sizeof(goes_on), "now goes on at %" PRId64, loss->found_offset);
     }
-    return err_set(
-        err, ERR_DECISION, 0,
-        "output '%s'[%d] has lost records: it had them up to offset %" PRId64
-        ", and %s (cut by an unclean leader election, or deleted and created again). To go on "
-        "without them: oncesink-recover accept-loss %s%s%s",
-        loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on, path,
-        is_sql ? "" : "; to send them again: oncesink-recover replay ", is_sql ? "" : path);
+    return err_set(err, ERR_DECISION, 0,
+                   "output '%s'[%d] has lost records: it had them up to offset %" PRId64
+                   ", and %s (truncated by an unclean leader election, or deleted and created "
+                   "again). To go on "
+                   "without them: oncesink-recover accept-loss %s%s%s",
+                   loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on, path,
+                   is_sql ? "" : "; to send them again: oncesink-recover replay ",
+                   is_sql ? "" : path);
 }
 
 bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,

@@ -18,7 +18,7 @@ static bool lost_note_input(struct reader *reader, const struct source_partition
         return true; /* it was read before; the outbox tells whether it needs that */
     }
     log_warning("input '%s'[%d]: offsets %" PRId64 " to %" PRId64
-                " are lost to retention; going on behind them (%s)",
+                " are lost to retention; going on after them (%s)",
                 input->topic, (int)input->partition, from, until - 1,
                 always ? "on.data.loss=continue" : "oncesink-recover accept-loss");
     return runtime_event(runtime, EVENT_GAP, reader->active->plan.number, err,

@@ -211,7 +211,7 @@ static bool begin_there(struct taking *taking, const struct copied_tails *copied
             new_count++;
         }
     }
-    return note_unmarked(taking, "going on behind their last copied records", copied_count,
+    return note_unmarked(taking, "going on after their last copied records", copied_count,
                          last_copied, err) &&
            note_unmarked(taking,
                          "beginning where auto.offset.reset says, as the outputs have nothing of "
@@ -291,7 +291,7 @@ static bool commit(struct recovery *recovery, const struct group_offset *items, 
     if (*answer_out != MEMBERSHIP_UNCLEAR) {
         return true;
     }
-    log_notice("committing a mark: %s; joining the group anew, so that a late copy is refused",
+    log_notice("committing a mark: %s; joining the group again, so that a late copy is refused",
                trouble.text);
     shards_deinit(&recovery->topics->shards);
     return membership_rejoin(membership, err);

@@ -182,11 +182,11 @@ static bool leave_for_orphans(struct job *job, const struct shared_look *look, s
         return true;
     }
     if (job->leave_pause_ms == 0) {
-        log_notice("nobody has %zu input partitions: leaving the group, so that it deals them out "
-                   "anew",
-                   look->orphans);
+        log_notice(
+            "nobody has %zu input partitions: leaving the group, so that a rebalance assigns them",
+            look->orphans);
     } else {
-        log_warning("nobody has %zu input partitions, though the group has dealt them out anew; "
+        log_warning("nobody has %zu input partitions, even after a rebalance; "
                     "trying that again. Do all processes of the job have the same input.topics, "
                     "and may their users read them?",
                     look->orphans);

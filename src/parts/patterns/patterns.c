@@ -308,7 +308,7 @@ bool patterns_look(struct topics *topics, struct err *err)
         }
         if (topics->needs_all && wait_now_ms() >= end) {
             return err_set(err, ERR_DECISION, 0,
-                           "no topic matches '%s': mend input.topics, or create one; then start "
+                           "no topic matches '%s': fix input.topics, or create one; then start "
                            "again",
                            config->input_patterns.items[0]);
         }

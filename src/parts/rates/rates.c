@@ -190,7 +190,7 @@ void rates_count(const struct planner *planner, struct ledger_settlement *settle
     (void)rate_estimate_add(estimate, &settings, &batch);
     if (!rate_estimate_is_sound(estimate)) {
         log_warning("the rate is no number any more with these backpressure.pid settings; the "
-                    "estimator begins anew");
+                    "estimator starts over");
         rate_estimate_init(estimate);
         return;
     }

@@ -205,7 +205,7 @@ static bool set_aside(const struct config *config, struct search *search, size_t
         user_sql_force_aside(search->run, bad, search->why.text);
     } else {
         err_set(err, ERR_DECISION, search->why.cause,
-                "%s; the first record that causes it is %s: mend the SQL, %s", search->why.text,
+                "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,
                 name, advice);
     }
     free(name);
@@ -228,7 +228,7 @@ static bool search_all(const struct config *config, struct search *search, struc
         is_there = !search->fails && bad < until && records->items[bad].place != RECORD_GIVEN_UP;
         if (!is_there && search->from == 0) {
             return err_set(err, ERR_DECISION, search->why.cause,
-                           "%s; it fails without any record, too: mend the SQL, then start again",
+                           "%s; it fails without any record, too: fix the SQL, then start again",
                            search->why.text);
         }
         if (!is_there || (search->is_lost && search->from > 0)) {

@@ -178,7 +178,7 @@ static bool refusal_judge(const struct registry *registry, const struct asking *
     }
     if (status == HTTP_NO_LOGIN || status == HTTP_FORBIDDEN) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "the schema registry %.*s refuses the log-in for %s (%s): look at "
+                       "the schema registry %.*s refuses the credentials for %s (%s): look at "
                        "schema.registry.basic.auth.user.info",
                        (int)address.size, address.at, asking->path, said);
     }

@@ -240,12 +240,13 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
         }
     }
     command = registry_forget_command(registry);
-    err_set(err, ERR_DECISION, 0,
-            "the schema registry has another schema for %s than the ledger has kept: was it set up "
-            "anew? A record doesn't tell which of the two it means. If unread records were written "
-            "with the old one, give the registry its old schemas back, with their ids. If all were "
-            "written with the new one, let the ledger forget the old ones, then start again: %s",
-            lookup->key, command);
+    err_set(
+        err, ERR_DECISION, 0,
+        "the schema registry has another schema for %s than the ledger has kept: was it recreated? "
+        "A record doesn't tell which of the two it means. If unread records were written "
+        "with the old one, give the registry its old schemas back, with their ids. If all were "
+        "written with the new one, let the ledger forget the old ones, then start again: %s",
+        lookup->key, command);
     free(command);
     return false;
 }
