@@ -108,7 +108,7 @@ def test_prometheus_has_an_answer_to_each_query(jobs, tmp_path):
     threading.Thread(target=files.serve_forever, daemon=True).start()
     (tmp_path / "prometheus.yml").write_text(json.dumps({
         "global": {"scrape_interval": "1s"},
-        "scrape_configs": [{"job_name": "oncesink", "fallback_scrape_protocol": "PrometheusText0.0.4", "static_configs": [
+        "scrape_configs": [{"job_name": "oncesink", "static_configs": [
             {"targets": [address(job.service)], "labels": {"namespace": "default", "pod": "orders-0"}},
             {"targets": [f"127.0.0.1:{files.server_port}"]}]}]}))
     port, = free_ports(1)
