@@ -60,21 +60,20 @@ anchors_of() {
     [ "$names" -ge 50 ]
 }
 
-# The lines of tests/model/cases, as `RESULT MODEL FLAGS`.
-cases() { sed -n 's/ *# long$//; s/^\(holds\|fails\) \([a-z]*\)\.pml/\1 \2/p' tests/model/cases; }
+# The lines of tests/model/cases that are neither empty nor comments.
+cases() { grep -vE '^(#|$)' tests/model/cases; }
 
-@test "the protocol's rules name cases that the models have" {
-    names=0
-    while IFS= read -r case; do
-        cases | sed 's/^[a-z]* //' | grep -qxF -- "$case" || { echo "no case '$case'"; return 1; }
-        names=$((names + 1))
-    done < <(grep -oE "\`($(basename -s .pml tests/model/*.pml | paste -sd '|')) -D[^\`]*\`" src/protocol/README.md |
-        tr -d '`')
-    [ "$names" -ge 50 ]
+@test "each case of the models stands once, with its result, its rules and a description" {
+    models=$(basename -s .pml tests/model/*.pml | paste -sd '|')
+    rules='(all|[A-Z][0-9]+( [A-Z][0-9]+)*)'
+    diff <(cases) <(cases | grep -E "^(holds|fails) ($models)\.pml( -D[A-Z0-9_=]+)*( # long)? # $rules: [^#]+$")
+    [ -z "$(cases | sed 's/^[a-z]* //; s/ #.*//' | sort | uniq -d)" ]
+    [ "$(cases | wc -l)" -ge 50 ]
 }
 
-@test "the models' table has all cases, with their results" {
-    diff <(cases | sort) <(sed -n \
-        's/^| \([a-z]*\) | `\([^`]*\)` |.*| \*\*\(holds\|fails\)\*\* |.*/\3 \1 \2/p' tests/model/README.md |
-        sed 's/ (none)$//' | sort)
+@test "the cases name the protocol's rules, all but those that it says have no model" {
+    diff <(sed -n 's/^### \([A-Z][0-9]*\), .*/\1/p' src/protocol/README.md | sort) <({
+        cases | sed 's/.* # //; s/:.*//' | grep -oE '[A-Z][0-9]+' | sort -u
+        grep -o 'No model covers [^.]*' src/protocol/README.md | grep -oE '[A-Z][0-9]+'
+    } | sort)
 }

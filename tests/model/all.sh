@@ -5,9 +5,9 @@
 # As many at a time as there are processors.
 cd "$(dirname "$0")" || exit 2
 
-if [ "$1" = --one ]; then # --one "WANT FILE FLAGS": one case, its line
+if [ "$1" = --one ]; then # --one "WANT FILE FLAGS # COMMENT": one case, its line
     # shellcheck disable=SC2086
-    set -- ${2%# long}
+    set -- ${2%%#*}
     want=$1; shift
     line=$(./run.sh "$@")
     case $line in
@@ -22,7 +22,7 @@ fi
 
 leave_out='^$'
 if [ "$1" = --short ]; then
-    leave_out='# long$'
+    leave_out=' # long # '
     shift
 fi
 models=$(echo "${*:-[a-z]*}" | tr ' ' '|')
