@@ -68,6 +68,13 @@ def await_copied(at, node):
     await_true("all is copied", is_copied)
 
 
+def refused(node, line):
+    """What a command in the recovery pod says when it ends with 77."""
+    ran = node.pods["orders-recover"].run(*line.split(" -- ")[1].split())
+    assert ran.returncode == 77, ran
+    return ran.stdout.decode()
+
+
 def test_all_pods_have_the_same_image_user_and_files():
     job, shared = manifest("job.yaml")["StatefulSet"], manifest("shared.yaml")["Deployment"]
     pods = [job["spec"]["template"], shared["spec"]["template"],
@@ -114,7 +121,9 @@ def test_a_job_is_backed_up_and_recovered_after_77(at, node):
 
     assert "oncesink-recover " in node.kubectl(TAKE_VOLUME)
     node.kubectl(RESTORE)
-    assert "the ledger is stale" in node.kubectl(MEND)
+    show, do = MEND.splitlines()
+    assert "the ledger is stale" in refused(node, show)
+    node.kubectl(do)
     node.kubectl(GIVE_BACK)
     await_copied(at, node)
     node.kubectl("kubectl delete pod orders-0")
@@ -138,9 +147,7 @@ def test_a_shared_copy_is_recovered_after_77(at, node):
     assert node.pods["orders-0"].wait() == 77
 
     node.kubectl(STOP_SHARED)
-    mend = node.pods["orders-recover"].run(*MEND.splitlines()[-1].split(" -- ")[1].split())
-    assert mend.returncode == 77, mend
-    command, = [line[line.index("oncesink-recover "):] for line in mend.stdout.decode().splitlines()
+    command, = [line[line.index("oncesink-recover "):] for line in refused(node, MEND.splitlines()[-1]).splitlines()
                 if "--to-last-copied" in line]
     node.kubectl(f"kubectl exec orders-recover -- {command} --yes")
     node.kubectl("kubectl delete pod orders-recover\nkubectl scale deployment orders --replicas=1")

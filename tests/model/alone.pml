@@ -1,4 +1,4 @@
-/* alone.pml: a transactional copy whose process runs alone. The Kafka group's offsets say where it goes on; the ledger is a diary.
+/* alone.pml: a transactional copy whose process runs alone. The Kafka group's offsets say where it goes on.
  *
  * After a start, and after any trouble: a new producer, init, the group's stable offset, and on from there. N records of one input
  * partition, one output record each. A transaction has 1 to R of them: each start cuts the records anew, and a batch may have several

@@ -25,7 +25,7 @@
  *      -DCLAIM_ANYBODY  the mark is written without member id and generation
  *      -DCLAIM_ONCE     a new producer's first batch begins without it where the mark is ours already
  *   G5 -DNO_REJOIN      stays in the group though the mark (an ordinary OffsetCommit) had no clean answer
- *   G6 -DANYBODY        a batch's offsets are committed without member id and generation (brokers take that)
+ *   G6 -DANYBODY        takes no rule away, but Kafka's check: as built, a batch's offsets have no member id and generation
  *   G7 -DKEEP_PLACE     after trouble a member goes on from its own memory, not from the group's offsets
  *   G8 -DNO_RELEASE     who gives a partition up doesn't say so in the mark (-DCHECK_ALIVE: is a living member fenced for nothing?)
  *   T2 -DNO_TAINT       an unclean answer doesn't replace the producer

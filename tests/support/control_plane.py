@@ -72,7 +72,8 @@ class ControlPlane:
                     f"--tls-cert-file={authority.path('server.crt')}", f"--tls-private-key-file={key}",
                     "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
                     "--service-cluster-ip-range=10.96.0.0/24", "--service-account-issuer=test",
-                    f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}")
+                    f"--service-account-key-file={authority.path('server.crt')}",
+                    f"--service-account-signing-key-file={key}")
         self.await_answer("get", "--raw=/readyz", wanted="ok")
         self._spawn("kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--secure-port=0",
                     "--leader-elect=false", f"--controllers={CONTROLLERS}")

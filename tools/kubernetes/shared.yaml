@@ -10,6 +10,7 @@ data:
     bootstrap.servers = kafka:9093
     input.topics      = orders
     output.topic      = {topic}-copy
+    ledger.path       = /var/lib/oncesink/orders.db
     http.listen       = 0.0.0.0:9500
 
     delivery.mode       = transactional
