@@ -83,9 +83,9 @@ def test_records_that_only_the_error_topic_has_go_through_the_sql_once(new_order
     complaint = refused("retry", job.service.file, "--record", f"{topic}[{partition}]:{offset}", code=64)
     assert f"--record '{job.error}[PARTITION]:OFFSET'" in complaint
     first = do("retry", job.service.ledger, job.service.file, "--record", f"{job.error}[{partition}]:0")
-    assert "1: from the error topic" in first.text, first
+    assert "1: from the dead-letter topic" in first.text, first
     done = do("retry", job.service.ledger, job.service.file, "--record", job.error)
-    assert f"{len(lost) - 1}: from the error topic\n1: left out, as they went through" in done.text, done
+    assert f"{len(lost) - 1}: from the dead-letter topic\n1: left out, as they went through" in done.text, done
     back = job.service.rows("SELECT topic, partition, offset, timestamp_ms, key, value, headers, reason "
                             "FROM oncesink_set_aside WHERE retry = 0")
     assert sorted(map(tuple, back)) == lost
@@ -93,10 +93,10 @@ def test_records_that_only_the_error_topic_has_go_through_the_sql_once(new_order
     run_to_end(job)
     assert_retried(job, topics)
     again = recover("retry", job.service.file, "--record", job.error)
-    assert f"{COUNT // 100}: from the error topic\n{len(lost)}: left out, as they went" in again.text, again
+    assert f"{COUNT // 100}: from the dead-letter topic\n{len(lost)}: left out, as they went" in again.text, again
     do("restart-from-beginning", job.service.ledger, job.service.file)
     anew = recover("retry", job.service.file, "--record", job.error)
-    assert f"{len(lost) + COUNT // 100}: left out, as the job has begun anew" in anew.text, anew
+    assert f"{len(lost) + COUNT // 100}: left out, as the job has started over" in anew.text, anew
 
 
 def test_records_without_their_own_time_stay_where_they_are(new_orders, topics):
@@ -119,8 +119,8 @@ def test_a_call_takes_ten_thousand_records_and_tells_what_it_leaves_out(new_orde
     assert names[-3:] == ["oncesink.input", "oncesink.error", "oncesink"]
     topics("produce", records=[{**error, "headers": headers} for headers in (error["headers"][-2:], [])])
     first = do("retry", job.service.ledger, job.service.file, "--record", job.error)
-    assert "10,000: from the error topic" in first.text and "There are more." in first.text, first
+    assert "10,000: from the dead-letter topic" in first.text and "There are more." in first.text, first
     rest = recover("retry", job.service.file, "--record", job.error)
-    for line in ("2: from the error topic", "10,000: left out, as they went through the SQL again",
+    for line in ("2: from the dead-letter topic", "10,000: left out, as they went through the SQL again",
                  "1: left out, as they don't say which", "1: left out, as this job hasn't set them aside"):
         assert line in rest.text, rest

@@ -170,7 +170,7 @@ def test_a_restored_ledger_keeps_its_tables_and_goes_on_from_its_offsets(new_ord
     assert_all_there(job, 3 * COUNT, again)
     bad = sum(map(is_bad, range(3 * COUNT)))        # the error topic has some of them twice
     answer = recover("retry", job.service.file, "--record", job.error)
-    assert f"{bad}: from the error topic\n" in answer.text and "has started over" in answer.text, answer
+    assert f"{bad}: from the dead-letter topic\n" in answer.text and "has started over" in answer.text, answer
 
 
 @pytest.mark.parametrize("mode", MODES)

@@ -334,7 +334,7 @@ def test_a_library_call_that_hangs_ends_the_process(new_job):
     assert job.service.wait() == 75
     assert "hangs; ending at once" in job.service.log()
     assert job.service.run(failpoint="client-new:hang", environment={"ONCESINK_DEADLINE_MS": "500"}) == 75
-    assert "making a Kafka client hangs; ending at once" in job.service.log()
+    assert "creating a Kafka client hangs; ending at once" in job.service.log()
     job.service.start()
     job.service.stop()
     job.assert_exactly_once(300)

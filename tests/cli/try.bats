@@ -194,7 +194,7 @@ run_it() {
     printf '{"payload":"%s"}\n' 1 no 2 no >sample
     run_it --try
     [ "$status" -eq 77 ] && [ -z "$output" ]
-    [[ $complaints == *"malformed JSON"*"line 2 of the sample: mend the SQL, or set on.bad.record=set-aside" ]]
+    [[ $complaints == *"malformed JSON"*"line 2 of the sample: fix the SQL, or set on.bad.record=set-aside" ]]
     printf '{"partition":%s,"payload":"%s"}\n' 1 no 0 1 1 2 0 3 >sample
     run_it --try
     [[ $complaints == *"malformed JSON"*"line 1 of the sample"* ]]

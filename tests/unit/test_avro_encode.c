@@ -76,11 +76,11 @@ static void what_does_not_fit_is_named_with_what_is_wanted(void **state)
          "{'f':'2026-12-24T10:00:00+01:00'}",
          "! f: must be a time as '2026-12-24T13:45:00', not '2026-12-24T10:00:00+01:00'"},
         {MONEY, "12.345",
-         "! must be a number of at most 4 digits, 2 of them behind the point, not 12.345"},
+         "! must be a number of at most 4 digits, 2 of them after the point, not 12.345"},
         {MONEY, "123.4",
-         "! must be a number of at most 4 digits, 2 of them behind the point, not 123.4"},
+         "! must be a number of at most 4 digits, 2 of them after the point, not 123.4"},
         {MONEY, "1e999999999999999999999",
-         "! must be a number of at most 4 digits, 2 of them behind the point, not "
+         "! must be a number of at most 4 digits, 2 of them after the point, not "
          "1e999999999999999999999"},
         {FIELD("'int'"), "{}", "! f: is missing, and the schema has no default for it"},
         {FIELD("'int'"), "{'f':1,'g':0}", "! g: the schema has no such field"},
