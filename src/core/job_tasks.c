@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "config/config_renew.h"
 #include "kafka/client.h"
-#include "kafka/login_files.h"
+#include "kafka/client_secrets.h"
 #include "parts/held/held.h"
 
 /* ---- signals ---- */
@@ -31,7 +31,7 @@ static void reload_settings(struct job *job)
     if (login) {
         client_renew_login(options->config);
     }
-    login_files_read_tls(options->config);
+    client_secrets_read_tls(options->config);
     log_set_level((enum log_level)options->config->log_level);
     log_set_format((enum log_format)options->config->log_format);
     config_free(fresh);
@@ -77,7 +77,7 @@ static bool step_stop(void *arg, struct err *err)
 
 static void watch_login(void *arg)
 {
-    login_files_watch(((struct job *)arg)->options->config);
+    client_secrets_watch(((struct job *)arg)->options->config);
 }
 
 static bool step_login(void *arg, struct err *err)

@@ -1,5 +1,5 @@
 /* The job's SQL pipeline, from its settings to what it leaves of a batch. A running job and a trial
- * (parts/sql/trial.h) share this. Main thread. */
+ * (check/trial.h) share this. Main thread. */
 #ifndef PIPELINE_H
 #define PIPELINE_H
 

@@ -6,7 +6,7 @@
 #define AWS_ANSWER_H
 
 #include "base/err.h"
-#include "kafka/aws_token.h"
+#include "login/aws_token.h"
 
 /* JSON: what container and instance services answer, and what a credential_process prints. */
 MUST_CHECK bool aws_answer_json(const char *text, struct aws_credentials *credentials_out,

@@ -3,7 +3,7 @@
 #ifndef LOGIN_AWS_H
 #define LOGIN_AWS_H
 
-#include "kafka/login.h"
+#include "login/login.h"
 
 /* A login_source. The token ends after 15 minutes, or with the credentials if they end before. */
 bool login_aws(const struct login_settings *settings, struct login_token *token_out,

@@ -1,6 +1,6 @@
 /* The sample is one batch, unless it has empty lines or is larger than batch.max.bytes. The time of
  * a batch is the latest timestamp so far, so that the same sample always gives the same answer. */
-#include "parts/sql/trial.h"
+#include "check/trial.h"
 
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,10 +1,10 @@
-#include "kafka/aws_services.h"
+#include "login/aws_services.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "kafka/aws_answer.h"
-#include "kafka/aws_files.h"
+#include "login/aws_answer.h"
+#include "login/aws_files.h"
 #include "web/fetch.h"
 
 #include <errno.h>

@@ -2,12 +2,12 @@
  *
  * An answer's own expires_in counts from now on, so the machine's clock needn't be right. A JWT
  * alone has a time of the provider's clock. */
-#include "kafka/login_oauth.h"
+#include "login/login_oauth.h"
 
 #include "base/command.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "kafka/aws_token.h"
+#include "login/aws_token.h"
 #include "web/fetch.h"
 
 #include <errno.h>

@@ -1,10 +1,10 @@
-#include "kafka/login_aws.h"
+#include "login/login_aws.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "kafka/aws_credentials.h"
-#include "kafka/aws_files.h"
-#include "kafka/aws_token.h"
+#include "login/aws_credentials.h"
+#include "login/aws_files.h"
+#include "login/aws_token.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * config, then `name = value`. Indented lines belong to the setting above them, and none of those
  * is for us. inih can't be used: its options are variables that config/ has set for its own files,
  * perhaps on another thread. */
-#include "kafka/aws_files.h"
+#include "login/aws_files.h"
 
 #include "base/mem.h"
 #include "base/text.h"

@@ -1,5 +1,5 @@
 /* A part of check_brokers: a look at an input's newest records. */
-#include "check_internal.h"
+#include "check/check_internal.h"
 
 #include "kafka/client.h"
 #include "parts/sql/batch_load.h"

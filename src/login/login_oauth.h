@@ -2,7 +2,7 @@
 #ifndef LOGIN_OAUTH_H
 #define LOGIN_OAUTH_H
 
-#include "kafka/login.h"
+#include "login/login.h"
 
 /* sasl.mechanisms = OAUTHBEARER: asks sasl.oauthbearer.token.endpoint.url, or runs
  * sasl.oauthbearer.token.command. */

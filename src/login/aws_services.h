@@ -7,7 +7,7 @@
 #define AWS_SERVICES_H
 
 #include "base/err.h"
-#include "kafka/aws_token.h"
+#include "login/aws_token.h"
 
 struct aws_role {
     const char *arn;

@@ -1,4 +1,4 @@
-#include "kafka/aws_answer.h"
+#include "login/aws_answer.h"
 
 #include "base/mem.h"
 #include "base/text.h"

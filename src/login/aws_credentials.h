@@ -11,7 +11,7 @@
 #define AWS_CREDENTIALS_H
 
 #include "base/err.h"
-#include "kafka/aws_token.h"
+#include "login/aws_token.h"
 
 /* `profile`: only this one counts; NULL = the order above. `region`: whose STS is asked for roles,
  * if AWS_REGION isn't set. The credentials are the caller's.

@@ -1,6 +1,6 @@
 /* A part of check_brokers: what does compression save? A consumer isn't told how large records are
  * in Kafka. So the newest ones of the fullest input partition are compressed here. */
-#include "check_internal.h"
+#include "check/check_internal.h"
 
 #include "base/mem.h"
 #include "config/config_client.h"

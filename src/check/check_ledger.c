@@ -1,5 +1,5 @@
 /* The last part of check_brokers: is the ledger of the settings this job's, and its newest? */
-#include "check_internal.h"
+#include "check/check_internal.h"
 
 #include "base/mem.h"
 #include "core/ownership.h"

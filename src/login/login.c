@@ -1,13 +1,12 @@
-#include "kafka/login.h"
+#include "login/login.h"
 
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_client.h"
 #include "config/config_login.h"
 #include "config/config_names.h"
-#include "kafka/client_cluster.h"
-#include "kafka/login_aws.h"
-#include "kafka/login_oauth.h"
+#include "login/login_aws.h"
+#include "login/login_oauth.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -50,6 +49,7 @@ struct login {
     int64_t got_ms;                  /* the last time that a token was asked for */
     int64_t due_ms;                  /* the next time */
     int64_t pause_ms;
+    login_listener *listener; /* set before the first token is asked for, and never changed */
 };
 
 struct member {
@@ -236,7 +236,7 @@ static void renew_token(enum side side)
             2 * login->pause_ms < PAUSE_MS_MAX ? 2 * login->pause_ms : (int64_t)PAUSE_MS_MAX;
     }
     pthread_mutex_unlock(&lock);
-    client_cluster_token(side, done ? NULL : &err);
+    login->listener(side, done ? NULL : &err);
     pthread_mutex_lock(&lock);
 }
 
@@ -303,7 +303,8 @@ static void take_settings(const struct config *config, enum side side)
     pthread_cond_signal(&changed);
 }
 
-bool login_begin(const struct config *config, enum side side, struct err *err)
+bool login_begin(const struct config *config, enum side side, login_listener *listener,
+                 struct err *err)
 {
     int failed = 0;
 
@@ -316,6 +317,7 @@ bool login_begin(const struct config *config, enum side side, struct err *err)
         is_running = failed == 0;
     }
     if (is_running && logins[side].settings == NULL && logins[side].fresh == NULL) {
+        logins[side].listener = listener;
         take_settings(config, side);
     }
     pthread_mutex_unlock(&lock);

@@ -5,10 +5,10 @@
  *
  * Warnings begin with "?" (the job runs, but look), faults with "!" (it won't run, or it will
  * stop). */
-#include "check_brokers.h"
+#include "check/check_brokers.h"
 
 #include "base/mem.h"
-#include "check_internal.h"
+#include "check/check_internal.h"
 #include "config/config_client.h"
 #include "config/config_format.h"
 #include "config/config_inputs.h"

@@ -1,7 +1,7 @@
 /* A part of check_brokers: the database of output.database. The job's own statements run without
  * any row, in a transaction that is never committed. So PostgreSQL itself tells of each permission
  * that is missing. */
-#include "check_internal.h"
+#include "check/check_internal.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_scratch.h"

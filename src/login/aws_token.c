@@ -1,4 +1,4 @@
-#include "kafka/aws_token.h"
+#include "login/aws_token.h"
 
 #include "base/mem.h"
 

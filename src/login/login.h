@@ -33,9 +33,13 @@ struct login_token {
 typedef bool login_source(const struct login_settings *settings, struct login_token *token_out,
                           struct err *err);
 
+/* Hears of each try to get a token: why it failed, or NULL. On the log-in's thread. */
+typedef void login_listener(enum side side, const struct err *err);
+
 /* Clients of that side will log in with these settings. Does nothing if they need no token.
  * ERR_TEMPORARY: a limit allows no more threads. Main thread. */
-MUST_CHECK bool login_begin(const struct config *config, enum side side, struct err *err);
+MUST_CHECK bool login_begin(const struct config *config, enum side side, login_listener *listener,
+                            struct err *err);
 
 /* The client gets the token that there is, and those to come. Does nothing if it needs none. */
 void login_join(rd_kafka_t *client, enum side side);

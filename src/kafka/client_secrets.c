@@ -1,20 +1,20 @@
 /* A file may be renewed before the brokers take its content. So nothing is read while the log-in
  * works, unless a person asks for it. */
-#include "kafka/login_files.h"
+#include "kafka/client_secrets.h"
 
 #include "base/log.h"
 #include "base/wait.h"
 #include "config/config_renew.h"
 #include "kafka/client.h"
-#include "kafka/login.h"
-#include "kafka/login_tls.h"
+#include "login/login.h"
+#include "login/login_tls.h"
 
 enum { LOOK_EVERY_MS = 1000 };
 
 static int64_t looked_ms;    /* 0 = never */
 static uint32_t fingerprint; /* of the keys and certificates that were read last */
 
-void login_files_read_tls(const struct config *config)
+void client_secrets_read_tls(const struct config *config)
 {
     const uint32_t now = login_tls_fingerprint(config);
     size_t count;
@@ -31,7 +31,7 @@ void login_files_read_tls(const struct config *config)
     fingerprint = now;
 }
 
-void login_files_watch(const struct config *config)
+void client_secrets_watch(const struct config *config)
 {
     if (looked_ms == 0) {
         looked_ms = wait_now_ms();
@@ -45,6 +45,6 @@ void login_files_watch(const struct config *config)
         client_renew_login(config);
     }
     if (login_tls_fingerprint(config) != fingerprint) {
-        login_files_read_tls(config);
+        client_secrets_read_tls(config);
     }
 }

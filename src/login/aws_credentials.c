@@ -1,11 +1,11 @@
-#include "kafka/aws_credentials.h"
+#include "login/aws_credentials.h"
 
 #include "base/command.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "kafka/aws_answer.h"
-#include "kafka/aws_files.h"
-#include "kafka/aws_services.h"
+#include "login/aws_answer.h"
+#include "login/aws_files.h"
+#include "login/aws_services.h"
 
 #include <stdlib.h>
 #include <string.h>

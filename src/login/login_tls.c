@@ -2,7 +2,7 @@
  * the context that rd_kafka_new makes. Its data is the context that replaces it, and each handshake
  * begins by copying from there. The client's own context never changes: brokers' threads read it
  * without a lock. */
-#include "kafka/login_tls.h"
+#include "login/login_tls.h"
 
 #include "config/config_login.h"
 
