@@ -21,7 +21,7 @@
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
 #include "parts/sql/pipeline.h"
-#include "parts/sql/schemas.h"
+#include "parts/sql/schema_cache.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -341,7 +341,7 @@ static void check_shared_ids(struct check *check)
 
 /* ---- schema registry ---- */
 
-static void check_subject(struct check *check, struct schemas *schemas, const char *part)
+static void check_subject(struct check *check, struct schema_cache *schemas, const char *part)
 {
     char *subject = mem_print("%s-%s", check->default_topic, part);
     struct patience patience = {.timeout_ms = ANSWER_MS};
@@ -349,7 +349,7 @@ static void check_subject(struct check *check, struct schemas *schemas, const ch
     struct err err;
     uint32_t id;
 
-    if (schemas_latest(schemas, subject, &patience, &schema, &id, &err)) {
+    if (schema_cache_latest(schemas, subject, &patience, &schema, &id, &err)) {
         check_say(check, "schema", subject, "%" PRIu32 " is the latest", id);
         schema_free(schema);
     } else {
@@ -362,7 +362,7 @@ static void check_subject(struct check *check, struct schemas *schemas, const ch
 static void check_registry(struct check *check)
 {
     const struct config *config = check->config;
-    struct schemas schemas = {.registry = registry_new(config, NULL, NULL)};
+    struct schema_cache schemas = {.registry = registry_new(config, NULL, NULL)};
     struct patience patience = {.timeout_ms = ANSWER_MS};
     struct err err;
 
@@ -378,7 +378,7 @@ static void check_registry(struct check *check)
             check_subject(check, &schemas, "key");
         }
     }
-    schemas_deinit(&schemas);
+    schema_cache_deinit(&schemas);
     registry_free(schemas.registry);
 }
 

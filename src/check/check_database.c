@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_place.h"
+#include "parts/database/database_standing.h"
 #include "parts/sql/pipeline.h"
 #include "postgres/postgres_write.h"
 #include "table/layout.h"
@@ -30,20 +30,20 @@ struct checking {
 static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
-    struct database_place place = {.is_alone = user_sql_is_for_database(it->sql)};
+    struct database_standing place = {.is_alone = user_sql_is_for_database(it->sql)};
     struct ledger *ledger = check_open_ledger(config);
     struct err trouble;
     bool ok;
 
-    ok = database_place_ask(&place, it->postgres, config->job_name,
-                            ledger != NULL ? ledger : it->scratch, true, err);
+    ok = database_standing_ask(&place, it->postgres, config->job_name,
+                               ledger != NULL ? ledger : it->scratch, true, err);
     if (ok) {
         it->found = place.found;
         check_say(it->check, "database", postgres_name(it->postgres),
                   place.found.place.batch == 0 ? "answers" : "has the rows of batch %" PRId64,
                   place.found.place.batch);
-        if (!database_place_check(&place, config, ledger != NULL ? ledger : it->scratch,
-                                  postgres_name(it->postgres), &trouble)) {
+        if (!database_standing_check(&place, config, ledger != NULL ? ledger : it->scratch,
+                                     postgres_name(it->postgres), &trouble)) {
             check_fault(it->check, "%s", trouble.text);
         }
     }

@@ -29,11 +29,11 @@
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
-#include "parts/changed/changed.h"
+#include "parts/reconfigure/reconfigure.h"
 #include "parts/codec/codec.h"
 #include "parts/database/database.h"
-#include "parts/goals/goals.h"
-#include "parts/held/held.h"
+#include "parts/until_end/until_end.h"
+#include "parts/topic_pause/topic_pause.h"
 #include "parts/members/members.h"
 
 #include <inttypes.h>
@@ -137,7 +137,7 @@ static bool open_ledger(struct job *job, struct err *err)
     if (found) {
         active_batch_find(&job->active);
     }
-    if (!sql_open(job, err) || !changed_note_settings(job, false, err)) {
+    if (!sql_open(job, err) || !reconfigure_note_settings(job, false, err)) {
         return false;
     }
     return failpoint("start-after-ledger", err);
@@ -195,7 +195,7 @@ static void close_job(struct job *job)
     output_reader_free(job->recovery.reader);
     group_offsets_free(job->mark.writer);
     plan_ends_deinit(&job->planner);
-    goals_deinit(&job->planner);
+    until_end_deinit(&job->planner);
     topics_close(&job->topics);
     client_free_admins(job->runtime.admin);
     client_reaper_wait();
@@ -210,7 +210,7 @@ static void close_job(struct job *job)
 /* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
 static bool hold_topic(struct job *job, const struct err *err)
 {
-    return !definition_is_sql(&job->active.plan.definition) && held_add(&job->topics, err);
+    return !definition_is_sql(&job->active.plan.definition) && topic_pause_add(&job->topics, err);
 }
 
 /* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
@@ -280,7 +280,7 @@ static bool deliver_batch(struct job *job, struct err *err)
         if (job->active.phase == PHASE_READ_BACK &&
             !(job->active.plan.is_staged
                   ? sql_refill(job, err)
-                  : job->topics.held_count == 0 || held_shorten(&job->delivery, err))) {
+                  : job->topics.paused_count == 0 || topic_pause_shorten(&job->delivery, err))) {
             return false;
         }
         active_batch_move(&job->active, MOVE_DELIVER);
@@ -361,8 +361,9 @@ static bool change_keeper(struct job *job, struct err *err)
 /* The batch that an earlier process left is finished with its own settings. Today's come then. */
 static bool finish_recovered(struct job *job, struct err *err)
 {
-    if (!changed_apply_policies(job, err) || !job->topics.keeper->inherit(&job->recovery, err) ||
-        !deliver_batch(job, err) || !check_and_settle(job, false, err)) {
+    if (!reconfigure_apply_policies(job, err) ||
+        !job->topics.keeper->inherit(&job->recovery, err) || !deliver_batch(job, err) ||
+        !check_and_settle(job, false, err)) {
         return false;
     }
     reader_close(&job->reader);
@@ -377,14 +378,14 @@ static bool begin_ticks(struct job *job, struct err *err)
     tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
     topics_recheck_soon(&job->topics);
     if (!start_refresh(job, err) || !job->topics.keeper->begin(&job->recovery, err) ||
-        !changed_note_settings(job, true, err) ||
+        !reconfigure_note_settings(job, true, err) ||
         (job->database != NULL && !database_prepare(job->database, err))) {
         return false;
     }
     if (!job->planner.until_end) {
         return true;
     }
-    if (!goals_set(&job->planner, err)) {
+    if (!until_end_set(&job->planner, err)) {
         return false;
     }
     tick_init_at_once(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock),
@@ -405,7 +406,7 @@ static bool prepare_batch(struct job *job, struct err *err)
     return true;
 }
 
-/* An error that is about one topic only makes that one stand still (held_add). */
+/* An error that is about one topic only makes that one stand still (topic_pause_add). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;
@@ -417,7 +418,7 @@ static bool loop(struct job *job, struct err *err)
     }
     while (!done) {
         if (job->active.phase == PHASE_IDLE) {
-            if (!job_idle(job, &done, err) && !held_add(&job->topics, err)) {
+            if (!job_idle(job, &done, err) && !topic_pause_add(&job->topics, err)) {
                 return false;
             }
         } else if (!prepare_batch(job, err) || !deliver_batch(job, err) ||

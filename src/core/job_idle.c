@@ -5,7 +5,7 @@
 #include "core/keeper.h"
 #include "core/plan_ends.h"
 #include "core/watch.h"
-#include "parts/goals/goals.h"
+#include "parts/until_end/until_end.h"
 #include "parts/members/members.h"
 
 #include <stdlib.h>
@@ -108,7 +108,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
         return false;
     }
     *done_out = stop_requested(&runtime->loop.stop) ||
-                (job->planner.until_end && !job->retries && goals_are_reached(&job->planner));
+                (job->planner.until_end && !job->retries && until_end_is_reached(&job->planner));
     if (*done_out) {
         return true;
     }

@@ -6,7 +6,7 @@
 #include "config/config_renew.h"
 #include "kafka/client.h"
 #include "kafka/client_secrets.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 /* ---- signals ---- */
 
@@ -35,7 +35,7 @@ static void reload_settings(struct job *job)
     log_set_level((enum log_level)options->config->log_level);
     log_set_format((enum log_format)options->config->log_format);
     config_free(fresh);
-    held_try_all(&job->topics);
+    topic_pause_try_all(&job->topics);
 }
 
 static void serve_signals(void *arg)
@@ -144,7 +144,7 @@ static bool step_mark(void *arg, struct err *err)
     int64_t before = group_offsets_written(job->mark.writer);
 
     if (!group_offsets_step(job->mark.writer, err)) {
-        if (!held_has(&job->topics, err->topic)) {
+        if (!topic_pause_has(&job->topics, err->topic)) {
             return false;
         }
         log_debug("%s", err->text);

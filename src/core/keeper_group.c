@@ -21,7 +21,7 @@
 #include "core/resume.h"
 #include "core/topics.h"
 #include "parts/acls/acls.h"
-#include "parts/changed/changed.h"
+#include "parts/reconfigure/reconfigure.h"
 #include "parts/members/members.h"
 
 #include <assert.h>
@@ -100,7 +100,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
             return true;
         }
         if (recovery->topics->keeper == &KEEPER_GROUP &&
-            changed_can_do_without_last_id(recovery, err)) {
+            reconfigure_can_do_without_last_id(recovery, err)) {
             continue;
         }
         if (err_action(err->kind) != ERR_REPLACE) {
@@ -163,10 +163,10 @@ const struct keeper KEEPER_GROUP = {
     .mode = "transactional",
     .asks = "the mark",
     .stores_plans = true,
-    .start = changed_keep_last_id,
+    .start = reconfigure_keep_last_id,
     .check = ownership_check,
-    .inherit = changed_end_batch,
-    .begin = changed_take_todays_id,
+    .inherit = reconfigure_end_batch,
+    .begin = reconfigure_take_todays_id,
     .ready = keeper_group_ready,
     .replace = replace_and_resume,
     .idle = renew_marks,

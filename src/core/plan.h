@@ -38,7 +38,7 @@ struct planner {
     struct list_offsets *question; /* … and how; NULL = none are */
     int64_t log_ends_ms;           /* when it was last asked where they end for all readers */
 
-    /* parts/goals */
+    /* parts/until_end */
     bool until_end;
     struct listed_offset *goals; /* the inputs' ends at start, in their order; topics are owned */
     size_t goal_count;

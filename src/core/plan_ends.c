@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/topics_inputs.h"
-#include "parts/goals/goals.h"
+#include "parts/until_end/until_end.h"
 
 #include <stdlib.h>
 
@@ -99,7 +99,7 @@ int64_t plan_ends_of(const struct planner *planner, size_t input, size_t at)
 {
     const struct ledger_input *known = &planner->topics->inputs.items[input];
     int64_t goal =
-        !planner->until_end ? INT64_MAX : goals_of(planner, known->topic, known->partition);
+        !planner->until_end ? INT64_MAX : until_end_goal(planner, known->topic, known->partition);
 
     return planner->ends.items[at].offset < goal ? planner->ends.items[at].offset : goal;
 }

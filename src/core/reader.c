@@ -36,7 +36,7 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
 {
     const struct batch *batch = &reader->active->plan;
 
-    reader->slow = (struct slow){0};
+    reader->slow = (struct slow_fetch){0};
     reader->readings = mem_array(batch->range_count, sizeof(*reader->readings));
     reader->count = batch->range_count;
     for (size_t i = 0; i < batch->range_count; i++) {
@@ -54,7 +54,7 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
 void reader_end(struct reader *reader)
 {
     if (reader->slow.is_needed) {
-        slow_end(reader);
+        slow_fetch_end(reader);
     }
     free(reader->readings);
     reader->readings = NULL;
@@ -66,7 +66,7 @@ bool reader_step(struct reader *reader, bool idle, bool *consumers_ended_out, st
 {
     *consumers_ended_out = false;
     return (!reader->slow.is_needed && !source_has_replaced(reader->source)) ||
-           slow_step(reader, idle, consumers_ended_out, err);
+           slow_fetch_step(reader, idle, consumers_ended_out, err);
 }
 
 bool reader_take(struct reader *reader, size_t range, rd_kafka_message_t **messages, size_t max,
@@ -84,5 +84,5 @@ bool reader_take(struct reader *reader, size_t range, rd_kafka_message_t **messa
     if (taken.trouble != SOURCE_FINE) {
         return lost_judge_input(reader, reading, taken.trouble, err);
     }
-    return taken.empty_from < 0 || slow_note_empty(reader, reading, taken.empty_from, err);
+    return taken.empty_from < 0 || slow_fetch_note_empty(reader, reading, taken.empty_from, err);
 }

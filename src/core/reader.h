@@ -2,7 +2,7 @@
  *
  *     reader_open → (reader_begin → (reader_take … → reader_step)… → reader_end)… → reader_close
  *
- * Input that was lost or truncated is dealt with here, and slow or silent brokers by parts/slow/:
+ * Input that was lost or truncated is dealt with here, and slow or silent brokers by parts/slow_fetch/:
  * whoever takes the records only sees records. Main thread. */
 #ifndef READER_H
 #define READER_H
@@ -20,7 +20,7 @@ struct reader {
 
     struct source_reading *readings; /* beside the batch's ranges; NULL = no batch is read */
     size_t count;
-    struct slow slow;
+    struct slow_fetch slow;
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */
     bool is_paused;
     size_t silent_count; /* readings that rest because their broker gives nothing */

@@ -23,8 +23,8 @@
 /* Each input partition of the definition in force. */
 struct resume {
     struct recovery *recovery;
-    struct group_offset *items;    /* the group's */
-    struct takeover_place *places; /* the same, beside what the ledger knows */
+    struct group_offset *items;     /* the group's */
+    struct takeover_offset *places; /* the same, beside what the ledger knows */
     enum takeover_answer *answers;
     int64_t *ranges; /* of each: index into the batch under way, −1 = it doesn't read it */
     size_t count;
@@ -60,7 +60,7 @@ static void resume_init(struct resume *resume, struct recovery *recovery)
         resume->items[resume->count] =
             (struct group_offset){.topic = input->topic, .partition = input->partition};
         resume->ranges[resume->count] = range;
-        resume->places[resume->count++] = (struct takeover_place){
+        resume->places[resume->count++] = (struct takeover_offset){
             .from = range >= 0 ? active->plan.ranges[range].from : input->next_offset,
             .until = range >= 0 ? active->plan.ranges[range].until : input->next_offset,
         };
@@ -94,7 +94,7 @@ static void resume_sum_up(struct resume *resume)
         }
     }
     for (size_t i = 0; resume->newest != NULL && i < resume->count; i++) {
-        const struct takeover_place *place = &resume->places[i];
+        const struct takeover_offset *place = &resume->places[i];
 
         if (resume->answers[i] != TAKEOVER_KNOWN) {
             continue;
@@ -123,7 +123,7 @@ static bool resume_read(struct resume *resume, const char *group,
         return false;
     }
     for (size_t i = 0; i < resume->count; i++) {
-        struct takeover_place *place = &resume->places[i];
+        struct takeover_offset *place = &resume->places[i];
         struct mark_text *text = &resume->items[i].text;
 
         if (resume->items[i].ours && text->without_records && resume->ranges[i] >= 0) {
@@ -159,7 +159,7 @@ static bool resume_check(const struct resume *resume, struct err *err)
 {
     const struct config *config = resume->recovery->runtime->config;
     const struct group_offset *found;
-    const struct takeover_place *place;
+    const struct takeover_offset *place;
     size_t worst = resume_worst(resume);
 
     if (resume->count == 0) {
@@ -212,7 +212,7 @@ static bool resume_write(struct resume *resume, struct err *err)
     memcpy(text.uuid, runtime->identity->uuid, UUID_SIZE);
     memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);
     for (size_t i = 0; i < resume->count; i++) {
-        const struct takeover_place *place = &resume->places[i];
+        const struct takeover_offset *place = &resume->places[i];
 
         resume->items[i].offset = resume->newest != NULL && resume->answers[i] == TAKEOVER_KNOWN
                                       ? place->offset

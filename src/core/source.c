@@ -73,7 +73,7 @@ void source_free(struct source *source)
     if (source == NULL) {
         return;
     }
-    slow_free(source);
+    slow_fetch_free(source);
     for (size_t i = 0; i < source->partition_count; i++) {
         source_partition_free(source->partitions[i]); /* before the clients that have its queue */
     }
@@ -196,7 +196,8 @@ static void begin_reading(struct source *source, const char *topic, struct sourc
 bool source_begin(struct source *source, const struct definition *definition,
                   struct source_reading *readings, size_t count, struct err *err)
 {
-    if ((source->slow.probe_count > 0 || source->consumer_count > 1) && !slow_begin(source, err)) {
+    if ((source->slow.probe_count > 0 || source->consumer_count > 1) &&
+        !slow_fetch_begin(source, err)) {
         return false;
     }
     source_set_pace(source, SOURCE_READING);
@@ -341,7 +342,7 @@ static bool wait_on(struct source *source, struct source_reading *reading,
     if (partition->seen == seen &&
         (reading->is_slow || partition->missing_since_ms > 0 || !partition->assigned ||
          partition->trouble != SOURCE_FINE) &&
-        !slow_look(source, reading, taken, &is_owed, err)) {
+        !slow_fetch_look(source, reading, taken, &is_owed, err)) {
         return false;
     }
     source_reading_asked(reading, partition->seen > seen, is_owed, wait_now_ms());
@@ -371,7 +372,7 @@ static bool take(struct source *source, struct source_reading *reading,
     }
     source_reading_asked(reading, came, false, wait_now_ms());
     if (came && partition->slow.probe != NULL) {
-        slow_forget(source, partition);
+        slow_fetch_forget(source, partition);
     }
     return true;
 }

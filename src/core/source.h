@@ -12,7 +12,7 @@
  * - a record at or above `until` has arrived;
  * - the position, or the partition's end that was reached, is at or above `until`;
  * - nothing comes though the log goes on beyond `until`, and another consumer finds nothing either
- *   (a compacted tail: slow_look).
+ *   (a compacted tail: slow_fetch_look).
  *
  * Every message taken must be destroyed (rd_kafka_message_destroy) before source_free. Main
  * thread. */
@@ -35,7 +35,7 @@ enum source_trouble {
      * up. */
     SOURCE_OUT_OF_RANGE, /* the next offset is below the log's start or above its end */
     SOURCE_TRUNCATED, /* the leader's log isn't the one that was read before (unclean election) */
-    /* parts/slow/ deals with these. */
+    /* parts/slow_fetch/ deals with these. */
     SOURCE_DIVERGED, /* librdkafka says that the log is another one */
     SOURCE_UNSURE,   /* it may be another one */
     SOURCE_DAMAGED,  /* what comes next couldn't be decoded */
@@ -103,7 +103,7 @@ int source_wait_ms(const struct source *source, int most);
 MUST_CHECK bool source_skip(struct source *source, struct source_reading *reading, int64_t offset,
                             struct err *err);
 
-/* Consumers that were replaced (slow.h) are still open: they have to be closed once no message
+/* Consumers that were replaced (slow_fetch.h) are still open: they have to be closed once no message
  * taken is in use any more. */
 bool source_has_replaced(const struct source *source);
 

@@ -11,7 +11,7 @@
  * ones get less memory, and more partitions are read at the same time.
  *
  * A partition that gives nothing, as its leader is away, mustn't keep its memory from the others:
- * parts/slow/ makes it give way. */
+ * parts/slow_fetch/ makes it give way. */
 #include "core/source_internal.h"
 
 #include "base/log.h"
@@ -94,7 +94,7 @@ static void assign_waiting(struct source *source)
 static void make_wait(struct source *source, struct source_partition *partition)
 {
     if (partition->slow.probe != NULL) {
-        slow_forget(source, partition);
+        slow_fetch_forget(source, partition);
     }
     source_unassign(partition);
     source_partition_wait(partition, partition->next);

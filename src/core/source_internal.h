@@ -6,7 +6,7 @@
  *     source_budget.c       how many partitions are read at the same time
  *     source.c              ranges: beginning, taking, skipping
  *
- * Besides them parts/slow/ includes this. Main thread. */
+ * Besides them parts/slow_fetch/ includes this. Main thread. */
 #ifndef SOURCE_INTERNAL_H
 #define SOURCE_INTERNAL_H
 
@@ -45,10 +45,10 @@ struct source {
     int64_t silent_ms;    /* a reading that gave nothing for so long is slow, */
     int64_t waited_ms;    /* … and so is one that was waited for longer in all */
 
-    /* One reads all, until parts/slow/ gives some partitions to another. */
+    /* One reads all, until parts/slow_fetch/ gives some partitions to another. */
     struct source_consumer *consumers[SLOW_CONSUMERS_MAX + 1]; /* [0] gets new partitions */
     size_t consumer_count;
-    struct slow_source slow;
+    struct slow_fetch_source slow;
 
     /* The memory: source_budget.c. */
     int64_t queues_bytes_max;  /* for all queues together */

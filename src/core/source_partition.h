@@ -50,7 +50,7 @@ struct source_partition {
     char *text; /* why there is trouble, or was */
 
     int64_t missing_since_ms; /* since when the topic is reported missing; 0 = it isn't */
-    struct slow_partition slow;
+    struct slow_fetch_partition slow;
 };
 
 /* Not assigned yet, and nobody reads it: source_partition_give. */

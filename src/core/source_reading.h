@@ -3,7 +3,7 @@
 #ifndef SOURCE_READING_H
 #define SOURCE_READING_H
 
-#include "parts/slow/slow.h"
+#include "parts/slow_fetch/slow_fetch.h"
 #include "protocol/batch.h"
 
 struct source_partition;
@@ -21,8 +21,8 @@ struct source_reading {
     int64_t waited_ms; /* in this batch */
     int64_t silent_ms; /* … since something last came */
     uint64_t arrivals; /* how often something came */
-    bool is_slow;      /* one of these times is long: parts/slow/ has to look */
-    struct slow_reading slow;
+    bool is_slow;      /* one of these times is long: parts/slow_fetch/ has to look */
+    struct slow_fetch_reading slow;
 };
 
 /* It was asked. `came`: records, or the position moved over what can't be read. `is_owed`: there

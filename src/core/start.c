@@ -17,9 +17,9 @@
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "parts/lost/lost.h"
-#include "parts/changed/changed.h"
+#include "parts/reconfigure/reconfigure.h"
 #include "parts/clusters/clusters.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -128,7 +128,7 @@ bool start_run(struct job *job, struct err *err)
         return false;
     }
     while (!topics_judge(&job->topics, err) || !prepare_topics(job, err)) {
-        if (!held_add(&job->topics, err)) {
+        if (!topic_pause_add(&job->topics, err)) {
             return false;
         }
     }
@@ -136,7 +136,7 @@ bool start_run(struct job *job, struct err *err)
     /* A transactional batch is recovered by `ready`, an idempotent one by recovery_look. The
      * inputs' reader connects meanwhile. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
-           recovery_look(&job->recovery, err) && changed_note_settings(job, false, err);
+           recovery_look(&job->recovery, err) && reconfigure_note_settings(job, false, err);
 }
 
 /* ---- while running ---- */

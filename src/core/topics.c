@@ -17,7 +17,7 @@
 #include "parts/acls/acls.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 #include "parts/patterns/patterns.h"
 
 #include <stdlib.h>
@@ -127,8 +127,8 @@ static bool topics_count(struct topics *topics, struct err *err)
         !clusters_check(topics, err)) {
         return false;
     }
-    if (topics->held_count > 0 || !topics_have_leaders(topics)) {
-        held_look(topics);
+    if (topics->paused_count > 0 || !topics_have_leaders(topics)) {
+        topic_pause_look(topics);
     }
     topics->counted_ms = clock_now_ms(&topics->runtime->clock);
     return true;
@@ -194,7 +194,7 @@ bool topics_wait(struct topics *topics, struct err *err)
                /* The batch under way goes on only when all its outputs are there. */
                topics->active->phase != PHASE_BROKEN &&
                topics_lack_for(topics, &missing, is_start ? TOPIC_MISSING_MS : TOPIC_GONE_MS) &&
-               held_add_one(topics, &missing)) {
+               topic_pause_add_one(topics, &missing)) {
             loop_alive(&topics->runtime->loop);
         }
         if (complete) {
@@ -438,8 +438,8 @@ void topics_settled(struct topics *topics, const struct batch *batch,
             input->leader_epoch = inputs[range].leader_epoch;
         }
     }
-    if (topics->held_count > 0) {
-        held_settled(topics, batch);
+    if (topics->paused_count > 0) {
+        topic_pause_settled(topics, batch);
     }
 }
 
@@ -454,7 +454,7 @@ void topics_close(struct topics *topics)
     }
     free(topics->named);
     config_list_deinit(&topics->left_out);
-    held_close(topics);
+    topic_pause_close(topics);
     ledger_inputs_deinit(&topics->inputs);
     outputs_deinit(&topics->outputs);
     shards_deinit(&topics->shards);

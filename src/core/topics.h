@@ -11,7 +11,7 @@
  *     missing      brokers say that the topic isn't there, or has fewer partitions than before
  *     hidden       brokers don't tell the job's user of it: the ACL Describe is missing
  *     held         an input that stands still while the others go on, and is tried again
- *                  (parts/held/held.h)
+ *                  (parts/topic_pause/topic_pause.h)
  *     left out     the next plan does without this input: it is missing or held */
 #ifndef TOPICS_H
 #define TOPICS_H
@@ -40,8 +40,8 @@ struct topics {
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */
     struct config_list left_out;  /* inputs, as the log has said */
-    struct held_topic *held;      /* inputs that stand still, or did until now */
-    size_t held_count;
+    struct topic_pause *held;     /* inputs that stand still, or did until now */
+    size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
     size_t named_count;
     struct ledger_inputs inputs; /* per input partition: where the next batch begins */

@@ -7,7 +7,7 @@
 #include "config/config_list.h"
 #include "config/config_tools.h"
 #include "parts/create/create.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -37,7 +37,7 @@ static bool definition_leaves_out(const struct topics *topics, const char *topic
     if (topics->needs_all) {
         return false;
     }
-    if (topics->held_count > 0 && held_has(topics, topic)) {
+    if (topics->paused_count > 0 && topic_pause_has(topics, topic)) {
         return true;
     }
     if (info == NULL || info->partitions == 0) {
@@ -222,7 +222,7 @@ static bool definition_tell_left_out(struct topics *topics, const struct definit
         if (!is_read) {
             config_list_add(&topics->left_out, mem_text(topic));
         }
-        if (is_read != config_list_has(&before, topic) || held_why(topics, topic) != NULL) {
+        if (is_read != config_list_has(&before, topic) || topic_pause_why(topics, topic) != NULL) {
             continue;
         }
         struct err why = {.text = "isn't there: the job goes on without it"};

@@ -10,7 +10,7 @@
 #include "config/config_inputs.h"
 #include "kafka/list_offsets.h"
 #include "parts/clusters/clusters.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 #include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
@@ -159,7 +159,7 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
             topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
         if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0' ||
-            strcmp(info->topic_id, input->topic_id) == 0 || held_has(topics, input->topic) ||
+            strcmp(info->topic_id, input->topic_id) == 0 || topic_pause_has(topics, input->topic) ||
             definition_find_input(definition, input->topic) < 0) {
             continue;
         }

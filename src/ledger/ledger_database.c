@@ -7,7 +7,7 @@
 #include <lz4.h>
 #include <stdlib.h>
 
-bool ledger_database_load(struct ledger *ledger, struct rows_place *written_out,
+bool ledger_database_load(struct ledger *ledger, struct rows_written *written_out,
                           char staged_out[STAMP_SIZE], struct err *err)
 {
     sqlite3_stmt *row = ledger_rows(ledger, err,
@@ -25,7 +25,7 @@ bool ledger_database_load(struct ledger *ledger, struct rows_place *written_out,
     return ok && (found || ledger_damaged(ledger, err, "the row of oncesink_database"));
 }
 
-bool ledger_database_put(struct ledger *ledger, const struct rows_place *found, struct err *err)
+bool ledger_database_put(struct ledger *ledger, const struct rows_written *found, struct err *err)
 {
     assert(ledger->in_transaction);
     return ledger_run(ledger, err, "UPDATE oncesink_database SET batch = ?, stamp = ?",

@@ -8,11 +8,11 @@
 #include "protocol/outbox.h"
 
 /* The last settled batch that went there, and the stamp of the staged one; "" = none goes there. */
-MUST_CHECK bool ledger_database_load(struct ledger *ledger, struct rows_place *written_out,
+MUST_CHECK bool ledger_database_load(struct ledger *ledger, struct rows_written *written_out,
                                      char staged_out[STAMP_SIZE], struct err *err);
 
 /* [txn] A person has decided that the job goes on from what the database has. */
-MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_place *found,
+MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_written *found,
                                     struct err *err);
 
 /* What has become of records that were set aside, as the job's row in the database tells it (D5,

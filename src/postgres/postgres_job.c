@@ -31,7 +31,7 @@
 static void job_take_row(const struct postgres *postgres, struct postgres_job *found)
 {
     enum { LEDGER, BATCH, STAMP, INCARNATION };
-    struct rows_place *place = &found->place;
+    struct rows_written *place = &found->place;
 
     *found = (struct postgres_job){.has_table = true};
     if (postgres_row_count(postgres) > 0) {

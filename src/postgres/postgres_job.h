@@ -8,7 +8,7 @@
 
 /* What the row says. Without a row, all is zero. */
 struct postgres_job {
-    struct rows_place place;
+    struct rows_written place;
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     bool has_table;

@@ -31,7 +31,7 @@ static PREFETCHES void bytes_prefetch(struct bytes bytes)
     }
 }
 
-enum record_place {
+enum record_fate {
     RECORD_IN_BATCH,
     RECORD_LEAVING, /* set aside by the statement that runs: that one still sees it */
     RECORD_SET_ASIDE,
@@ -45,7 +45,7 @@ struct input_record {
     int64_t timestamp_ms;
     uint32_t range;                  /* index into the batch's ranges */
     int32_t leader_epoch;            /* −1 = unknown */
-    enum record_place place : 8;     /* small, as there are many records */
+    enum record_fate place : 8;      /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
     /* 0 = key and value are the record's own bytes; else records_own has these, and SQL sees what
      * was made of them */

@@ -458,7 +458,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
 /* ---- what does the database have? ---- */
 
 /* Stamps decide, and not numbers: two copies of a ledger give one number to different batches. */
-enum rows_verdict rows_judge(const struct rows_place *found, const struct rows_place *written,
+enum rows_verdict rows_judge(const struct rows_written *found, const struct rows_written *written,
                              const char *staged)
 {
     if (found->batch > 0 && strcmp(found->ledger, written->ledger) != 0) {

@@ -172,7 +172,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows);
 /* ---- what does the database have? ---- */
 
 /* The last batch that was written. */
-struct rows_place {
+struct rows_written {
     char ledger[UUID_SIZE];
     int64_t batch; /* 0 = none */
     char stamp[STAMP_SIZE];
@@ -188,7 +188,7 @@ enum rows_verdict {
 
 /* D3, the comparison. `found`: in the database. `written`: by the ledger. `staged`: the stamp of
  * the batch under way; "" = there is none. */
-enum rows_verdict rows_judge(const struct rows_place *found, const struct rows_place *written,
+enum rows_verdict rows_judge(const struct rows_written *found, const struct rows_written *written,
                              const char *staged);
 
 #endif

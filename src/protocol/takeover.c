@@ -4,7 +4,7 @@
 #include <string.h>
 
 /* The offset is one that the mark's batch can have committed. */
-static bool is_where_it_was(const struct verdict_self *self, const struct takeover_place *place)
+static bool is_where_it_was(const struct verdict_self *self, const struct takeover_offset *place)
 {
     if (self->in_doubt == 0 || place->text.batch != self->in_doubt) {
         return place->offset == place->from;
@@ -14,7 +14,7 @@ static bool is_where_it_was(const struct verdict_self *self, const struct takeov
 }
 
 enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
-                                    const struct takeover_place *place)
+                                    const struct takeover_offset *place)
 {
     const struct mark_text *text = &place->text;
     bool is_other = place->ours && strcmp(text->uuid, self->uuid) != 0;

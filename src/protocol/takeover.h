@@ -17,7 +17,7 @@ enum takeover_answer {
 };
 
 /* What the group has for one input partition. */
-struct takeover_place {
+struct takeover_offset {
     int64_t offset; /* −1 = none */
     bool ours;      /* it has a mark, of any ledger */
     struct mark_text text;
@@ -28,7 +28,7 @@ struct takeover_place {
 
 /* `by_transaction`: the last batch of the ledger was one. */
 enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
-                                    const struct takeover_place *place);
+                                    const struct takeover_offset *place);
 
 /* ── a partition that the group has just given to this process (G2) ──────────────────────────── */
 

@@ -111,7 +111,8 @@ static struct known_schema *known_schema_new(struct bytes text)
     return schema;
 }
 
-static const struct known_schema *schemas_find(struct change_schemas *schemas, struct bytes text)
+static const struct known_schema *schema_cache_find(struct change_schemas *schemas,
+                                                    struct bytes text)
 {
     struct known_schema *found = NULL;
     size_t at = 0;
@@ -148,7 +149,7 @@ static bool part_read_known(struct change *change, struct change_schemas *schema
     size_t size;
 
     if (text.size <= 0 || strncmp(text.at, SCHEMA_BEGIN "{", strlen(SCHEMA_BEGIN) + 1) != 0 ||
-        (schema = schemas_find(schemas, text)) == NULL) {
+        (schema = schema_cache_find(schemas, text)) == NULL) {
         return false;
     }
     size = (size_t)text.size - schema->size;

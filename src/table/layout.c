@@ -8,7 +8,7 @@ enum {
 };
 
 /* Where one of the rows' tables belongs. */
-struct layout_place {
+struct layout_slot {
     size_t phase;
     bool is_late; /* it has a parent's deletes */
     size_t rank;
@@ -164,11 +164,11 @@ static struct rows_table *layout_open(struct layout *layout, const struct target
     free(open->roles);
     *open = (struct layout_open){.index = index + 1, .roles = mem_text(roles)};
     layout->places = mem_grow(layout->places, index + 1, sizeof(*layout->places));
-    layout->places[index] = (struct layout_place){.phase = layout->phase,
-                                                  .is_late = is_late,
-                                                  .rank = target->rank,
-                                                  .target = target->index,
-                                                  .index = index};
+    layout->places[index] = (struct layout_slot){.phase = layout->phase,
+                                                 .is_late = is_late,
+                                                 .rank = target->rank,
+                                                 .target = target->index,
+                                                 .index = index};
     return rows_add_with_roles(layout->rows, target, roles);
 }
 
@@ -253,8 +253,8 @@ static int size_compare(size_t a, size_t b)
 
 static int place_compare(const void *a, const void *b)
 {
-    const struct layout_place *first = a;
-    const struct layout_place *second = b;
+    const struct layout_slot *first = a;
+    const struct layout_slot *second = b;
 
     if (first->phase != second->phase) {
         return size_compare(first->phase, second->phase);

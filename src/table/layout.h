@@ -26,7 +26,7 @@ struct layout {
     /* The layout's own. */
     size_t phase;
     size_t deepest;              /* the highest rank that has rows in this phase */
-    struct layout_place *places; /* beside the rows' tables */
+    struct layout_slot *places;  /* beside the rows' tables */
     struct layout_table *tables; /* beside the targets */
     size_t table_count;
     struct json_writer roles;

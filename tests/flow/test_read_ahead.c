@@ -3,7 +3,7 @@
 
 #include "base/wait.h"
 #include "core/source_internal.h"
-#include "parts/slow/slow_probe.h"
+#include "parts/slow_fetch/slow_fetch_probe.h"
 #include "parts/sql/read_ahead.h"
 
 #include <poll.h>
@@ -123,7 +123,7 @@ static void an_empty_rest_is_left_to_the_batchs_turn(void **state)
         step(&reading, end_ms);
     }
     reading.source->readings[0].partition->slow.probe =
-        slow_probe_new(&mock->config, CLIENT_INPUT, topic, 0, 0, 0);
+        slow_fetch_probe_new(&mock->config, CLIENT_INPUT, topic, 0, 0, 0);
     reading.source->slow.probe_count++;
     while (reading.ahead.source != NULL) {
         step(&reading, end_ms);

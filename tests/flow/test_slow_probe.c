@@ -4,36 +4,36 @@
 
 #include "base/wait.h"
 #include "core/source.h"
-#include "parts/slow/slow_probe.h"
-#include "parts/slow/slow_second.h"
+#include "parts/slow_fetch/slow_fetch_probe.h"
+#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    STALL_MS = 5000, /* as in slow_look.c */
+    STALL_MS = 5000, /* as in slow_fetch_look.c */
     AWAY_MS = STALL_MS + 4000,
     AGAIN_MS = 3000, /* before the broker is back: a probe is under way then */
     SLOW_MS = 50,
     WAIT_MS_MAX = 120000,
 };
 
-static enum slow_probe_answer answer_of(struct mock *mock, int64_t from, int64_t until)
+static enum slow_fetch_probe_answer answer_of(struct mock *mock, int64_t from, int64_t until)
 {
-    struct slow_probe *probe =
-        slow_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, from, until);
-    enum slow_probe_answer answer = PROBE_UNKNOWN;
+    struct slow_fetch_probe *probe =
+        slow_fetch_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, from, until);
+    enum slow_fetch_probe_answer answer = PROBE_UNKNOWN;
     int64_t begun_ms = wait_now_ms();
 
     assert_non_null(probe);
     /* The client may know the high watermark a moment before it hands out the records. */
     while (answer == PROBE_UNKNOWN || answer == PROBE_ANSWERED) {
-        answer = slow_probe_step(probe);
+        answer = slow_fetch_probe_step(probe);
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
-    slow_probe_free(probe);
+    slow_fetch_probe_free(probe);
     return answer;
 }
 
@@ -52,21 +52,21 @@ static void records_are_found_and_an_end_is_believed(void **state)
 static void while_the_broker_is_away_it_doesnt_know(void **state)
 {
     struct mock *mock = *state;
-    struct slow_probe *probe;
+    struct slow_fetch_probe *probe;
     int64_t begun_ms;
 
     mock_away(mock, 1);
-    probe = slow_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, 0, 50);
+    probe = slow_fetch_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, 0, 50);
     for (begun_ms = wait_now_ms(); wait_now_ms() - begun_ms < 4000; poll(NULL, 0, 50)) {
-        assert_int_equal(slow_probe_step(probe), PROBE_UNKNOWN);
+        assert_int_equal(slow_fetch_probe_step(probe), PROBE_UNKNOWN);
     }
     mock_back(mock, 1);
-    while (slow_probe_step(probe) == PROBE_UNKNOWN) {
+    while (slow_fetch_probe_step(probe) == PROBE_UNKNOWN) {
         assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
-    slow_probe_free(probe);
-    slow_probe_free(NULL);
+    slow_fetch_probe_free(probe);
+    slow_fetch_probe_free(NULL);
 }
 
 /* The client knows that the log goes on, and nothing comes for longer than STALL_MS, as the
@@ -106,8 +106,8 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
             back_ms = wait_now_ms() + AWAY_MS;
         }
         if (!again && back_ms > 0 && wait_now_ms() >= back_ms - AGAIN_MS) {
-            assert_true(slow_second_begin(source, &(size_t){0}, 1, true, &err));
-            slow_second_close(source);
+            assert_true(slow_fetch_second_begin(source, &(size_t){0}, 1, true, &err));
+            slow_fetch_second_close(source);
             again = true;
         }
         if (back_ms > 0 && wait_now_ms() >= back_ms) {

@@ -5,7 +5,7 @@
 #include "core/source.h"
 #include "core/source_internal.h"
 #include "kafka/client_reaper.h"
-#include "parts/slow/slow_second.h"
+#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -100,7 +100,7 @@ static void retry(const size_t *indexes, size_t count)
 {
     struct err err = {.kind = ERR_NONE};
 
-    if (!slow_second_begin(reading.source, indexes, count, true, &err)) {
+    if (!slow_fetch_second_begin(reading.source, indexes, count, true, &err)) {
         fail_msg("%s", err.text);
     }
 }
@@ -132,8 +132,8 @@ static void readings_that_begin_again_go_on_with_the_next_record(void **state)
             if (count > 0) {
                 retry(some, count);
             }
-            while (!slow_second_can_begin(reading.source)) {
-                slow_second_close(reading.source); /* every message is destroyed */
+            while (!slow_fetch_second_can_begin(reading.source)) {
+                slow_fetch_second_close(reading.source); /* every message is destroyed */
                 poll(NULL, 0, 10);
             }
         }
@@ -158,14 +158,14 @@ static void consumers_stay_few_however_often_a_reading_begins_again(void **state
         if (reading.readings[index].done) {
             continue;
         }
-        while (!slow_second_can_begin(reading.source)) {
-            slow_second_close(reading.source);
+        while (!slow_fetch_second_can_begin(reading.source)) {
+            slow_fetch_second_close(reading.source);
             poll(NULL, 0, 10);
         }
         retry(&index, 1);
     }
     assert_true(source_has_replaced(reading.source));
-    slow_second_close(reading.source);
+    slow_fetch_second_close(reading.source);
     assert_false(source_has_replaced(reading.source));
     read_to_the_end();
     source_free(reading.source);
@@ -190,7 +190,7 @@ static void after_a_quiet_time_one_consumer_reads_all(void **state)
     begin(200, 300);
     assert_int_equal(reading.source->consumer_count, 1);
     read_to_the_end();
-    slow_second_close(reading.source);
+    slow_fetch_second_close(reading.source);
     begin(300, RECORDS);
     read_to_the_end();
     source_free(reading.source);

@@ -119,7 +119,7 @@ static size_t read_batch(const struct mock *mock, struct source *source, int64_t
         assert_int_equal(next[i], until);
         seconds += readings[i].slow.second_at_ms > 0 ? 1 : 0;
     }
-    slow_end(&reader);
+    slow_fetch_end(&reader);
     return seconds;
 }
 

@@ -5,7 +5,7 @@
 #include "core/source.h"
 #include "core/source_internal.h"
 #include "kafka/client_reaper.h"
-#include "parts/slow/slow_second.h"
+#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -196,8 +196,8 @@ static void one_whose_reading_begins_again_lets_the_others_go_first(void **state
 
         assert_true(reading.readings[index].partition->assigned);
         assert_int_equal(assigned(), 1);
-        assert_true(slow_second_begin(reading.source, &index, 1, true, &err));
-        slow_second_close(reading.source); /* no message was taken */
+        assert_true(slow_fetch_second_begin(reading.source, &index, 1, true, &err));
+        slow_fetch_second_close(reading.source); /* no message was taken */
     }
     read_until_left(0);
     source_free(reading.source);

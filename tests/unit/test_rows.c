@@ -118,9 +118,9 @@ static void a_blob_that_is_cut_never_gives_a_part_of_a_table(void **state)
 
 static void the_stamp_tells_what_the_database_has(void **state)
 {
-    static const struct rows_place WRITTEN = {"ours", 5, "five"};
+    static const struct rows_written WRITTEN = {"ours", 5, "five"};
     static const struct {
-        struct rows_place found;
+        struct rows_written found;
         const char *staged;
         enum rows_verdict verdict;
     } CASES[] = {
@@ -139,8 +139,9 @@ static void the_stamp_tells_what_the_database_has(void **state)
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         assert_int_equal(rows_judge(&CASES[i].found, &WRITTEN, CASES[i].staged), CASES[i].verdict);
     }
-    assert_int_equal(rows_judge(&(struct rows_place){0}, &(struct rows_place){.ledger = "new"}, ""),
-                     ROWS_LEVEL);
+    assert_int_equal(
+        rows_judge(&(struct rows_written){0}, &(struct rows_written){.ledger = "new"}, ""),
+        ROWS_LEVEL);
 }
 
 int main(void)

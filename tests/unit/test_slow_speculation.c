@@ -1,5 +1,5 @@
 /* Which readings are slower than the others, and how long a reading was waited for. */
-#include "parts/slow/slow_rules.h"
+#include "parts/slow_fetch/slow_fetch_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -84,7 +84,7 @@ static void the_table_of_who_is_slow(void **state)
                                                      : line->running[i] % HELPED;
             readings[i].slow.was_slower = !readings[i].done && line->running[i] >= HELPED;
         }
-        found = slow_rules_compare(&settings, readings, count, slow);
+        found = slow_fetch_rules_compare(&settings, readings, count, slow);
         for (size_t i = 0; i < found; i++) {
             assert_true(i == 0 || slow[i] > slow[i - 1]);
             bits |= 1U << slow[i];
@@ -106,7 +106,7 @@ static void partitions_without_records_are_compared_with_nothing(void **state)
     size_t slow[5];
 
     (void)state;
-    assert_int_equal(slow_rules_compare(&DEFAULTS, readings, 5, slow), 0);
+    assert_int_equal(slow_fetch_rules_compare(&DEFAULTS, readings, 5, slow), 0);
 }
 
 static void what_lies_between_two_looks_that_found_nothing_was_waited_for(void **state)

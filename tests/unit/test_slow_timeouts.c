@@ -1,6 +1,6 @@
 /* Readings that get nothing: what counts as waiting, when an attempt fails and when the batch does,
  * and what ends that. */
-#include "parts/slow/slow_rules.h"
+#include "parts/slow_fetch/slow_fetch_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,9 +11,10 @@
 
 enum { TIMEOUT_MS = 10000, FAILURES_MAX = 4, COUNT = 3, LOOK_MS = 100 };
 
-static const struct slow_limits LIMITS = {.timeout_ms = TIMEOUT_MS, .failures_max = FAILURES_MAX};
+static const struct slow_fetch_limits LIMITS = {.timeout_ms = TIMEOUT_MS,
+                                                .failures_max = FAILURES_MAX};
 static struct source_reading readings[COUNT];
-static struct slow batch;
+static struct slow_fetch batch;
 static int64_t now_ms;
 
 enum found { CAME, NOTHING, EXCUSED, FINISHED };
@@ -25,7 +26,7 @@ static int set_up(void **state)
 {
     (void)state;
     now_ms = 5000;
-    batch = (struct slow){0};
+    batch = (struct slow_fetch){0};
     memset(readings, 0, sizeof(readings));
     return 0;
 }
@@ -37,7 +38,7 @@ static void look(size_t index, enum found found)
     readings[index].done |= found == FINISHED;
 }
 
-static size_t count_in(enum slow_state state)
+static size_t count_in(enum slow_fetch_state state)
 {
     size_t count = 0;
 
@@ -49,7 +50,7 @@ static size_t count_in(enum slow_state state)
 
 static enum led judge(void)
 {
-    if (slow_rules_judge(&batch, &LIMITS, readings, COUNT, now_ms)) {
+    if (slow_fetch_rules_judge(&batch, &LIMITS, readings, COUNT, now_ms)) {
         return BATCH_FAILED;
     }
     return count_in(SLOW_MOVING) > 0 ? ATTEMPT_FAILED : GO_ON;
@@ -187,7 +188,7 @@ static void a_batch_that_begins_again_gives_each_attempt_twice_the_time(void **s
     restart(0);
     look(0, CAME);
     assert_int_equal(starve(0, TIMEOUT_MS + 2 * LOOK_MS), ATTEMPT_FAILED);
-    assert_int_equal(slow_rules_attempt_ms(&LIMITS, 1000),
+    assert_int_equal(slow_fetch_rules_attempt_ms(&LIMITS, 1000),
                      (int64_t)TIMEOUT_MS << SLOW_DOUBLINGS_MAX);
 }
 
@@ -246,9 +247,9 @@ static void back_off_grows_to_a_minute(void **state)
     int64_t last_ms = 0;
 
     (void)state;
-    assert_int_equal(slow_rules_rest_ms(1), SLOW_REST_MS);
+    assert_int_equal(slow_fetch_rules_rest_ms(1), SLOW_REST_MS);
     for (int64_t rests = 1; rests < 100; rests++) {
-        int64_t rest_ms = slow_rules_rest_ms(rests);
+        int64_t rest_ms = slow_fetch_rules_rest_ms(rests);
 
         assert_true(rest_ms >= last_ms && rest_ms <= SLOW_REST_MS_MAX);
         last_ms = rest_ms;

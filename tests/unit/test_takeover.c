@@ -113,9 +113,9 @@ struct row {
     enum takeover_answer answer;
 };
 
-static struct takeover_place make_place(const struct row *row, bool is_read)
+static struct takeover_offset make_place(const struct row *row, bool is_read)
 {
-    struct takeover_place place = {
+    struct takeover_offset place = {
         .offset = row->offset,
         .ours = row->text > FOREIGN,
         .text = {.batch = row->batch,
@@ -137,7 +137,7 @@ static void judge_rows(const struct row *rows, size_t count, bool in_doubt, bool
         .uuid = SELF, .settled = SETTLED, .in_doubt = in_doubt ? DOUBT : 0, .by_mark = in_doubt};
 
     for (size_t i = 0; i < count; i++) {
-        struct takeover_place place = make_place(&rows[i], in_doubt);
+        struct takeover_offset place = make_place(&rows[i], in_doubt);
         enum takeover_answer answer = takeover_judge(&self, by_transaction, &place);
 
         if (answer != rows[i].answer) {

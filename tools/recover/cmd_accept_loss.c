@@ -39,20 +39,20 @@ static const struct command_line_usage USAGE = {
 
 /* NULL: no staged batch has read the partition. */
 static const struct range *staged_range(const struct survey *survey,
-                                        const struct survey_place *place)
+                                        const struct survey_partition *place)
 {
     return survey->batch.is_staged ? survey_range(survey, place->topic, place->partition) : NULL;
 }
 
 /* The job can meet a loss there. Another topic with the name of an input is for `forget`, but for
  * what a staged batch has read of the old one. */
-static bool is_needed(const void *arg, const struct survey_place *place)
+static bool is_needed(const void *arg, const struct survey_partition *place)
 {
     return place->input != NULL && place->is_there &&
            (staged_range(arg, place) != NULL || (place->is_named && !place->is_other));
 }
 
-static bool is_lost(const void *arg, const struct survey_place *place)
+static bool is_lost(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->until > place->from && place->until > place->input->lost_until;
@@ -61,7 +61,7 @@ static bool is_lost(const void *arg, const struct survey_place *place)
 /* Keeps the inputs that have lost records [from, until). */
 static bool find_inputs(struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
@@ -71,7 +71,7 @@ static bool find_inputs(struct survey *survey, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
         const struct range *range = staged_range(survey, place);
 
         place->from = range != NULL ? range->from : place->input->next_offset;
@@ -83,7 +83,7 @@ static bool find_inputs(struct survey *survey, struct err *err)
     }
     survey_keep(survey, SIDE_INPUTS, is_lost, NULL);
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_place *place = &inputs->items[i];
+        const struct survey_partition *place = &inputs->items[i];
 
         answer_add(&survey->answer,
                    "%s[%d] has lost its records from offset %s to %s. The job goes on without "
@@ -98,7 +98,7 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
 static bool find_batches(struct survey *survey, struct err *err)
 {
-    const struct database_place *database = &survey->database;
+    const struct database_standing *database = &survey->database;
 
     if (!survey_ask_database(survey, false, err)) {
         return false;
@@ -118,13 +118,13 @@ static bool find_batches(struct survey *survey, struct err *err)
 static bool put_losses(const struct survey *survey, const struct losses *of_outputs,
                        struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
               (survey->database.verdict != ROWS_BEHIND ||
                ledger_database_put(survey->ledger, &survey->database.found.place, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_place *place = &inputs->items[i];
+        const struct survey_partition *place = &inputs->items[i];
 
         ok = ledger_input_loss_accept(survey->ledger, place->topic, place->partition, place->until,
                                       err);

@@ -118,10 +118,10 @@ struct reading {
     int64_t told_ms;
 };
 
-static void tell_progress(struct reading *reading, const struct survey_place *output,
+static void tell_progress(struct reading *reading, const struct survey_partition *output,
                           int64_t offset)
 {
-    const struct survey_places *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &reading->survey->places[SIDE_OUTPUTS];
     int64_t now_ms = wait_now_ms();
     char at[NUMBER_SIZE];
     char end[NUMBER_SIZE];
@@ -135,7 +135,7 @@ static void tell_progress(struct reading *reading, const struct survey_place *ou
     }
 }
 
-static bool on_record(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+static bool on_record(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
                       struct err *err)
 {
     struct reading *reading = arg;
@@ -150,7 +150,7 @@ static bool on_record(void *arg, struct survey_place *output, const rd_kafka_mes
                                    : missing_note(reading->missing, &provenance, err));
 }
 
-static bool on_probe(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+static bool on_probe(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
                      struct err *err)
 {
     struct reading *reading = arg;
@@ -165,7 +165,7 @@ static bool on_probe(void *arg, struct survey_place *output, const rd_kafka_mess
     return true;
 }
 
-static bool read_records(struct reading *reading, struct survey_place *output, int64_t from,
+static bool read_records(struct reading *reading, struct survey_partition *output, int64_t from,
                          int64_t until, survey_found found, struct err *err)
 {
     bool ok;
@@ -180,8 +180,8 @@ static bool read_records(struct reading *reading, struct survey_place *output, i
 /* Batches follow one another in an output. We look at some places, each eight times as far from the
  * log's end as the one before. Reading begins at the first place found whose records are all of
  * batches before `first`. */
-static bool choose_start(struct reading *reading, struct survey_place *output, int64_t *from_out,
-                         struct err *err)
+static bool choose_start(struct reading *reading, struct survey_partition *output,
+                         int64_t *from_out, struct err *err)
 {
     int64_t start = output->log[OFFSET_LOG_START];
     int64_t end = output->log[OFFSET_LOG_END];
@@ -201,7 +201,7 @@ static bool choose_start(struct reading *reading, struct survey_place *output, i
 }
 
 /* `err` has ended a reading, since retention has deleted its next records. */
-static bool is_overtaken(struct reading *reading, const struct survey_place *output,
+static bool is_overtaken(struct reading *reading, const struct survey_partition *output,
                          const struct err *err)
 {
     struct err trouble;
@@ -212,7 +212,7 @@ static bool is_overtaken(struct reading *reading, const struct survey_place *out
 }
 
 /* Retention may delete records that weren't read yet: goes on behind them. */
-static bool read_output(struct reading *reading, struct survey_place *output, struct err *err)
+static bool read_output(struct reading *reading, struct survey_partition *output, struct err *err)
 {
     int64_t from;
     bool cut; /* its first records, some of which may have been needed, are gone */
@@ -244,7 +244,7 @@ static bool read_output(struct reading *reading, struct survey_place *output, st
 /* Committed records only, up to where each log ends now. */
 static bool read_outputs(struct reading *reading, struct err *err)
 {
-    const struct survey_places *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &reading->survey->places[SIDE_OUTPUTS];
     bool ok = survey_ask_stable(reading->survey, err);
 
     reading->told_ms = wait_now_ms();
@@ -294,7 +294,7 @@ struct result {
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
-static bool has_records(const void *arg, const struct survey_place *place)
+static bool has_records(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->output != NULL && place->is_there && !place->is_other;

@@ -26,7 +26,7 @@ static const struct command_line_usage USAGE = {
 };
 
 /* The ledger may have some partitions of the new topic already. */
-static bool is_old(const void *arg, const struct survey_place *place)
+static bool is_old(const void *arg, const struct survey_partition *place)
 {
     const struct survey *survey = arg;
     const char *id = survey_topic_id(place);
@@ -66,7 +66,7 @@ static bool find_old(struct survey *survey, struct err *err)
 
 static bool begin_anew(struct survey *survey, struct err *err)
 {
-    const struct survey_places *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *places = &survey->places[SIDE_INPUTS];
     const struct mark_text mark = survey_mark(survey);
     bool ok;
 

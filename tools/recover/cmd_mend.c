@@ -226,7 +226,7 @@ static bool mend_file(struct mending *it, struct err *err)
 static bool mend_topics(struct mending *it, struct err *err)
 {
     struct survey *survey = it->survey;
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     struct config_list others = {0};
     bool ok = true;
 

@@ -42,13 +42,13 @@ static const struct command_line_usage USAGE = {
 
 /* ---- what the outputs have ---- */
 
-static bool on_left(void *arg, struct survey_place *place, const rd_kafka_message_t *message,
+static bool on_left(void *arg, struct survey_partition *place, const rd_kafka_message_t *message,
                     struct err *err)
 {
     const struct replay *replay = arg;
     const struct survey *survey = replay->survey;
     size_t output = (size_t)(place - survey->places[SIDE_OUTPUTS].items);
-    const struct survey_place *input;
+    const struct survey_partition *input;
     struct provenance record;
     struct replay_gap *gap;
     size_t index;
@@ -74,7 +74,7 @@ static bool on_left(void *arg, struct survey_place *place, const rd_kafka_messag
 
 static bool read_outputs(struct replay *replay, struct err *err)
 {
-    const struct survey_places *outputs = &replay->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &replay->survey->places[SIDE_OUTPUTS];
     bool ok = survey_ask_stable(replay->survey, err);
 
     for (size_t i = 0; i < outputs->count; i++) {
@@ -92,8 +92,8 @@ static bool read_outputs(struct replay *replay, struct err *err)
 
 /* Up to where the next start takes the input for delivered to this output. In transactional mode a
  * mark of the batch in doubt tells what of it is committed. */
-static int64_t delivered_until(const struct survey *survey, const struct survey_place *input,
-                               const struct survey_place *output)
+static int64_t delivered_until(const struct survey *survey, const struct survey_partition *input,
+                               const struct survey_partition *output)
 {
     const struct batch *batch = &survey->batch;
     int64_t range = batch_find_range(batch, input->topic, input->partition);
@@ -120,8 +120,8 @@ static int64_t delivered_until(const struct survey *survey, const struct survey_
 static void judge_gap(struct replay *replay, size_t input_index, size_t output_index)
 {
     const struct survey *survey = replay->survey;
-    const struct survey_place *input = &survey->places[SIDE_INPUTS].items[input_index];
-    const struct survey_place *output = &survey->places[SIDE_OUTPUTS].items[output_index];
+    const struct survey_partition *input = &survey->places[SIDE_INPUTS].items[input_index];
+    const struct survey_partition *output = &survey->places[SIDE_OUTPUTS].items[output_index];
     struct replay_gap *gap = replay_gap(replay, input_index, output_index);
     int64_t began = replay->beginnings[input_index].offset;
     int64_t start = input->log[OFFSET_LOG_START];
@@ -167,7 +167,7 @@ bool replay_missing(const struct replay *replay, size_t input, struct range *ran
     return range_out->from < range_out->until;
 }
 
-static bool is_known(const void *arg, const struct survey_place *place)
+static bool is_known(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->input != NULL;
@@ -177,8 +177,8 @@ static bool is_known(const void *arg, const struct survey_place *place)
 static bool find_gaps(struct replay *replay, struct err *err)
 {
     struct survey *survey = replay->survey;
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     struct range missing;
     bool ok = true;
 
@@ -197,7 +197,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_place *input = &inputs->items[i];
+        const struct survey_partition *input = &inputs->items[i];
 
         for (size_t o = 0; o < outputs->count; o++) {
             if (survey_reaches(&replay->definition, input->topic, input->partition,

@@ -88,7 +88,7 @@ static bool find_beginnings(struct restarting *it, struct err *err)
 {
     struct survey *survey = it->survey;
     const struct config *config = survey->config;
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     enum offset_kind first = topics_inputs_first(config);
 
     for (size_t i = 0; i < config->input_topics.count; i++) {
@@ -107,7 +107,7 @@ static bool find_beginnings(struct restarting *it, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
 
         place->to = place->log[first];
         if (place->mark.offset >= 0 && place->mark.ours &&
@@ -144,10 +144,10 @@ static void tell_ledger(const struct restarting *it)
 
 static void tell_inputs_and_tables(const struct restarting *it)
 {
-    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
 
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_place *place = &inputs->items[i];
+        const struct survey_partition *place = &inputs->items[i];
 
         if (place->input != NULL && place->input->next_offset != place->to) {
             answer_add(&it->survey->answer, "%s[%d] goes from offset %" PRId64 " to %" PRId64,
@@ -178,7 +178,7 @@ static void tell_inputs_and_tables(const struct restarting *it)
 /* A lost ledger knew how many records the job had sent: the output topics have as many or more. */
 static bool count_outputs(struct survey *survey, int64_t *records_out, struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
 
     if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
@@ -219,11 +219,11 @@ static bool tell_outputs(struct survey *survey, struct err *err)
  * named again, its records are missing in the tables, too. */
 static bool put_inputs(const struct survey *survey, struct err *err)
 {
-    const struct survey_places *named = &survey->places[SIDE_INPUTS];
+    const struct survey_side *named = &survey->places[SIDE_INPUTS];
     bool ok = moved_inputs_put(survey, err);
 
     for (size_t i = 0; ok && i < named->count; i++) {
-        const struct survey_place *place = &named->items[i];
+        const struct survey_partition *place = &named->items[i];
 
         ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->to, err);
     }
@@ -245,7 +245,7 @@ static bool put_inputs(const struct survey *survey, struct err *err)
 /* All that is in the outputs lies below their places. One that is gone has nothing. */
 static bool put_outputs(const struct survey *survey, struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
@@ -273,7 +273,7 @@ static bool put_all(const struct restarting *it, struct err *err)
 
     return name_start(survey->ledger, err) && ledger_begin_anew(survey->ledger, err) &&
            put_inputs(survey, err) && put_outputs(survey, err) &&
-           ledger_database_put(survey->ledger, &(struct rows_place){0}, err) &&
+           ledger_database_put(survey->ledger, &(struct rows_written){0}, err) &&
            filled_tables_empty(survey->ledger, &it->tables, err) &&
            survey_take_cluster(survey, SIDE_INPUTS, err) &&
            survey_take_cluster(survey, SIDE_OUTPUTS, err) &&

@@ -61,7 +61,7 @@ struct retrying {
     int64_t others;     /* weren't set aside by this job */
 };
 
-static struct ledger_record record_of(const struct command_line_place *place)
+static struct ledger_record record_of(const struct command_line_offset *place)
 {
     return (struct ledger_record){
         .topic = place->topic, .partition = place->partition, .offset = place->offset};
@@ -121,7 +121,7 @@ static bool want_kept(const struct retrying *it, const struct ledger_record *whi
            ledger_refused_want(ledger, which, it->unsure_until, err);
 }
 
-static bool refuse_place(const struct config *config, const struct command_line_place *place,
+static bool refuse_place(const struct config *config, const struct command_line_offset *place,
                          struct err *err)
 {
     char *errors = config_topic_name(config->error_topic, place->topic);
@@ -153,7 +153,7 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
         return count_kept(it, NULL, err);
     }
     for (size_t i = 0; i < survey->line.place_count; i++) {
-        const struct command_line_place *place = &survey->line.places[i];
+        const struct command_line_offset *place = &survey->line.places[i];
         const struct ledger_record which = record_of(place);
         int64_t before = it->records + it->rows + it->unfit + it->unsure;
 
@@ -204,7 +204,7 @@ static bool take_back(const struct retrying *it, const rd_kafka_message_t *messa
 
 /* The record has a place in an input. */
 static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
-                         struct ledger_error_record *from, struct survey_place *place,
+                         struct ledger_error_record *from, struct survey_partition *place,
                          struct err *err)
 {
     enum ledger_aside aside;
@@ -266,7 +266,7 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
     return true;
 }
 
-static bool on_error_record(void *arg, struct survey_place *place,
+static bool on_error_record(void *arg, struct survey_partition *place,
                             const rd_kafka_message_t *message, struct err *err)
 {
     struct retrying *it = arg;
@@ -301,14 +301,14 @@ static bool on_error_record(void *arg, struct survey_place *place,
     return ok;
 }
 
-static bool is_asked(const void *arg, const struct survey_place *place)
+static bool is_asked(const void *arg, const struct survey_partition *place)
 {
     const struct survey *survey = arg;
 
     return strcmp(place->topic, survey->also) == 0;
 }
 
-static bool choose_records(const struct command_line_place *wanted, struct survey_place *place,
+static bool choose_records(const struct command_line_offset *wanted, struct survey_partition *place,
                            struct err *err)
 {
     int64_t start = place->log[OFFSET_LOG_START];
@@ -325,11 +325,11 @@ static bool choose_records(const struct command_line_place *wanted, struct surve
                    place->topic, (int)place->partition, start, end - 1, wanted->offset);
 }
 
-static bool read_error_topic(struct retrying *it, const struct command_line_place *wanted,
+static bool read_error_topic(struct retrying *it, const struct command_line_offset *wanted,
                              struct err *err)
 {
     struct survey *survey = it->survey;
-    const struct survey_places *places = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *places = &survey->places[SIDE_OUTPUTS];
     int32_t partitions;
     bool ok;
 

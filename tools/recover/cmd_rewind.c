@@ -40,7 +40,7 @@ static const struct command_line_usage USAGE = {
 /* The database gets again all batches that it lacks. */
 static bool refills_database(const struct survey *survey)
 {
-    const struct database_place *database = &survey->database;
+    const struct database_standing *database = &survey->database;
 
     return database->is_alone && database->verdict == ROWS_BEHIND &&
            survey->line.to_batch <= database->found.place.batch + 1;
@@ -81,7 +81,7 @@ static bool check_job(struct survey *survey, struct err *err)
                    survey->batch.number);
 }
 
-static bool is_read(const void *arg, const struct survey_place *place)
+static bool is_read(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->is_named && place->input != NULL;
@@ -89,7 +89,7 @@ static bool is_read(const void *arg, const struct survey_place *place)
 
 static bool check_topics(const struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
 
     for (size_t i = 0; i < inputs->count; i++) {
         if (!inputs->items[i].is_there || inputs->items[i].is_other) {
@@ -108,8 +108,8 @@ static bool check_topics(const struct survey *survey, struct err *err)
 static bool choose_offsets(struct survey *survey, struct err *err)
 {
     for (size_t i = 0; i < survey->line.place_count; i++) {
-        const struct command_line_place *wanted = &survey->line.places[i];
-        struct survey_place *place =
+        const struct command_line_offset *wanted = &survey->line.places[i];
+        struct survey_partition *place =
             survey_find(survey, SIDE_INPUTS, wanted->topic, wanted->partition);
 
         if (place == NULL) {
@@ -123,7 +123,7 @@ static bool choose_offsets(struct survey *survey, struct err *err)
 
 static bool choose_targets(struct survey *survey, struct err *err)
 {
-    struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     const struct command_line *line = &survey->line;
     bool ok = true;
 
@@ -142,7 +142,7 @@ static bool choose_targets(struct survey *survey, struct err *err)
         return false;
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
 
         place->to = line->to_time_ms >= 0 ? place->log[OFFSET_AT_TIME] : place->input->next_offset;
         ok = line->to_batch == INT64_MAX ||
@@ -151,7 +151,7 @@ static bool choose_targets(struct survey *survey, struct err *err)
     return ok && choose_offsets(survey, err);
 }
 
-static bool goes_back(const void *arg, const struct survey_place *place)
+static bool goes_back(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->to < place->input->next_offset;
@@ -160,14 +160,14 @@ static bool goes_back(const void *arg, const struct survey_place *place)
 /* Keeps the inputs that go back, and says how far. Records that are gone can't be sent again. */
 static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct err *err)
 {
-    struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    struct survey_side *inputs = &survey->places[SIDE_INPUTS];
 
     if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
         return false;
     }
     *offsets_out = 0;
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
         int64_t start = place->log[OFFSET_LOG_START];
         bool is_deleted = place->to < start;
 
@@ -234,7 +234,7 @@ static bool put_targets(struct survey *survey, struct err *err)
 
 bool run_rewind(struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     char number[NUMBER_SIZE];
     int64_t offsets;
 

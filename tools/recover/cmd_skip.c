@@ -26,7 +26,7 @@ static const struct command_line_usage USAGE = {
 static bool refuse_topic(const struct survey *survey, struct err *err)
 {
     const struct config *config = survey->config;
-    const struct command_line_place *record = &survey->line.record;
+    const struct command_line_offset *record = &survey->line.record;
     bool is_error = false;
 
     for (size_t i = 0; config_is_sql(config) && !is_error && i < config->input_topics.count; i++) {
@@ -100,7 +100,7 @@ static bool skip_row(struct survey *survey, struct err *err)
  * output.table has made of the record. */
 static bool check_not_processed(const struct survey *survey, int64_t next_offset, struct err *err)
 {
-    const struct command_line_place *place = &survey->line.record;
+    const struct command_line_offset *place = &survey->line.record;
     const struct ledger_record record = {
         .topic = place->topic, .partition = place->partition, .offset = place->offset};
     bool is_staged = false;
@@ -125,7 +125,7 @@ static bool check_not_processed(const struct survey *survey, int64_t next_offset
 
 static bool skip_record(struct survey *survey, struct err *err)
 {
-    const struct command_line_place *record = &survey->line.record;
+    const struct command_line_offset *record = &survey->line.record;
     int64_t at;
 
     at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);

@@ -88,7 +88,7 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
 {
     int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
     int32_t copied = survey_partitions(survey, SIDE_OUTPUTS, output);
-    const struct survey_place *first = survey_find(survey, SIDE_INPUTS, topic, 0);
+    const struct survey_partition *first = survey_find(survey, SIDE_INPUTS, topic, 0);
     const char *companion = find_companion(survey, topic, output);
 
     if (first != NULL && first->is_other) {
@@ -137,7 +137,7 @@ static bool judge_members(struct survey *survey, struct err *err)
 }
 
 static int64_t committed(const rd_kafka_topic_partition_list_t *list,
-                         const struct survey_place *place)
+                         const struct survey_partition *place)
 {
     const rd_kafka_topic_partition_t *found = rd_kafka_topic_partition_list_find(
         (rd_kafka_topic_partition_list_t *)(uintptr_t)list, place->topic, place->partition);
@@ -163,8 +163,8 @@ static bool add_topic(struct translating *it, const char *topic, struct err *err
     output = config_topic_name(survey->config->output_topic, topic);
     ok = judge_topic(survey, topic, output, err);
     for (int32_t p = 0; ok && p < survey_partitions(survey, SIDE_INPUTS, topic); p++) {
-        struct survey_place *input = survey_find(survey, SIDE_INPUTS, topic, p);
-        struct survey_place *copy = survey_find(survey, SIDE_OUTPUTS, output, p);
+        struct survey_partition *input = survey_find(survey, SIDE_INPUTS, topic, p);
+        struct survey_partition *copy = survey_find(survey, SIDE_OUTPUTS, output, p);
 
         if (committed(it->read, input) < 0) {
             answer_add(&survey->answer, "%s[%d]: the group has no offset, and gets none", topic,
@@ -178,7 +178,7 @@ static bool add_topic(struct translating *it, const char *topic, struct err *err
     return ok;
 }
 
-static bool is_chosen(const void *arg, const struct survey_place *place)
+static bool is_chosen(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->own != NULL;
@@ -202,11 +202,11 @@ static bool choose_places(struct translating *it, struct err *err)
         }
     }
     for (enum side side = 0; side < SIDES; side++) {
-        struct survey_places *places = &survey->places[side];
+        struct survey_side *places = &survey->places[side];
 
         survey_keep(survey, side, is_chosen, NULL);
         for (size_t i = 0; i < places->count; i++) {
-            struct translate_place *place = places->items[i].own;
+            struct translate_partition *place = places->items[i].own;
 
             *(side == SIDE_INPUTS ? &place->input : &place->copy) = &places->items[i];
         }
@@ -219,7 +219,7 @@ static bool choose_places(struct translating *it, struct err *err)
 /* ---- the answer ---- */
 
 /* Says why the group can't go on in this copy; false if it can. */
-static bool describe_hitch(const struct translating *it, const struct translate_place *place,
+static bool describe_hitch(const struct translating *it, const struct translate_partition *place,
                            char text[ERR_TEXT_MAX])
 {
     int64_t there = committed(it->moved, place->copy);
@@ -270,7 +270,7 @@ static bool describe_places(const struct translating *it, bool *same_out, struct
 
     *same_out = true;
     for (size_t i = 0; i < it->count; i++) {
-        const struct translate_place *place = &it->places[i];
+        const struct translate_partition *place = &it->places[i];
 
         if (!describe_hitch(it, place, text)) {
             answer_add(&it->survey->answer, "%s[%d] %" PRId64 " → %s[%d] %" PRId64,
@@ -297,7 +297,7 @@ static bool commit_offsets(const struct translating *it, struct err *err)
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
-        const struct translate_place *place = &it->places[i];
+        const struct translate_partition *place = &it->places[i];
 
         rd_kafka_topic_partition_list_add(list, place->copy->topic, place->copy->partition)
             ->offset = place->to;

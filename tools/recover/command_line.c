@@ -119,7 +119,7 @@ static bool read_number(const char **at, char end, int64_t max, int64_t *number_
 }
 
 /* TOPIC[PARTITION], the sign, OFFSET; or without the offset or the partition, which are −1 then. */
-static bool read_place(const char *text, char sign, struct command_line_place *place_out)
+static bool read_place(const char *text, char sign, struct command_line_offset *place_out)
 {
     size_t size = strcspn(text, "[");
     const char *at = text + size + 1;
@@ -141,7 +141,7 @@ static bool read_place(const char *text, char sign, struct command_line_place *p
 
 /* One record, or all of a partition or topic. */
 static void take_records(struct argp_state *state, const char *text,
-                         struct command_line_place *place_out)
+                         struct command_line_offset *place_out)
 {
     if (!read_place(text, ':', place_out) || strchr(place_out->topic, ':') != NULL) {
         argp_error(state,
@@ -151,14 +151,14 @@ static void take_records(struct argp_state *state, const char *text,
 }
 
 static void take_place(struct argp_state *state, const char *text, char sign,
-                       struct command_line_place *place_out)
+                       struct command_line_offset *place_out)
 {
     if (!read_place(text, sign, place_out) || place_out->offset < 0) {
         argp_error(state, "'%s' isn't written as TOPIC[PARTITION]%cOFFSET", text, sign);
     }
 }
 
-static struct command_line_place *add_place(struct command_line *line)
+static struct command_line_offset *add_place(struct command_line *line)
 {
     line->places = mem_grow(line->places, line->place_count + 1, sizeof(*line->places));
     return &line->places[line->place_count++];

@@ -38,7 +38,7 @@ struct command_line_usage {
 };
 
 /* An offset of an input partition. */
-struct command_line_place {
+struct command_line_offset {
     char topic[TOPIC_NAME_MAX + 1];
     int32_t partition;
     int64_t offset;
@@ -55,12 +55,12 @@ struct command_line {
     const char *group;  /* --group */
     int64_t from_batch; /* 1 if not given */
     int64_t to_batch;   /* INT64_MAX if not given */
-    struct command_line_place record;
+    struct command_line_offset record;
     int64_t row_batch; /* --row; 0 = not given */
     int64_t row_position;
     const char *reason;
     /* --to, or those of TAKES_RECORDS; the caller's to free; NULL = not given */
-    struct command_line_place *places;
+    struct command_line_offset *places;
     size_t place_count;
     int64_t to_time_ms; /* −1 = not given */
     bool to_cut;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* What a lost output had lies between `from` and `until`. */
-static bool is_lost(const void *arg, const struct survey_place *place)
+static bool is_lost(const void *arg, const struct survey_partition *place)
 {
     (void)arg;
     return place->from < place->until;
@@ -15,7 +15,7 @@ static bool is_lost(const void *arg, const struct survey_place *place)
 
 /* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again
  * yet can only be judged when it is there. */
-static bool judge_output(struct survey_place *place, bool is_other,
+static bool judge_output(struct survey_partition *place, bool is_other,
                          const struct ledger_loss *stored, struct err *err)
 {
     if (place->output == NULL) {
@@ -38,13 +38,13 @@ static bool judge_output(struct survey_place *place, bool is_other,
 
 static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     struct ledger_loss *stored = NULL;
     size_t count = 0;
     bool ok = ledger_losses_load(survey->ledger, &stored, &count, err);
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
-        struct survey_place *place = &outputs->items[i];
+        struct survey_partition *place = &outputs->items[i];
         const struct ledger_loss *met = NULL;
 
         for (size_t s = 0; s < count; s++) {
@@ -62,7 +62,7 @@ static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
 bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
                  struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
@@ -79,7 +79,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
     losses->items = mem_array(outputs->count, sizeof(*losses->items));
     for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_place *place = &outputs->items[i];
+        const struct survey_partition *place = &outputs->items[i];
         struct ledger_loss *loss = &losses->items[i];
 
         *loss = (struct ledger_loss){.partition = place->partition,
@@ -103,7 +103,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
 
 bool losses_accept(const struct survey *survey, const struct losses *losses, struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {

@@ -10,11 +10,11 @@
 /* ---- where a log was cut ---- */
 
 struct cut_search {
-    const struct survey_place *places;
+    const struct survey_partition *places;
     bool *found_own; /* beside them: a record that the job has read */
 };
 
-static bool on_input(void *arg, struct survey_place *place, const rd_kafka_message_t *message,
+static bool on_input(void *arg, struct survey_partition *place, const rd_kafka_message_t *message,
                      struct err *err)
 {
     const struct cut_search *search = arg;
@@ -28,7 +28,7 @@ static bool on_input(void *arg, struct survey_place *place, const rd_kafka_messa
     return true;
 }
 
-static bool is_cut_found(void *arg, const struct survey_place *place)
+static bool is_cut_found(void *arg, const struct survey_partition *place)
 {
     const struct cut_search *search = arg;
 
@@ -37,14 +37,14 @@ static bool is_cut_found(void *arg, const struct survey_place *place)
 
 bool moved_inputs_find_cut(struct survey *survey, struct err *err)
 {
-    struct survey_places *places = &survey->places[SIDE_INPUTS];
+    struct survey_side *places = &survey->places[SIDE_INPUTS];
     struct cut_search search = {.places = places->items,
                                 .found_own = mem_array(places->count, sizeof(bool))};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
               survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
 
     for (size_t i = 0; i < places->count; i++) {
-        struct survey_place *place = &places->items[i];
+        struct survey_partition *place = &places->items[i];
         int64_t next = place->input->next_offset;
 
         place->from = place->log[OFFSET_LOG_START];
@@ -114,11 +114,11 @@ static bool drop_ranges(const struct survey *survey, struct err *err)
 /* Records that are read again are told from those of another topic that has the name now. */
 bool moved_inputs_put(const struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     bool ok = drop_ranges(survey, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_place *place = &inputs->items[i];
+        const struct survey_partition *place = &inputs->items[i];
         const struct ledger_input input = survey_input(place);
 
         ok = place->input != NULL && !place->is_other && place->to < place->input->next_offset

@@ -42,7 +42,7 @@ struct last_copy {
 
 struct last_output {
     int64_t at; /* the job's last record there; −1 = none was found */
-    const struct survey_place *input;
+    const struct survey_partition *input;
 };
 
 struct last_search {
@@ -52,13 +52,14 @@ struct last_search {
     char **doubts;               /* beside the inputs: why nothing tells; NULL = it can be told */
 };
 
-static size_t input_index(const struct survey *survey, const struct survey_place *input)
+static size_t input_index(const struct survey *survey, const struct survey_partition *input)
 {
     return (size_t)(input - survey->places[SIDE_INPUTS].items);
 }
 
 /* What the output shows of the inputs. */
-static struct last_copy *copies_in(const struct last_search *it, const struct survey_place *output)
+static struct last_copy *copies_in(const struct last_search *it,
+                                   const struct survey_partition *output)
 {
     const struct survey *survey = it->survey;
 
@@ -66,8 +67,8 @@ static struct last_copy *copies_in(const struct last_search *it, const struct su
                        survey->places[SIDE_INPUTS].count];
 }
 
-static bool may_reach(const struct survey *survey, const struct survey_place *input,
-                      const struct survey_place *output)
+static bool may_reach(const struct survey *survey, const struct survey_partition *input,
+                      const struct survey_partition *output)
 {
     const struct config *config = survey->config;
     char *topic = config_topic_name(output->is_error ? config->error_topic : config->output_topic,
@@ -80,7 +81,7 @@ static bool may_reach(const struct survey *survey, const struct survey_place *in
                                         output->info->partitions) == output->partition);
 }
 
-static bool is_reached(const void *arg, const struct survey_place *output)
+static bool is_reached(const void *arg, const struct survey_partition *output)
 {
     const struct survey *survey = arg;
     bool is = false;
@@ -91,13 +92,13 @@ static bool is_reached(const void *arg, const struct survey_place *output)
     return is;
 }
 
-static bool on_copy(void *arg, struct survey_place *output, const rd_kafka_message_t *message,
+static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
                     struct err *err)
 {
     struct last_search *it = arg;
     const struct survey *survey = it->survey;
     struct last_output *last = &it->outputs[output - survey->places[SIDE_OUTPUTS].items];
-    const struct survey_place *input;
+    const struct survey_partition *input;
     struct provenance provenance;
 
     (void)err;
@@ -120,7 +121,7 @@ static bool on_copy(void *arg, struct survey_place *output, const rd_kafka_messa
     return true;
 }
 
-static bool has_shown_all(void *arg, const struct survey_place *output)
+static bool has_shown_all(void *arg, const struct survey_partition *output)
 {
     const struct last_search *it = arg;
     const struct last_copy *copies = copies_in(it, output);
@@ -135,14 +136,14 @@ static bool has_shown_all(void *arg, const struct survey_place *output)
 /* Sets each input's `to` behind its last copy. */
 static bool read_copies(struct last_search *it, struct err *err)
 {
-    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
-    const struct survey_places *outputs = &it->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_side *outputs = &it->survey->places[SIDE_OUTPUTS];
 
     if (!survey_ask_stable(it->survey, err)) {
         return false;
     }
     for (size_t o = 0; o < outputs->count; o++) {
-        struct survey_place *output = &outputs->items[o];
+        struct survey_partition *output = &outputs->items[o];
 
         output->from = output->log[OFFSET_LOG_START];
         output->until = output->log[OFFSET_LOG_END];
@@ -169,18 +170,18 @@ static bool read_copies(struct last_search *it, struct err *err)
 }
 
 /* The first record that the job would copy now. */
-static bool on_next(void *arg, struct survey_place *input, const rd_kafka_message_t *message,
+static bool on_next(void *arg, struct survey_partition *input, const rd_kafka_message_t *message,
                     struct err *err)
 {
     struct last_search *it = arg;
-    const struct survey_places *outputs = &it->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &it->survey->places[SIDE_OUTPUTS];
     size_t index = input_index(it->survey, input);
     char **doubt = &it->doubts[index];
 
     (void)err;
     input->until = message->offset + 1;
     for (size_t o = 0; o < outputs->count && *doubt == NULL; o++) {
-        const struct survey_place *output = &outputs->items[o];
+        const struct survey_partition *output = &outputs->items[o];
         const struct last_copy *copy = &copies_in(it, output)[index];
 
         if (output->is_error || !copy->may_come ||
@@ -202,7 +203,7 @@ static bool on_next(void *arg, struct survey_place *input, const rd_kafka_messag
 
 static bool prove_copies(struct last_search *it, struct err *err)
 {
-    const struct survey_places *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
     enum offset_kind end = it->survey->config->isolation == ISOLATION_READ_COMMITTED
                                ? OFFSET_LAST_STABLE
                                : OFFSET_LOG_END;
@@ -212,7 +213,7 @@ static bool prove_copies(struct last_search *it, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_place *input = &inputs->items[i];
+        struct survey_partition *input = &inputs->items[i];
         bool is_new = false;
 
         if (input->to < 0 && input->input != NULL) {
@@ -292,7 +293,7 @@ static bool is_held_mark(const struct group_offset *mark)
  * somebody has written over all its marks, and its ledger is elsewhere, it still is. */
 static bool end_transactions(const struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     const char *ours = survey->ledger == NULL ? "" : ledger_identity(survey->ledger)->uuid;
     bool ok = survey->ledger == NULL || end_transaction(survey, ours, err);
 
@@ -312,7 +313,7 @@ static bool end_transactions(const struct survey *survey, struct err *err)
 /* ---- the command ---- */
 
 /* An offset without a mark; for --to-last-copied also one that isn't there. */
-static bool is_unmarked(const void *arg, const struct survey_place *place)
+static bool is_unmarked(const void *arg, const struct survey_partition *place)
 {
     const struct survey *survey = arg;
 
@@ -320,8 +321,8 @@ static bool is_unmarked(const void *arg, const struct survey_place *place)
 }
 
 /* What becomes of the input. `untold`: why nothing tells where it was. */
-static void tell_input(const struct survey_place *place, const char *untold, struct answer *answer,
-                       bool last_copied)
+static void tell_input(const struct survey_partition *place, const char *untold,
+                       struct answer *answer, bool last_copied)
 {
     char now[64] = "the group has no offset";
 
@@ -348,13 +349,13 @@ static void tell_input(const struct survey_place *place, const char *untold, str
 static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *untold_out,
                            struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     bool last_copied = survey->line.to_last_copied;
     char **doubts = mem_array(inputs->count, sizeof(*doubts));
     bool ok = !last_copied || inputs->count == 0 || find_last_copied(survey, doubts, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
 
         if (!last_copied) {
             place->to = place->mark.offset;

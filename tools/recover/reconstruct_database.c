@@ -96,7 +96,7 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
 bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, struct err *err)
 {
     const struct survey *survey = it->survey;
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     const struct postgres_job *found = &survey->database.found;
     const struct ledger_catch_up catch_up = {.settled = settled,
                                              .batch = found->place.batch,
@@ -108,7 +108,7 @@ bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, str
               ledger_database_go_back(survey->ledger, found->place.batch, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_place *place = &inputs->items[i];
+        const struct survey_partition *place = &inputs->items[i];
 
         ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->began,
                                     err);

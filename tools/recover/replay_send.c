@@ -99,7 +99,7 @@ static void release(void *arg, void *cookie)
 static void prepare(struct replay_sender *sender)
 {
     const struct replay *replay = sender->replay;
-    const struct survey_places *inputs = &replay->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &replay->survey->places[SIDE_INPUTS];
     const struct ledger_identity *identity = ledger_identity(replay->survey->ledger);
     const struct producer_owner owner = {.origin = origin_of, .release = release, .arg = sender};
     char clusters[SIDES][CLUSTER_ID_SIZE];
@@ -143,7 +143,8 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
 {
     const struct survey *survey = sender->replay->survey;
     const struct output *to = &sender->outputs.items[output];
-    const struct survey_place *lost = survey_find(survey, SIDE_OUTPUTS, to->topic, to->partition);
+    const struct survey_partition *lost =
+        survey_find(survey, SIDE_OUTPUTS, to->topic, to->partition);
     const struct replay_gap *gap;
 
     if (lost == NULL) {

@@ -52,7 +52,7 @@ static void forget_topics(struct survey *survey)
     for (enum side side = 0; side < SIDES; side++) {
         config_list_deinit(&survey->names[side]);
         free(survey->places[side].items);
-        survey->places[side] = (struct survey_places){0};
+        survey->places[side] = (struct survey_side){0};
     }
     config_list_deinit(&survey->errors);
 }
@@ -246,8 +246,8 @@ static bool ask_topics(struct survey *survey, bool errors, struct err *err)
 
 static int compare_places(const void *a, const void *b)
 {
-    const struct survey_place *one = a;
-    const struct survey_place *other = b;
+    const struct survey_partition *one = a;
+    const struct survey_partition *other = b;
     int order = strcmp(one->topic, other->topic);
 
     return order != 0 ? order
@@ -256,9 +256,9 @@ static int compare_places(const void *a, const void *b)
 
 static void add_place(struct survey *survey, enum side side, const char *topic, int32_t partition)
 {
-    struct survey_places *places = &survey->places[side];
+    struct survey_side *places = &survey->places[side];
     const struct topic_info *info = topic_sides_find(&survey->metadata, side, topic);
-    struct survey_place place = {
+    struct survey_partition place = {
         .topic = topic,
         .partition = partition,
         .info = info,
@@ -313,7 +313,7 @@ static void make_places(struct survey *survey)
     for (enum side side = 0; side < SIDES; side++) {
         if (survey->places[side].count > 0) {
             qsort(survey->places[side].items, survey->places[side].count,
-                  sizeof(struct survey_place), compare_places);
+                  sizeof(struct survey_partition), compare_places);
         }
     }
 }
@@ -330,10 +330,10 @@ bool survey_ask_topics(struct survey *survey, struct err *err)
 }
 
 void survey_keep(struct survey *survey, enum side side,
-                 bool (*is_wanted)(const void *arg, const struct survey_place *place),
+                 bool (*is_wanted)(const void *arg, const struct survey_partition *place),
                  const void *arg)
 {
-    struct survey_places *places = &survey->places[side];
+    struct survey_side *places = &survey->places[side];
     size_t count = 0;
 
     for (size_t i = 0; i < places->count; i++) {
@@ -344,17 +344,17 @@ void survey_keep(struct survey *survey, enum side side,
     places->count = count;
 }
 
-bool survey_is_read(const void *unused, const struct survey_place *place)
+bool survey_is_read(const void *unused, const struct survey_partition *place)
 {
     (void)unused;
     return place->is_named && place->is_there;
 }
 
-struct survey_place *survey_find(const struct survey *survey, enum side side, const char *topic,
-                                 int32_t partition)
+struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
+                                     int32_t partition)
 {
-    const struct survey_place wanted = {.topic = topic, .partition = partition};
-    const struct survey_places *places = &survey->places[side];
+    const struct survey_partition wanted = {.topic = topic, .partition = partition};
+    const struct survey_side *places = &survey->places[side];
 
     return places->count == 0
                ? NULL
@@ -368,12 +368,12 @@ int32_t survey_partitions(const struct survey *survey, enum side side, const cha
     return info == NULL ? 0 : info->partitions;
 }
 
-const char *survey_topic_id(const struct survey_place *place)
+const char *survey_topic_id(const struct survey_partition *place)
 {
     return place->info == NULL ? "" : place->info->topic_id;
 }
 
-struct ledger_input survey_input(const struct survey_place *place)
+struct ledger_input survey_input(const struct survey_partition *place)
 {
     struct ledger_input input = {.topic = (char *)(uintptr_t)place->topic,
                                  .partition = place->partition,
@@ -384,7 +384,7 @@ struct ledger_input survey_input(const struct survey_place *place)
     return input;
 }
 
-struct ledger_output survey_output(const struct survey_place *place, int64_t next)
+struct ledger_output survey_output(const struct survey_partition *place, int64_t next)
 {
     struct ledger_output output = {.topic = (char *)(uintptr_t)place->topic,
                                    .partition = place->partition,
@@ -398,13 +398,13 @@ struct ledger_output survey_output(const struct survey_place *place, int64_t nex
 /* A SQL pipeline's rows name its outputs: the ledger knows those of its batches. */
 bool survey_define(const struct survey *survey, struct definition *definition_out, struct err *err)
 {
-    const struct survey_places *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
     char **named = mem_array(outputs->count, sizeof(*named));
     struct topics topics = {.config = survey->config, .metadata = survey->metadata, .named = named};
     bool ok;
 
     for (size_t i = 0; survey->is_sql && i < outputs->count; i++) {
-        const struct survey_place *place = &outputs->items[i];
+        const struct survey_partition *place = &outputs->items[i];
 
         if (place->is_there && place->partition == 0 && !place->is_error) {
             named[topics.named_count++] = (char *)(uintptr_t)place->topic;

@@ -21,12 +21,12 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/database/database_place.h"
+#include "parts/database/database_standing.h"
 #include "protocol/provenance.h"
 #include "recover/command_line.h"
 
 /* A partition of an input, an output or an error topic. */
-struct survey_place {
+struct survey_partition {
     const char *topic; /* borrowed from the survey */
     int32_t partition;
     const struct topic_info *info;      /* NULL = brokers weren't asked about the topic */
@@ -45,8 +45,8 @@ struct survey_place {
     void *own;     /* the command's; NULL at first */
 };
 
-struct survey_places {
-    struct survey_place *items; /* by topic, partition */
+struct survey_side {
+    struct survey_partition *items; /* by topic, partition */
     size_t count;
 };
 
@@ -70,11 +70,11 @@ struct survey {
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
 
-    struct postgres *postgres;      /* NULL = not asked, or the job has no database */
-    struct database_place database; /* without one, it is ROWS_LEVEL */
-    char *read_tables;              /* of user_sql_read_tables */
+    struct postgres *postgres;         /* NULL = not asked, or the job has no database */
+    struct database_standing database; /* without one, it is ROWS_LEVEL */
+    char *read_tables;                 /* of user_sql_read_tables */
 
-    struct survey_places places[SIDES];
+    struct survey_side places[SIDES];
     struct output_reader *reader;
     enum client_purpose reader_purpose;
 
@@ -142,25 +142,25 @@ MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
 
 /* Drops the other places of that side. */
 void survey_keep(struct survey *survey, enum side side,
-                 bool (*is_wanted)(const void *arg, const struct survey_place *place),
+                 bool (*is_wanted)(const void *arg, const struct survey_partition *place),
                  const void *arg);
 
 /* For survey_keep: the job reads this input now, and it is there. */
-bool survey_is_read(const void *unused, const struct survey_place *place);
+bool survey_is_read(const void *unused, const struct survey_partition *place);
 
 /* NULL = there is no such place. Valid until the next survey_keep. */
-struct survey_place *survey_find(const struct survey *survey, enum side side, const char *topic,
-                                 int32_t partition);
+struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
+                                     int32_t partition);
 
 /* How many partitions the topic has; 0 = it doesn't exist. */
 int32_t survey_partitions(const struct survey *survey, enum side side, const char *topic);
 
 /* The topic's id; "" = unknown. */
-const char *survey_topic_id(const struct survey_place *place);
+const char *survey_topic_id(const struct survey_partition *place);
 
 /* The ledger's row for today's topic: an input goes on at `to`, an output's place is `next`. */
-struct ledger_input survey_input(const struct survey_place *place);
-struct ledger_output survey_output(const struct survey_place *place, int64_t next);
+struct ledger_input survey_input(const struct survey_partition *place);
+struct ledger_output survey_output(const struct survey_partition *place, int64_t next);
 
 /* The definition of the next plan by today's settings. A SQL pipeline's outputs are those that the
  * ledger knows. */
@@ -198,7 +198,7 @@ MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offse
 MUST_CHECK bool survey_ask_stable(struct survey *survey, struct err *err);
 
 /* A record was found. It may set the place's `until` behind the record: then its reading ends. */
-typedef bool (*survey_found)(void *arg, struct survey_place *place,
+typedef bool (*survey_found)(void *arg, struct survey_partition *place,
                              const rd_kafka_message_t *message, struct err *err);
 
 /* Reads the records [from, until) of each place, and moves `from` on. */
@@ -209,7 +209,7 @@ MUST_CHECK bool survey_read(struct survey *survey, enum side side, enum client_p
  * place is left out as soon as it has `enough`. Then its `from` is where reading has come to. */
 MUST_CHECK bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
                                  survey_found found,
-                                 bool (*enough)(void *arg, const struct survey_place *place),
+                                 bool (*enough)(void *arg, const struct survey_partition *place),
                                  void *arg, struct err *err);
 
 /* This ledger has written the record. */

@@ -22,7 +22,7 @@ enum {
 
 bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
 {
-    struct survey_places *places = &survey->places[side];
+    struct survey_side *places = &survey->places[side];
     struct listed_offset *items = mem_array(places->count, sizeof(*items));
     size_t count = 0;
     bool ok;
@@ -46,7 +46,7 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
 
 bool survey_ask_stable(struct survey *survey, struct err *err)
 {
-    const struct survey_places *places = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *places = &survey->places[SIDE_OUTPUTS];
     struct wait wait;
 
     if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
@@ -61,7 +61,7 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
             return false;
         }
         for (size_t i = 0; i < places->count && trouble.kind == ERR_NONE; i++) {
-            const struct survey_place *place = &places->items[i];
+            const struct survey_partition *place = &places->items[i];
 
             if (place->log[OFFSET_LAST_STABLE] < place->log[OFFSET_LOG_END]) {
                 err_set(&trouble, ERR_TEMPORARY, 0,
@@ -82,7 +82,7 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
 /* ---- records ---- */
 
 struct reading {
-    struct survey_place *places;
+    struct survey_partition *places;
     struct output_span *spans; /* beside them */
     survey_found found;
     void *arg;
@@ -91,7 +91,7 @@ struct reading {
 static bool on_record(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     struct reading *reading = arg;
-    struct survey_place *place = &reading->places[span];
+    struct survey_partition *place = &reading->places[span];
 
     if (!reading->found(reading->arg, place, message, err)) {
         return false;
@@ -115,14 +115,14 @@ static bool take_reader(struct survey *survey, enum client_purpose purpose, stru
 bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
                  survey_found found, void *arg, struct err *err)
 {
-    struct survey_places *places = &survey->places[side];
+    struct survey_side *places = &survey->places[side];
     struct output_span *spans = mem_array(places->count, sizeof(*spans));
     struct reading reading = {.places = places->items, .spans = spans, .found = found, .arg = arg};
     bool any = false;
     bool ok;
 
     for (size_t i = 0; i < places->count; i++) {
-        const struct survey_place *place = &places->items[i];
+        const struct survey_partition *place = &places->items[i];
 
         spans[i] = (struct output_span){.topic = place->topic,
                                         .partition = place->partition,
@@ -142,10 +142,10 @@ bool survey_read(struct survey *survey, enum side side, enum client_purpose purp
 
 bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
                       survey_found found,
-                      bool (*enough)(void *arg, const struct survey_place *place), void *arg,
+                      bool (*enough)(void *arg, const struct survey_partition *place), void *arg,
                       struct err *err)
 {
-    struct survey_places *places = &survey->places[side];
+    struct survey_side *places = &survey->places[side];
     int64_t *lowest = mem_array(places->count, sizeof(*lowest));
     int64_t *reached = mem_array(places->count, sizeof(*reached));
     int64_t window = FIRST_WINDOW;
@@ -159,7 +159,7 @@ bool survey_read_back(struct survey *survey, enum side side, enum client_purpose
     while (ok && more) {
         more = false;
         for (size_t i = 0; i < places->count; i++) {
-            struct survey_place *place = &places->items[i];
+            struct survey_partition *place = &places->items[i];
 
             place->from = place->until = reached[i];
             if (reached[i] > lowest[i] && !enough(arg, place)) {
@@ -204,7 +204,7 @@ bool survey_ask_members(const struct survey *survey, enum side side, const char 
 
 bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading, struct err *err)
 {
-    struct survey_places *places = &survey->places[SIDE_INPUTS];
+    struct survey_side *places = &survey->places[SIDE_INPUTS];
     struct group_offset *marks = mem_array(places->count, sizeof(*marks));
     size_t count = 0;
     bool ok;
@@ -243,14 +243,14 @@ struct mark_text survey_mark(const struct survey *survey)
 
 bool survey_write_marks(struct survey *survey, const struct mark_text *mark, struct err *err)
 {
-    const struct survey_places *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *places = &survey->places[SIDE_INPUTS];
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)places->count);
     char text[MARK_TEXT_SIZE];
     bool ok;
 
     mark_text_format(mark, text);
     for (size_t i = 0; i < places->count; i++) {
-        const struct survey_place *place = &places->items[i];
+        const struct survey_partition *place = &places->items[i];
         rd_kafka_topic_partition_t *to;
 
         if (place->to >= 0) {

@@ -32,8 +32,8 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
     }
     ok = (survey->ledger != NULL || open_scratch(survey, &scratch, err)) &&
          postgres_connect(survey->postgres, err) &&
-         database_place_ask(&survey->database, survey->postgres, survey->config->job_name,
-                            survey->ledger != NULL ? survey->ledger : scratch, beside, err);
+         database_standing_ask(&survey->database, survey->postgres, survey->config->job_name,
+                               survey->ledger != NULL ? survey->ledger : scratch, beside, err);
     ledger_close(scratch);
     return ok;
 }
@@ -74,12 +74,12 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
 bool survey_check_database(const struct survey *survey, struct err *err)
 {
     return survey->postgres == NULL ||
-           database_place_check(&survey->database, survey->config, survey->ledger,
-                                postgres_name(survey->postgres), err);
+           database_standing_check(&survey->database, survey->config, survey->ledger,
+                                   postgres_name(survey->postgres), err);
 }
 
 /* `then`: the partition as the database has it. */
-static bool follow_known_input(const struct survey *survey, struct survey_place *place,
+static bool follow_known_input(const struct survey *survey, struct survey_partition *place,
                                const struct ledger_input *then, struct err *err)
 {
     const char *id = survey_topic_id(place);
@@ -99,7 +99,7 @@ static bool follow_known_input(const struct survey *survey, struct survey_place 
 }
 
 /* The database has no row of the partition, so it begins where it did. */
-static void follow_new_input(const struct survey *survey, struct survey_place *place)
+static void follow_new_input(const struct survey *survey, struct survey_partition *place)
 {
     bool is_marked = place->input == NULL && place->mark.ours && place->mark.offset >= 0;
 
@@ -118,7 +118,7 @@ static void follow_new_input(const struct survey *survey, struct survey_place *p
 
 bool survey_follow_database(struct survey *survey, struct err *err)
 {
-    const struct survey_places *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     struct postgres_job *found = &survey->database.found;
     struct ledger_inputs then = {0};
     bool ok =
@@ -126,7 +126,7 @@ bool survey_follow_database(struct survey *survey, struct err *err)
         postgres_job_read_inputs(survey->postgres, survey->config->job_name, found, &then, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_place *place = &inputs->items[i];
+        struct survey_partition *place = &inputs->items[i];
         int64_t at = ledger_inputs_find(&then, place->topic, place->partition);
 
         place->began = place->input == NULL ? -1 : place->input->began_offset;

@@ -15,8 +15,8 @@ enum translate_verdict {
 };
 
 /* An input partition that the group reads. It is the `own` of both its places. */
-struct translate_place {
-    struct survey_place *input, *copy;
+struct translate_partition {
+    struct survey_partition *input, *copy;
     int64_t offset; /* the group's */
 
     enum translate_verdict verdict;
@@ -35,7 +35,7 @@ struct translating {
     struct survey *survey;
     rd_kafka_topic_partition_list_t *read;  /* the group's offsets on the inputs' cluster, */
     rd_kafka_topic_partition_list_t *moved; /* … and on the outputs' */
-    struct translate_place *places;
+    struct translate_partition *places;
     size_t count;
 };
 

@@ -20,7 +20,7 @@
 /* ---- where the logs begin and end ---- */
 
 /* Up to where others may read the input. */
-static int64_t input_end(const struct survey *survey, const struct translate_place *place)
+static int64_t input_end(const struct survey *survey, const struct translate_partition *place)
 {
     return place->input
         ->log[survey->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
@@ -51,7 +51,7 @@ static bool ask_ledger(const struct translating *it, struct err *err)
     bool ok = ledger_inputs_load(ledger, &inputs, err);
 
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_place *place = &it->places[i];
+        struct translate_partition *place = &it->places[i];
         int64_t at = ledger_inputs_find(&inputs, place->input->topic, place->input->partition);
         struct ledger_beginning began = {0};
 
@@ -64,7 +64,7 @@ static bool ask_ledger(const struct translating *it, struct err *err)
 }
 
 /* It has fewer records than the job has seen there, or another topic has its name now. */
-static bool has_lost(const struct survey_place *copy)
+static bool has_lost(const struct survey_partition *copy)
 {
     return copy->output != NULL &&
            (copy->is_other || copy->log[OFFSET_LOG_END] < copy->output->next_offset);
@@ -75,9 +75,9 @@ static bool ask_outputs(const struct translating *it, struct err *err)
     bool ok = survey_ask_stable(it->survey, err);
 
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_place *place = &it->places[i];
-        const struct survey_place *input = place->input;
-        struct survey_place *copy = place->copy;
+        struct translate_partition *place = &it->places[i];
+        const struct survey_partition *input = place->input;
+        struct survey_partition *copy = place->copy;
         int64_t again;
 
         if (place->verdict == TRANSLATE_FOUND && has_lost(copy)) {
@@ -101,12 +101,12 @@ static bool ask_outputs(const struct translating *it, struct err *err)
 /* ---- the search ---- */
 
 /* A copy that may be out of order is read whole; of any other a turn takes one record. */
-static bool on_copy(void *arg, struct survey_place *copy, const rd_kafka_message_t *message,
+static bool on_copy(void *arg, struct survey_partition *copy, const rd_kafka_message_t *message,
                     struct err *err)
 {
     const struct translating *it = arg;
-    struct translate_place *place = copy->own;
-    const struct survey_place *input = place->input;
+    struct translate_partition *place = copy->own;
+    const struct survey_partition *input = place->input;
     struct provenance provenance;
 
     if (!record_headers_provenance(message, &provenance) ||
@@ -134,7 +134,7 @@ static bool search_turn(struct translating *it, bool *more_out, struct err *err)
 {
     *more_out = false;
     for (size_t i = 0; i < it->count; i++) {
-        struct translate_place *place = &it->places[i];
+        struct translate_partition *place = &it->places[i];
 
         place->answered = true;
         place->copy->from = place->copy->until = 0;
@@ -162,7 +162,7 @@ static bool read_disturbed(struct translating *it, struct err *err)
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
-        struct survey_place *copy = it->places[i].copy;
+        struct survey_partition *copy = it->places[i].copy;
         bool is_read = it->places[i].verdict == TRANSLATE_FOUND && it->places[i].disturbed;
 
         copy->from = is_read ? copy->log[OFFSET_LOG_START] : 0;
@@ -172,7 +172,7 @@ static bool read_disturbed(struct translating *it, struct err *err)
     ok = survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, it, err);
     log_set_level(LOG_ERROR);
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_place *place = &it->places[i];
+        struct translate_partition *place = &it->places[i];
 
         if (place->verdict == TRANSLATE_FOUND && place->disturbed &&
             translation_repeats(&place->translation)) {
@@ -186,7 +186,7 @@ static bool read_disturbed(struct translating *it, struct err *err)
 
 /* The job has copied this record, but the copy is compacted: it has a newer one with the same key.
  * Retention deletes the log's beginning: so not if only that can be what is missing. */
-static bool is_compacted(const struct translate_place *place)
+static bool is_compacted(const struct translate_partition *place)
 {
     int64_t start = place->copy->log[OFFSET_LOG_START];
 
@@ -195,7 +195,7 @@ static bool is_compacted(const struct translate_place *place)
 
 /* The input offsets that must have no record. */
 static struct translation_gap gap_of(const struct survey *survey,
-                                     const struct translate_place *place)
+                                     const struct translate_partition *place)
 {
     struct translation_gap gap = translation_gap(&place->translation, place->settled);
     int64_t start = place->input->log[OFFSET_LOG_START];
@@ -209,11 +209,11 @@ static struct translation_gap gap_of(const struct survey *survey,
     return gap;
 }
 
-static bool on_uncopied(void *arg, struct survey_place *input, const rd_kafka_message_t *message,
-                        struct err *err)
+static bool on_uncopied(void *arg, struct survey_partition *input,
+                        const rd_kafka_message_t *message, struct err *err)
 {
     const struct translating *it = arg;
-    struct translate_place *place = input->own;
+    struct translate_partition *place = input->own;
     bool aside = false;
 
     if (!ledger_is_set_aside(it->survey->ledger, input->topic, input->partition, message->offset,
@@ -233,7 +233,7 @@ static bool on_uncopied(void *arg, struct survey_place *input, const rd_kafka_me
 static bool prove(struct translating *it, struct err *err)
 {
     for (size_t i = 0; i < it->count; i++) {
-        struct translate_place *place = &it->places[i];
+        struct translate_partition *place = &it->places[i];
         struct translation_gap gap = gap_of(it->survey, place);
 
         place->to = place->translation.found >= 0 ? place->translation.found

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <stdlib.h>
 
@@ -79,7 +79,7 @@ static bool acls_judge(const struct topics *topics, size_t first, size_t count, 
         bool was_fine = lacking.count == 0;
         bool is_fine;
 
-        if (held_has(topics, input->topic)) {
+        if (topic_pause_has(topics, input->topic)) {
             continue;
         }
         is_fine = acls_look(topics, SIDE_INPUTS, input->topic, &lacking);

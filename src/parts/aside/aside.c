@@ -16,7 +16,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
 #include "parts/create/create.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -42,7 +42,8 @@ static bool count_partitions(const struct delivery *delivery, const char *topic,
     struct topic_metadata *metadata =
         topic_metadata_new(delivery->runtime->admin[SIDE_OUTPUTS], &topic, 1);
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
-    bool is_short = held_may_add(delivery->topics) && !delivery->runtime->config->create_topics;
+    bool is_short =
+        topic_pause_may_add(delivery->topics) && !delivery->runtime->config->create_topics;
     int wait_ms = is_short ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
     int64_t end = wait_now_ms() + wait_ms;
     const struct topic_info *info = topic_metadata_find(metadata, topic);

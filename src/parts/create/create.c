@@ -7,7 +7,7 @@
 #include "config/config_tools.h"
 #include "parts/lost/lost.h"
 #include "kafka/create_topic.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -236,14 +236,15 @@ static struct config_list create_list(const struct topics *topics)
         const char *input = inputs->items[i];
         struct config_list outputs;
 
-        if (topics_is_there(topics, input) && !held_has(topics, input)) {
+        if (topics_is_there(topics, input) && !topic_pause_has(topics, input)) {
             outputs = topics_outputs_of(topics->config, input);
             for (size_t o = 0; o < outputs.count; o++) {
                 create_add(topics, outputs.items[o], &missing);
             }
             free(outputs.items);
             is_any_there = true;
-        } else if (ledger_inputs_count(&topics->inputs, input) == 0 && !held_has(topics, input)) {
+        } else if (ledger_inputs_count(&topics->inputs, input) == 0 &&
+                   !topic_pause_has(topics, input)) {
             config_list_deinit(&missing);
             return (struct config_list){0};
         }

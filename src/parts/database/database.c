@@ -15,7 +15,7 @@
 #include "core/delivery_producer.h"
 #include "ledger/ledger_database.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_place.h"
+#include "parts/database/database_standing.h"
 #include "parts/database/database_refused.h"
 #include "parts/sql/staging.h"
 #include "postgres/postgres_write.h"
@@ -64,15 +64,15 @@ static bool database_compare(const struct database *database, const struct postg
                              bool *is_there_out, struct err *err)
 {
     const struct runtime *runtime = &database->job->runtime;
-    struct database_place place = {.found = *found,
-                                   .is_alone = user_sql_is_for_database(database->job->sql)};
+    struct database_standing place = {.found = *found,
+                                      .is_alone = user_sql_is_for_database(database->job->sql)};
 
-    if (!database_place_judge(&place, runtime->ledger, err)) {
+    if (!database_standing_judge(&place, runtime->ledger, err)) {
         return false;
     }
     *is_there_out = place.verdict == ROWS_THERE;
-    return database_place_check(&place, runtime->config, runtime->ledger,
-                                postgres_name(database->postgres), err);
+    return database_standing_check(&place, runtime->config, runtime->ledger,
+                                   postgres_name(database->postgres), err);
 }
 
 static bool database_note_name(void *arg, struct err *err)

@@ -10,7 +10,7 @@
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
 #include "kafka/route.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -139,7 +139,7 @@ bool staging_learn_topics(struct staging *staging, struct err *err)
     staging_name_topics(&job->topics, &staging->unknown);
     config_list_deinit(&staging->unknown);
     while (!start_refresh(job, err)) {
-        if (!held_add(&job->topics, err)) {
+        if (!topic_pause_add(&job->topics, err)) {
             return refuse_topic(job, err);
         }
     }

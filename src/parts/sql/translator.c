@@ -5,7 +5,7 @@
 #include "base/wait.h"
 #include "config/config_format.h"
 #include "parts/sql/schema_load.h"
-#include "parts/sql/schemas.h"
+#include "parts/sql/schema_cache.h"
 #include "protocol/packed_headers.h"
 
 #include <stdlib.h>
@@ -36,7 +36,7 @@ struct subject {
 struct translator {
     bool is_trial;
     struct registry *registry; /* NULL = no format needs one */
-    struct schemas schemas;
+    struct schema_cache schemas;
     struct config_format in[PARTS];
     enum config_output_format out[PARTS];
     struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
@@ -115,7 +115,7 @@ void translator_close(struct translator *translator)
         json_writer_deinit(&translator->rooms[part]);
     }
     free(translator->subjects);
-    schemas_deinit(&translator->schemas);
+    schema_cache_deinit(&translator->schemas);
     registry_free(translator->registry);
     free(translator);
 }
@@ -157,8 +157,8 @@ static bool read_framed(struct translator *translator, const struct input_record
         return err_set(err, ERR_CONTENT, 0,
                        "doesn't begin with the id of a schema, as records of a schema registry do");
     }
-    if (!schemas_named(&translator->schemas, &framing, topic, part == KEY, patience, &schema,
-                       err)) {
+    if (!schema_cache_named(&translator->schemas, &framing, topic, part == KEY, patience, &schema,
+                            err)) {
         return false;
     }
     if (has_header) {
@@ -453,7 +453,7 @@ bool translator_learn(struct translator *translator, const struct patience *pati
             continue;
         }
         name = mem_print("%s-%s", subject->topic, PART_NAMES[subject->part]);
-        ok = schemas_latest(&translator->schemas, name, patience, &schema, &subject->id, err);
+        ok = schema_cache_latest(&translator->schemas, name, patience, &schema, &subject->id, err);
         free(name);
         if (!ok) {
             return false;

@@ -10,7 +10,7 @@
 #include "core/topics.h"
 #include "kafka/client.h"
 #include "kafka/client_quota.h"
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 #include "parts/members/members.h"
 
 #include <inttypes.h>
@@ -125,7 +125,7 @@ void trouble_find(const struct job *job, struct trouble *trouble)
     }
     for (size_t i = 0; i < job->topics.left_out.count; i++) {
         const char *topic = job->topics.left_out.items[i];
-        const char *why = held_why(&job->topics, topic);
+        const char *why = topic_pause_why(&job->topics, topic);
 
         if (why != NULL) {
             trouble_add(trouble, "input '%s' stands still: %s", topic, why);

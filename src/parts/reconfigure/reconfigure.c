@@ -1,5 +1,5 @@
 /* A start with other settings than the last one. */
-#include "parts/changed/changed.h"
+#include "parts/reconfigure/reconfigure.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool changed_note_settings(struct job *job, bool ready, struct err *err)
+bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     struct ledger_setting *settings = mem_array(CONFIG_ROW_COUNT + 1, sizeof(*settings));
@@ -52,7 +52,7 @@ bool changed_note_settings(struct job *job, bool ready, struct err *err)
 
 /* ---- the batch in doubt ---- */
 
-bool changed_apply_policies(struct job *job, struct err *err)
+bool reconfigure_apply_policies(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     struct definition *definition = &job->active.plan.definition;
@@ -71,7 +71,7 @@ bool changed_apply_policies(struct job *job, struct err *err)
 
 /* Today's definition makes the same copies of the batch's records. A topic that it leaves out is
  * still in the settings, and stands still (C5). */
-static bool changed_copies_alike(const struct batch *batch, const struct topics *topics)
+static bool reconfigure_copies_alike(const struct batch *batch, const struct topics *topics)
 {
     const struct definition *today = &topics->definition;
     const struct definition *old = &batch->definition;
@@ -93,7 +93,7 @@ static bool changed_copies_alike(const struct batch *batch, const struct topics 
 
 /* If nothing is left, the next batch gets this one's number. The aborted records that have it, too,
  * come below the outputs' places. */
-static bool changed_store_batch(void *arg, struct err *err)
+static bool reconfigure_store_batch(void *arg, struct err *err)
 {
     const struct recovery *recovery = arg;
     const struct batch *batch = &recovery->active->plan;
@@ -106,12 +106,12 @@ static bool changed_store_batch(void *arg, struct err *err)
                          batch->number);
 }
 
-bool changed_end_batch(struct recovery *recovery, struct err *err)
+bool reconfigure_end_batch(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct batch *batch = &active->plan;
 
-    if (batch->is_staged || active->complete || changed_copies_alike(batch, recovery->topics)) {
+    if (batch->is_staged || active->complete || reconfigure_copies_alike(batch, recovery->topics)) {
         return true;
     }
     for (size_t r = 0; r < batch->range_count; r++) {
@@ -124,12 +124,12 @@ bool changed_end_batch(struct recovery *recovery, struct err *err)
     }
     log_notice("the settings have changed: batch %" PRId64 " ends with what was committed",
                batch->number);
-    return runtime_transaction(recovery->runtime, changed_store_batch, recovery, err);
+    return runtime_transaction(recovery->runtime, reconfigure_store_batch, recovery, err);
 }
 
 /* ---- another transactional.id than at the last start (T9) ---- */
 
-bool changed_keep_last_id(struct recovery *recovery, struct err *err)
+bool reconfigure_keep_last_id(struct recovery *recovery, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;
     const struct config *config = runtime->config;
@@ -155,7 +155,7 @@ static void forget_last_id(struct recovery *recovery)
     recovery->runtime->transactional_id = NULL;
 }
 
-bool changed_can_do_without_last_id(struct recovery *recovery, const struct err *err)
+bool reconfigure_can_do_without_last_id(struct recovery *recovery, const struct err *err)
 {
     if (err->cause != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED ||
         recovery->runtime->transactional_id == NULL) {
@@ -169,7 +169,7 @@ bool changed_can_do_without_last_id(struct recovery *recovery, const struct err 
 }
 
 /* Whoever goes on with the last id finds our mark when it is fenced, and stops. */
-bool changed_take_todays_id(struct recovery *recovery, struct err *err)
+bool reconfigure_take_todays_id(struct recovery *recovery, struct err *err)
 {
     for (int64_t failures = 0; recovery->runtime->transactional_id != NULL; failures++) {
         if (!loop_back_off(&recovery->runtime->loop, failures, err) ||

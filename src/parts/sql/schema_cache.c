@@ -9,7 +9,7 @@
  *     is away            the job waits       it is used, and compared later
  *
  * Only a schema that compiles is kept. */
-#include "parts/sql/schemas.h"
+#include "parts/sql/schema_cache.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -42,7 +42,7 @@ struct named_schema {
     int64_t asked_ms; /* CLOCK_MONOTONIC */
 };
 
-void schemas_deinit(struct schemas *schemas)
+void schema_cache_deinit(struct schema_cache *schemas)
 {
     for (size_t i = 0; i < schemas->count; i++) {
         free(schemas->items[i].topic);
@@ -55,12 +55,12 @@ void schemas_deinit(struct schemas *schemas)
         free(item);
     }
     free(schemas->items);
-    *schemas = (struct schemas){.registry = schemas->registry};
+    *schemas = (struct schema_cache){.registry = schemas->registry};
 }
 
 /* `schemas` owns the result. NULL: ERR_CONTENT. */
-static struct schema *schemas_compile(struct schemas *schemas, const struct registered *registered,
-                                      struct err *err)
+static struct schema *schema_cache_compile(struct schema_cache *schemas,
+                                           const struct registered *registered, struct err *err)
 {
     struct compiled_schema made = {.next = schemas->compiled};
 
@@ -151,7 +151,7 @@ static bool rules_allow_writing(const struct registered *registered, const char 
 
 /* One search for the schema of a record. */
 struct lookup {
-    struct schemas *schemas;
+    struct schema_cache *schemas;
     char name[FRAMING_NAME_SIZE];
     bool is_guid;
     char *bare; /* the question without the subject */
@@ -177,7 +177,8 @@ static bool lookup_recall(struct lookup *lookup, struct err *err)
         }
     }
     /* Earlier versions kept whatever came. */
-    if (lookup->kept != NULL && schemas_compile(lookup->schemas, lookup->kept, &unusable) == NULL) {
+    if (lookup->kept != NULL &&
+        schema_cache_compile(lookup->schemas, lookup->kept, &unusable) == NULL) {
         registered_free(lookup->kept);
         lookup->kept = NULL;
     }
@@ -255,7 +256,7 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
 static const struct registered *lookup_decide(struct lookup *lookup, struct named_schema *named,
                                               struct err *err)
 {
-    struct schemas *schemas = lookup->schemas;
+    struct schema_cache *schemas = lookup->schemas;
 
     if (!lookup_recall(lookup, err)) {
         return NULL;
@@ -302,7 +303,7 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
     if (found == NULL || !rules_allow_reading(found, err)) {
         return false;
     }
-    schema = schemas_compile(lookup->schemas, found, err);
+    schema = schema_cache_compile(lookup->schemas, found, err);
     if (schema == NULL || (found == lookup->told && !registered_keep(found, lookup->key, err))) {
         return false;
     }
@@ -317,7 +318,7 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
 }
 
 /* Gives it a schema, or a fault. */
-static bool named_learn(struct schemas *schemas, struct named_schema *named,
+static bool named_learn(struct schema_cache *schemas, struct named_schema *named,
                         const struct patience *patience, struct err *err)
 {
     struct lookup lookup = {
@@ -353,8 +354,9 @@ static bool named_learn(struct schemas *schemas, struct named_schema *named,
     return ok;
 }
 
-static struct named_schema *schemas_find(struct schemas *schemas, const struct framing *framing,
-                                         const char *topic, bool is_key)
+static struct named_schema *schema_cache_find(struct schema_cache *schemas,
+                                              const struct framing *framing, const char *topic,
+                                              bool is_key)
 {
     size_t *last = is_key ? &schemas->last_key : &schemas->last_value;
 
@@ -371,11 +373,11 @@ static struct named_schema *schemas_find(struct schemas *schemas, const struct f
     return NULL;
 }
 
-bool schemas_named(struct schemas *schemas, const struct framing *framing, const char *topic,
-                   bool is_key, const struct patience *patience, struct schema **schema_out,
-                   struct err *err)
+bool schema_cache_named(struct schema_cache *schemas, const struct framing *framing,
+                        const char *topic, bool is_key, const struct patience *patience,
+                        struct schema **schema_out, struct err *err)
 {
-    struct named_schema *found = schemas_find(schemas, framing, topic, is_key);
+    struct named_schema *found = schema_cache_find(schemas, framing, topic, is_key);
 
     if (found == NULL && patience == NULL) {
         return err_set(err, ERR_TEMPORARY, 0, "the schema registry must be asked");
@@ -416,8 +418,9 @@ static struct schema *latest_compile(const struct registered *registered, const 
                                                          : NULL;
 }
 
-bool schemas_latest(struct schemas *schemas, const char *subject, const struct patience *patience,
-                    struct schema **schema_out, uint32_t *id_out, struct err *err)
+bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
+                         const struct patience *patience, struct schema **schema_out,
+                         uint32_t *id_out, struct err *err)
 {
     char *escaped = registered_escape(subject);
     char *path = mem_print("subjects/%s/versions/latest", escaped);

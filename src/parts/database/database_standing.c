@@ -1,4 +1,4 @@
-#include "parts/database/database_place.h"
+#include "parts/database/database_standing.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
@@ -6,7 +6,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-bool database_place_judge(struct database_place *place, struct ledger *ledger, struct err *err)
+bool database_standing_judge(struct database_standing *place, struct ledger *ledger,
+                             struct err *err)
 {
     char staged[STAMP_SIZE];
 
@@ -19,11 +20,11 @@ bool database_place_judge(struct database_place *place, struct ledger *ledger, s
 
 /* The ledger is read before the database, so a running job can only make that seem ahead. Then the
  * ledger has got as far, too. */
-bool database_place_ask(struct database_place *place, struct postgres *postgres, const char *job,
-                        struct ledger *ledger, bool beside, struct err *err)
+bool database_standing_ask(struct database_standing *place, struct postgres *postgres,
+                           const char *job, struct ledger *ledger, bool beside, struct err *err)
 {
-    const struct rows_place *found = &place->found.place;
-    struct rows_place later;
+    const struct rows_written *found = &place->found.place;
+    struct rows_written later;
     char staged[STAMP_SIZE];
 
     if (!ledger_database_load(ledger, &place->written, staged, err) ||
@@ -47,7 +48,7 @@ bool database_place_ask(struct database_place *place, struct postgres *postgres,
 }
 
 /* What writes the missing rows again, for the end of the message; the caller frees it. */
-static char *place_advise_again(const struct database_place *place, const struct config *config,
+static char *place_advise_again(const struct database_standing *place, const struct config *config,
                                 const struct ledger *ledger)
 {
     int64_t found = place->found.place.batch;
@@ -63,7 +64,7 @@ static char *place_advise_again(const struct database_place *place, const struct
     return mem_print("; or write them again: oncesink-recover reconcile %s", config_path(config));
 }
 
-static bool place_refuse_behind(const struct database_place *place, const struct config *config,
+static bool place_refuse_behind(const struct database_standing *place, const struct config *config,
                                 struct ledger *ledger, const char *name, struct err *err)
 {
     char *offsets;
@@ -84,8 +85,8 @@ static bool place_refuse_behind(const struct database_place *place, const struct
     return false;
 }
 
-bool database_place_check(const struct database_place *place, const struct config *config,
-                          struct ledger *ledger, const char *name, struct err *err)
+bool database_standing_check(const struct database_standing *place, const struct config *config,
+                             struct ledger *ledger, const char *name, struct err *err)
 {
     switch (place->verdict) {
     case ROWS_LEVEL:

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/wait.h"
-#include "parts/slow/slow_probe.h"
+#include "parts/slow_fetch/slow_fetch_probe.h"
 
 #include <inttypes.h>
 
@@ -22,10 +22,10 @@ enum {
     HITS_SURE = 2,   /* fewer probes that found something don't prove that the reader is stuck */
 };
 
-void slow_forget(struct source *source, struct source_partition *partition)
+void slow_fetch_forget(struct source *source, struct source_partition *partition)
 {
     if (partition->slow.probe != NULL) {
-        slow_probe_free(partition->slow.probe);
+        slow_fetch_probe_free(partition->slow.probe);
         partition->slow.probe = NULL;
         source->slow.probe_count--;
     }
@@ -131,8 +131,8 @@ static void begin_probe(struct source *source, struct source_reading *reading)
     if (high < until || source->slow.probe_count >= PROBES_MAX) {
         return;
     }
-    partition->slow.probe = slow_probe_new(source->config, source->purpose, partition->topic,
-                                           partition->partition, partition->seen, until);
+    partition->slow.probe = slow_fetch_probe_new(source->config, source->purpose, partition->topic,
+                                                 partition->partition, partition->seen, until);
     if (partition->slow.probe != NULL) {
         source->slow.probe_count++;
     } else {
@@ -147,21 +147,21 @@ static bool probe(struct source *source, struct source_reading *reading, struct 
     struct source_partition *partition = reading->partition;
     int hits;
 
-    switch (slow_probe_step(partition->slow.probe)) {
+    switch (slow_fetch_probe_step(partition->slow.probe)) {
     case PROBE_UNKNOWN:
         return true;
     case PROBE_ANSWERED:
         *is_owed = false;
         return true;
     case PROBE_EMPTY:
-        slow_forget(source, partition);
+        slow_fetch_forget(source, partition);
         taken->empty_from = partition->next;
         partition->seen = reading->range.until;
         return true;
     case PROBE_RECORDS:
         break;
     }
-    slow_forget(source, partition);
+    slow_fetch_forget(source, partition);
     partition->slow.probed_ms = wait_now_ms();
     hits = ++partition->slow.hits;
     if (hits < HITS_SURE || (hits & (hits - 1)) != 0) {
@@ -204,11 +204,11 @@ static bool look_at_missing(const struct source_partition *partition, int64_t mi
     return err_about(err, partition->topic);
 }
 
-bool slow_look(struct source *source, struct source_reading *reading, struct source_taken *taken,
-               bool *is_owed, struct err *err)
+bool slow_fetch_look(struct source *source, struct source_reading *reading,
+                     struct source_taken *taken, bool *is_owed, struct err *err)
 {
     struct source_partition *partition = reading->partition;
-    struct slow_partition *slow = &partition->slow;
+    struct slow_fetch_partition *slow = &partition->slow;
     bool is_missing = partition->missing_since_ms > 0;
     int64_t silent_ms =
         is_missing ? wait_now_ms() - partition->missing_since_ms : reading->silent_ms;

@@ -23,9 +23,9 @@
  * everything delivered: only reading begins again.
  *
  * core/ counts how long each reading was waited for (source_reading.h) and calls this part only
- * when that was long. Until then `struct slow` is zero. Main thread. */
-#ifndef SLOW_H
-#define SLOW_H
+ * when that was long. Until then `struct slow_fetch` is zero. Main thread. */
+#ifndef SLOW_FETCH_H
+#define SLOW_FETCH_H
 
 #include "base/err.h"
 
@@ -45,11 +45,11 @@ struct source_partition;
 struct source_reading;
 struct source_taken;
 
-enum slow_state { SLOW_RUNNING, SLOW_MOVING, SLOW_RESTING };
+enum slow_fetch_state { SLOW_RUNNING, SLOW_MOVING, SLOW_RESTING };
 
 /* What this part keeps of a reading. */
-struct slow_reading {
-    enum slow_state state;
+struct slow_fetch_reading {
+    enum slow_fetch_state state;
     int64_t failures;     /* attempts that failed since the batch began, or began again */
     int64_t rests;        /* how often it has rested since something last came */
     uint64_t arrivals;    /* source_reading.arrivals at the last look */
@@ -59,20 +59,20 @@ struct slow_reading {
 };
 
 /* What this part keeps of a partition, from batch to batch. */
-struct slow_partition {
-    struct slow_probe *probe; /* asks whether there is anything; NULL = none */
-    int64_t probed_ms;        /* when the last one ended */
-    int64_t tried_at;         /* `next` as these were counted: how often */
-    int diverged;             /* … the log was said to be another one, */
-    int damaged;              /* … what comes next couldn't be decoded, */
-    int hits;                 /* … a probe found something */
-    int64_t unsure_ms;        /* when it was left, to be asked about later */
-    unsigned vain;            /* second readers in a row that were no faster than the first, */
-    unsigned spared;          /* … and how often it still goes without one because of that */
+struct slow_fetch_partition {
+    struct slow_fetch_probe *probe; /* asks whether there is anything; NULL = none */
+    int64_t probed_ms;              /* when the last one ended */
+    int64_t tried_at;               /* `next` as these were counted: how often */
+    int diverged;                   /* … the log was said to be another one, */
+    int damaged;                    /* … what comes next couldn't be decoded, */
+    int hits;                       /* … a probe found something */
+    int64_t unsure_ms;              /* when it was left, to be asked about later */
+    unsigned vain;   /* second readers in a row that were no faster than the first, */
+    unsigned spared; /* … and how often it still goes without one because of that */
 };
 
 /* What this part keeps of a source. */
-struct slow_source {
+struct slow_fetch_source {
     size_t probe_count;
     /* Consumers that read nothing more; messages of theirs may still be on their way to the
      * outputs. */
@@ -82,8 +82,8 @@ struct slow_source {
 };
 
 /* What this part keeps of the batch under way. */
-struct slow {
-    bool is_needed;        /* a reading was waited for long: call slow_step */
+struct slow_fetch {
+    bool is_needed;        /* a reading was waited for long: call slow_fetch_step */
     int64_t rest_until_ms; /* the batch has failed and begins again then; 0 = it hasn't failed */
     int64_t looked_ms;     /* for time-outs, */
     int64_t compared_ms;   /* … for readings that are slower than others, */
@@ -97,11 +97,11 @@ struct slow {
  * A consumer that has lost its last partition is replaced, and closed when `idle`. With too many of
  * them the reader is paused until then. Errors: the ledger's, and ERR_DECISION for a topic that is
  * gone. */
-MUST_CHECK bool slow_step(struct reader *reader, bool idle, bool *consumers_ended_out,
-                          struct err *err);
+MUST_CHECK bool slow_fetch_step(struct reader *reader, bool idle, bool *consumers_ended_out,
+                                struct err *err);
 
-/* A batch ends in which slow_step was needed: tells how second readers did. */
-void slow_end(const struct reader *reader);
+/* A batch ends in which slow_fetch_step was needed: tells how second readers did. */
+void slow_fetch_end(const struct reader *reader);
 
 /* Nothing came for a reading that is slow, or whose partition has trouble: finds out what that
  * means, and does something about it.
@@ -114,21 +114,22 @@ void slow_end(const struct reader *reader);
  * - Others wait for memory: the reading gives its own to one of them.
  *
  * *is_owed is cleared while the leader owes no answer. */
-MUST_CHECK bool slow_look(struct source *source, struct source_reading *reading,
-                          struct source_taken *taken, bool *is_owed, struct err *err);
+MUST_CHECK bool slow_fetch_look(struct source *source, struct source_reading *reading,
+                                struct source_taken *taken, bool *is_owed, struct err *err);
 
 /* The rest of the range, from that offset on, was empty: an event of the ledger. */
-MUST_CHECK bool slow_note_empty(const struct reader *reader, const struct source_reading *reading,
-                                int64_t from, struct err *err);
+MUST_CHECK bool slow_fetch_note_empty(const struct reader *reader,
+                                      const struct source_reading *reading, int64_t from,
+                                      struct err *err);
 
-/* Ends what slow_look has begun for the partition: something has come, or it isn't read. */
-void slow_forget(struct source *source, struct source_partition *partition);
+/* Ends what slow_fetch_look has begun for the partition: something has come, or it isn't read. */
+void slow_fetch_forget(struct source *source, struct source_partition *partition);
 
 /* A batch begins, and there are probes, or several consumers: ends the probes, and after a quiet
  * minute one consumer reads all again. */
-MUST_CHECK bool slow_begin(struct source *source, struct err *err);
+MUST_CHECK bool slow_fetch_begin(struct source *source, struct err *err);
 
 /* Frees what this part has of the source. Every message taken must be destroyed. */
-void slow_free(struct source *source);
+void slow_fetch_free(struct source *source);
 
 #endif

@@ -1,4 +1,4 @@
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -18,7 +18,7 @@ enum {
     LEADERLESS_MS = 30000, /* an election takes less */
 };
 
-struct held_topic {
+struct topic_pause {
     char *topic; /* an input's; owned, as the next */
     char *why;
     int cause;        /* struct err's */
@@ -27,9 +27,9 @@ struct held_topic {
     int64_t again_ms; /* … and until when (job clock) */
 };
 
-static struct held_topic *held_find(const struct topics *topics, const char *input)
+static struct topic_pause *topic_pause_find(const struct topics *topics, const char *input)
 {
-    for (size_t i = 0; i < topics->held_count; i++) {
+    for (size_t i = 0; i < topics->paused_count; i++) {
         if (strcmp(topics->held[i].topic, input) == 0) {
             return &topics->held[i];
         }
@@ -37,16 +37,16 @@ static struct held_topic *held_find(const struct topics *topics, const char *inp
     return NULL;
 }
 
-bool held_has(const struct topics *topics, const char *input)
+bool topic_pause_has(const struct topics *topics, const char *input)
 {
-    const struct held_topic *held = held_find(topics, input);
+    const struct topic_pause *held = topic_pause_find(topics, input);
 
     return held != NULL && clock_now_ms(&topics->runtime->clock) < held->again_ms;
 }
 
-const char *held_why(const struct topics *topics, const char *input)
+const char *topic_pause_why(const struct topics *topics, const char *input)
 {
-    const struct held_topic *held = held_find(topics, input);
+    const struct topic_pause *held = topic_pause_find(topics, input);
 
     return held == NULL ? NULL : held->why;
 }
@@ -54,12 +54,12 @@ const char *held_why(const struct topics *topics, const char *input)
 /* ---- one more ---- */
 
 /* The input is the topic, or its records go there. */
-static bool held_concerns(const struct config *config, const char *input, const char *topic)
+static bool topic_pause_concerns(const struct config *config, const char *input, const char *topic)
 {
     return strcmp(input, topic) == 0 || create_feeds(config, input, topic);
 }
 
-static bool held_can_add(const struct topics *topics, const char *topic)
+static bool topic_pause_can_add(const struct topics *topics, const char *topic)
 {
     const struct config *config = topics->config;
     bool can = false;
@@ -67,21 +67,21 @@ static bool held_can_add(const struct topics *topics, const char *topic)
     for (size_t i = 0; !can && i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        can = topics_is_there(topics, input) && !held_has(topics, input) &&
-              !held_concerns(config, input, topic);
+        can = topics_is_there(topics, input) && !topic_pause_has(topics, input) &&
+              !topic_pause_concerns(config, input, topic);
     }
     return can && topic[0] != '\0' && !topics->needs_all && !topics->keeper->shares_inputs;
 }
 
-static void held_begin(struct topics *topics, const char *input, const struct err *why)
+static void topic_pause_begin(struct topics *topics, const char *input, const struct err *why)
 {
-    struct held_topic *held = held_find(topics, input);
+    struct topic_pause *held = topic_pause_find(topics, input);
     struct err err;
 
     if (held == NULL) {
-        topics->held = mem_grow(topics->held, topics->held_count + 1, sizeof(*topics->held));
-        held = &topics->held[topics->held_count++];
-        *held = (struct held_topic){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
+        topics->held = mem_grow(topics->held, topics->paused_count + 1, sizeof(*topics->held));
+        held = &topics->held[topics->paused_count++];
+        *held = (struct topic_pause){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
         /* A refusal: without another input the job would have stopped. */
         if (!runtime_event(topics->runtime, EVENT_REFUSAL, 0, &err, "input '%s' stands still: %s",
                            input, why->text)) {
@@ -98,7 +98,7 @@ static void held_begin(struct topics *topics, const char *input, const struct er
               input, held->pause_ms / 1000, why->text);
 }
 
-bool held_may_add(const struct topics *topics)
+bool topic_pause_may_add(const struct topics *topics)
 {
     const struct definition *definition = topics_definition_in_force(topics);
 
@@ -106,27 +106,27 @@ bool held_may_add(const struct topics *topics)
            !definition_is_sql(definition);
 }
 
-bool held_add_one(struct topics *topics, const struct err *why)
+bool topic_pause_add_one(struct topics *topics, const struct err *why)
 {
     const struct config *config = topics->config;
     bool is_one_more = false; /* else leaving them out doesn't help */
 
-    if (err_action(why->kind) != ERR_STOP || !held_can_add(topics, why->topic)) {
+    if (err_action(why->kind) != ERR_STOP || !topic_pause_can_add(topics, why->topic)) {
         return false;
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        if (held_concerns(config, input, why->topic) && !held_has(topics, input)) {
-            held_begin(topics, input, why);
+        if (topic_pause_concerns(config, input, why->topic) && !topic_pause_has(topics, input)) {
+            topic_pause_begin(topics, input, why);
             is_one_more = true;
         }
     }
     /* A batch in doubt may have an input that today's settings lack. */
-    if (!held_has(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
+    if (!topic_pause_has(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
         definition_find_input(&topics->active->plan.definition, why->topic) >= 0) {
-        held_begin(topics, why->topic, why);
-        held_find(topics, why->topic)->is_former = true;
+        topic_pause_begin(topics, why->topic, why);
+        topic_pause_find(topics, why->topic)->is_former = true;
         is_one_more = true;
     }
     topics->access_judged = false;
@@ -136,8 +136,8 @@ bool held_add_one(struct topics *topics, const struct err *why)
 
 /* ---- what others suffer, too ---- */
 
-bool held_check_missing(const struct topics *topics, const char *input, int64_t missing_ms,
-                        struct err *err)
+bool topic_pause_check_missing(const struct topics *topics, const char *input, int64_t missing_ms,
+                               struct err *err)
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
     int64_t known_ms = info == NULL ? 0 : info->counted_ms - info->counted_since_ms;
@@ -153,7 +153,7 @@ bool held_check_missing(const struct topics *topics, const char *input, int64_t 
     return err_about(err, input);
 }
 
-bool held_add(struct topics *topics, const struct err *why)
+bool topic_pause_add(struct topics *topics, const struct err *why)
 {
     const struct definition *definition = topics_definition_in_force(topics);
     struct patience patience = loop_patience(&topics->runtime->loop, METADATA_WAIT_MS);
@@ -162,7 +162,7 @@ bool held_add(struct topics *topics, const struct err *why)
                          client_errors_is_missing((rd_kafka_resp_err_t)why->cause);
     struct err err;
 
-    if (!held_add_one(topics, why)) {
+    if (!topic_pause_add_one(topics, why)) {
         return false;
     }
     if (!may_be_shared || !topic_sides_refresh(&topics->metadata, &patience, &err) ||
@@ -174,9 +174,10 @@ bool held_add(struct topics *topics, const struct err *why)
         const char *input = definition->inputs[i].topic;
 
         loop_alive(&topics->runtime->loop);
-        if (!held_has(topics, input) && (!held_check_missing(topics, input, TOPIC_GONE_MS, &err) ||
-                                         !acls_check_input(topics, i, &err))) {
-            held_add_one(topics, &err);
+        if (!topic_pause_has(topics, input) &&
+            (!topic_pause_check_missing(topics, input, TOPIC_GONE_MS, &err) ||
+             !acls_check_input(topics, i, &err))) {
+            topic_pause_add_one(topics, &err);
         }
     }
     return true;
@@ -184,12 +185,13 @@ bool held_add(struct topics *topics, const struct err *why)
 
 /* ---- partitions that no broker leads ---- */
 
-bool held_check_leader(const struct topics *topics, const char *input, struct err *err)
+bool topic_pause_check_leader(const struct topics *topics, const char *input, struct err *err)
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
     int64_t since_ms = info == NULL ? 0 : info->leaderless_since_ms;
 
-    if (since_ms == 0 || wait_now_ms() - since_ms < LEADERLESS_MS || !held_can_add(topics, input)) {
+    if (since_ms == 0 || wait_now_ms() - since_ms < LEADERLESS_MS ||
+        !topic_pause_can_add(topics, input)) {
         return true;
     }
     err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE,
@@ -199,13 +201,13 @@ bool held_check_leader(const struct topics *topics, const char *input, struct er
     return err_about(err, input);
 }
 
-void held_look(struct topics *topics)
+void topic_pause_look(struct topics *topics)
 {
     const struct config_list *inputs = &topics->config->input_topics;
     struct err why;
 
-    for (size_t i = 0; i < topics->held_count; i++) {
-        struct held_topic *held = &topics->held[i];
+    for (size_t i = 0; i < topics->paused_count; i++) {
+        struct topic_pause *held = &topics->held[i];
         const struct topic_info *info =
             topic_sides_find(&topics->metadata, SIDE_INPUTS, held->topic);
 
@@ -215,22 +217,22 @@ void held_look(struct topics *topics)
         }
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        if (!held_has(topics, inputs->items[i]) &&
-            !held_check_leader(topics, inputs->items[i], &why)) {
-            held_add_one(topics, &why);
+        if (!topic_pause_has(topics, inputs->items[i]) &&
+            !topic_pause_check_leader(topics, inputs->items[i], &why)) {
+            topic_pause_add_one(topics, &why);
         }
     }
 }
 
 /* ---- it is over ---- */
 
-static void held_free(struct held_topic *held)
+static void topic_pause_free(struct topic_pause *held)
 {
     free(held->topic);
     free(held->why);
 }
 
-static bool held_has_records(const struct batch *batch, const char *input)
+static bool topic_pause_has_records(const struct batch *batch, const char *input)
 {
     for (size_t i = 0; i < batch->range_count; i++) {
         if (batch->ranges[i].until > batch->ranges[i].from &&
@@ -241,36 +243,36 @@ static bool held_has_records(const struct batch *batch, const char *input)
     return false;
 }
 
-void held_settled(struct topics *topics, const struct batch *batch)
+void topic_pause_settled(struct topics *topics, const struct batch *batch)
 {
-    for (size_t i = topics->held_count; i-- > 0;) {
-        struct held_topic *held = &topics->held[i];
+    for (size_t i = topics->paused_count; i-- > 0;) {
+        struct topic_pause *held = &topics->held[i];
 
-        if (held->is_former ||
-            (!held_has(topics, held->topic) && held_has_records(batch, held->topic))) {
+        if (held->is_former || (!topic_pause_has(topics, held->topic) &&
+                                topic_pause_has_records(batch, held->topic))) {
             log_notice("input '%s' %s", held->topic,
                        held->is_former ? "is no input any more" : "is read again");
-            held_free(held);
-            *held = topics->held[--topics->held_count];
+            topic_pause_free(held);
+            *held = topics->held[--topics->paused_count];
         }
     }
 }
 
-void held_try_all(struct topics *topics)
+void topic_pause_try_all(struct topics *topics)
 {
-    for (size_t i = 0; i < topics->held_count; i++) {
+    for (size_t i = 0; i < topics->paused_count; i++) {
         topics->held[i].again_ms = 0;
         topics->held[i].pause_ms = PAUSE_MS_FIRST / 2;
     }
     topics_recheck_soon(topics);
 }
 
-void held_close(struct topics *topics)
+void topic_pause_close(struct topics *topics)
 {
-    for (size_t i = 0; i < topics->held_count; i++) {
-        held_free(&topics->held[i]);
+    for (size_t i = 0; i < topics->paused_count; i++) {
+        topic_pause_free(&topics->held[i]);
     }
     free(topics->held);
     topics->held = NULL;
-    topics->held_count = 0;
+    topics->paused_count = 0;
 }

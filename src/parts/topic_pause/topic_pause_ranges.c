@@ -1,4 +1,4 @@
-#include "parts/held/held.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -43,7 +43,7 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     struct range *range = &delivery->active->plan.ranges[r];
     const char *topic = delivery->active->plan.definition.inputs[range->input].topic;
 
-    if (until >= range->until || !held_has(delivery->topics, topic)) {
+    if (until >= range->until || !topic_pause_has(delivery->topics, topic)) {
         return true;
     }
     if (!may_end_at(delivery, r, until)) {
@@ -51,7 +51,7 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
                        "%s. The others can't go on without it: later records of '%s'[%" PRId32
                        "] are delivered already. If the topic is deleted for good, create it again "
                        "with as many partitions: the next start then tells how to go on",
-                       held_why(delivery->topics, topic), topic, range->partition);
+                       topic_pause_why(delivery->topics, topic), topic, range->partition);
     }
     log_debug("batch %" PRId64 ": '%s'[%" PRId32 "] ends at offset %" PRId64 " instead of %" PRId64,
               delivery->active->plan.number, topic, range->partition, until, range->until);
@@ -61,7 +61,7 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     return true;
 }
 
-bool held_shorten(struct delivery *delivery, struct err *err)
+bool topic_pause_shorten(struct delivery *delivery, struct err *err)
 {
     const struct batch *batch = &delivery->active->plan;
     int64_t *missing_from;

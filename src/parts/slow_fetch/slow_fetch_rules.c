@@ -1,4 +1,4 @@
-#include "parts/slow/slow_rules.h"
+#include "parts/slow_fetch/slow_fetch_rules.h"
 
 #include "base/mem.h"
 
@@ -7,7 +7,7 @@
 
 /* ── time-outs ───────────────────────────────────────────────────────────────────────────────── */
 
-int64_t slow_rules_rest_ms(int64_t rests)
+int64_t slow_fetch_rules_rest_ms(int64_t rests)
 {
     int64_t rest_ms = SLOW_REST_MS;
 
@@ -18,7 +18,7 @@ int64_t slow_rules_rest_ms(int64_t rests)
     return rest_ms < SLOW_REST_MS_MAX ? rest_ms : SLOW_REST_MS_MAX;
 }
 
-int64_t slow_rules_attempt_ms(const struct slow_limits *limits, int64_t rests)
+int64_t slow_fetch_rules_attempt_ms(const struct slow_fetch_limits *limits, int64_t rests)
 {
     assert(rests >= 0);
     return limits->timeout_ms << (rests < SLOW_DOUBLINGS_MAX ? rests : SLOW_DOUBLINGS_MAX);
@@ -30,7 +30,7 @@ static size_t note_arrivals(struct source_reading *readings, size_t count)
     size_t resting = 0;
 
     for (size_t i = 0; i < count; i++) {
-        struct slow_reading *slow = &readings[i].slow;
+        struct slow_fetch_reading *slow = &readings[i].slow;
 
         if (slow->arrivals != readings[i].arrivals) {
             slow->arrivals = readings[i].arrivals;
@@ -43,7 +43,7 @@ static size_t note_arrivals(struct source_reading *readings, size_t count)
 }
 
 /* The batch begins again. */
-static void end_rest(struct slow *slow, struct source_reading *readings, size_t count)
+static void end_rest(struct slow_fetch *slow, struct source_reading *readings, size_t count)
 {
     slow->rest_until_ms = 0;
     for (size_t i = 0; i < count; i++) {
@@ -54,8 +54,8 @@ static void end_rest(struct slow *slow, struct source_reading *readings, size_t 
     }
 }
 
-bool slow_rules_judge(struct slow *slow, const struct slow_limits *limits,
-                      struct source_reading *readings, size_t count, int64_t now_ms)
+bool slow_fetch_rules_judge(struct slow_fetch *slow, const struct slow_fetch_limits *limits,
+                            struct source_reading *readings, size_t count, int64_t now_ms)
 {
     size_t resting = note_arrivals(readings, count);
     bool failed = false;
@@ -65,10 +65,10 @@ bool slow_rules_judge(struct slow *slow, const struct slow_limits *limits,
         end_rest(slow, readings, count);
     }
     for (size_t i = 0; i < count; i++) {
-        struct slow_reading *reading = &readings[i].slow;
+        struct slow_fetch_reading *reading = &readings[i].slow;
 
         if (readings[i].done || reading->state != SLOW_RUNNING ||
-            readings[i].silent_ms < slow_rules_attempt_ms(limits, reading->rests)) {
+            readings[i].silent_ms < slow_fetch_rules_attempt_ms(limits, reading->rests)) {
             continue;
         }
         reading->state = SLOW_MOVING;
@@ -78,7 +78,7 @@ bool slow_rules_judge(struct slow *slow, const struct slow_limits *limits,
             failed = true;
             slow->rest_until_ms = slow->rest_until_ms > 0
                                       ? slow->rest_until_ms
-                                      : now_ms + slow_rules_rest_ms(reading->rests);
+                                      : now_ms + slow_fetch_rules_rest_ms(reading->rests);
         }
     }
     return failed;
@@ -136,8 +136,9 @@ static double slow_above(const struct speculation_settings *settings,
     return above;
 }
 
-size_t slow_rules_compare(const struct speculation_settings *settings,
-                          const struct source_reading *readings, size_t count, size_t *slower_out)
+size_t slow_fetch_rules_compare(const struct speculation_settings *settings,
+                                const struct source_reading *readings, size_t count,
+                                size_t *slower_out)
 {
     double above = slow_above(settings, readings, count);
     size_t slower = 0;

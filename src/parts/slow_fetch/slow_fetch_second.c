@@ -7,7 +7,7 @@
  *
  * A partition goes on with its next record: what its old consumer had fetched ahead is fetched
  * again. */
-#include "parts/slow/slow_second.h"
+#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include "base/log.h"
 #include "base/wait.h"
@@ -88,18 +88,18 @@ static bool fold(struct source *source, struct err *err)
 static void end_probes(struct source *source)
 {
     for (size_t i = 0; i < source->partition_count && source->slow.probe_count > 0; i++) {
-        slow_forget(source, source->partitions[i]);
+        slow_fetch_forget(source, source->partitions[i]);
     }
 }
 
-bool slow_begin(struct source *source, struct err *err)
+bool slow_fetch_begin(struct source *source, struct err *err)
 {
     end_probes(source);
     return source->consumer_count == 1 || source->slow.replaced_count >= SLOW_REPLACED_MAX ||
            wait_now_ms() - source->slow.moved_ms < QUIET_MS || fold(source, err);
 }
 
-void slow_free(struct source *source)
+void slow_fetch_free(struct source *source)
 {
     end_probes(source);
     for (size_t i = 0; i < source->slow.replaced_count; i++) {
@@ -107,12 +107,12 @@ void slow_free(struct source *source)
     }
 }
 
-bool slow_second_can_begin(const struct source *source)
+bool slow_fetch_second_can_begin(const struct source *source)
 {
     return source->slow.replaced_count < SLOW_REPLACED_MAX && client_reaper_count() < CLOSING_MAX;
 }
 
-void slow_second_close(struct source *source)
+void slow_fetch_second_close(struct source *source)
 {
     for (size_t i = 0; i < source->slow.replaced_count; i++) {
         source_consumer_free(source->slow.replaced[i], false);
@@ -127,13 +127,13 @@ static struct source_consumer *other_than(const struct source *source,
     return source->consumers[source->consumers[0] == consumer ? 1 : 0];
 }
 
-bool slow_second_begin(struct source *source, const size_t *indexes, size_t count, bool is_fresh,
-                       struct err *err)
+bool slow_fetch_second_begin(struct source *source, const size_t *indexes, size_t count,
+                             bool is_fresh, struct err *err)
 {
     struct source_consumer *last;
     struct err trouble;
 
-    assert(count > 0 && slow_second_can_begin(source));
+    assert(count > 0 && slow_fetch_second_can_begin(source));
     source->slow.moved_ms = wait_now_ms();
     if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, true, &trouble)) {
         log_warning("no fresh consumer: %s; going on with the one there is", trouble.text);

@@ -1,5 +1,5 @@
 /* --until-end: where the inputs ended at the start. */
-#include "parts/goals/goals.h"
+#include "parts/until_end/until_end.h"
 
 #include "base/mem.h"
 #include "core/keeper.h"
@@ -9,7 +9,7 @@
 
 enum { OTHERS_ASK_MS = 500, OTHERS_WAIT_MS = 3000 };
 
-int64_t goals_of(const struct planner *planner, const char *topic, int32_t partition)
+int64_t until_end_goal(const struct planner *planner, const char *topic, int32_t partition)
 {
     const struct listed_offset wanted = {.topic = topic, .partition = partition};
     const struct listed_offset *found;
@@ -19,7 +19,7 @@ int64_t goals_of(const struct planner *planner, const char *topic, int32_t parti
     return found == NULL ? 0 : found->offset; /* added since, or no longer read */
 }
 
-bool goals_set(struct planner *planner, struct err *err)
+bool until_end_set(struct planner *planner, struct err *err)
 {
     const struct topics *topics = planner->topics;
 
@@ -37,7 +37,7 @@ bool goals_set(struct planner *planner, struct err *err)
 }
 
 /* Several processes share the job: have they done the rest? Their offsets are the group's. */
-static bool goals_others_reached(struct planner *planner)
+static bool until_end_others_reached(struct planner *planner)
 {
     struct runtime *runtime = planner->runtime;
     struct patience patience = loop_patience(&runtime->loop, OTHERS_WAIT_MS);
@@ -65,7 +65,7 @@ static bool goals_others_reached(struct planner *planner)
     return reached;
 }
 
-bool goals_are_reached(struct planner *planner)
+bool until_end_is_reached(struct planner *planner)
 {
     const struct topics *topics = planner->topics;
 
@@ -73,14 +73,14 @@ bool goals_are_reached(struct planner *planner)
         const struct ledger_input *input = &topics->inputs.items[i];
 
         if (shards_state(&topics->shards, input->topic, input->partition) == SHARD_OURS &&
-            input->next_offset < goals_of(planner, input->topic, input->partition)) {
+            input->next_offset < until_end_goal(planner, input->topic, input->partition)) {
             return false;
         }
     }
-    return !topics->keeper->shares_inputs || goals_others_reached(planner);
+    return !topics->keeper->shares_inputs || until_end_others_reached(planner);
 }
 
-void goals_deinit(struct planner *planner)
+void until_end_deinit(struct planner *planner)
 {
     for (size_t i = 0; i < planner->goal_count; i++) {
         free((char *)(uintptr_t)planner->goals[i].topic);

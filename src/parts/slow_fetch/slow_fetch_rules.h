@@ -1,7 +1,7 @@
 /* When a reading gets a second reader, and when a batch fails. Pure: no clock, no client. The
- * states are drawn in slow.h. */
-#ifndef SLOW_RULES_H
-#define SLOW_RULES_H
+ * states are drawn in slow_fetch.h. */
+#ifndef SLOW_FETCH_RULES_H
+#define SLOW_FETCH_RULES_H
 
 #include "config/config.h"
 #include "core/source_reading.h"
@@ -13,7 +13,7 @@ enum {
 };
 
 /* The settings fetch.timeout.ms and task.max.failures. */
-struct slow_limits {
+struct slow_fetch_limits {
     int64_t timeout_ms;
     int64_t failures_max;
 };
@@ -23,17 +23,17 @@ struct slow_limits {
  * those that rest are MOVING, and all count their failures from 0. They are still asked for records
  * meanwhile, so their rest ends as soon as the broker is back. now_ms: as for
  * source_reading_asked. */
-bool slow_rules_judge(struct slow *slow, const struct slow_limits *limits,
-                      struct source_reading *readings, size_t count, int64_t now_ms);
+bool slow_fetch_rules_judge(struct slow_fetch *slow, const struct slow_fetch_limits *limits,
+                            struct source_reading *readings, size_t count, int64_t now_ms);
 
 /* How long a reading may be silent that has rested so often since something last came: twice as
  * long after each rest. Each fresh consumer begins at the next record needed. If more aborted data
  * stands before that record than a broker sends within the time-out, no attempt of the same length
  * would ever reach it. */
-int64_t slow_rules_attempt_ms(const struct slow_limits *limits, int64_t rests);
+int64_t slow_fetch_rules_attempt_ms(const struct slow_fetch_limits *limits, int64_t rests);
 
 /* How long a reading's rest lasts: its first, second, … in a row. */
-int64_t slow_rules_rest_ms(int64_t rests);
+int64_t slow_fetch_rules_rest_ms(int64_t rests);
 
 /* Which readings are slower than the others: their indexes go to `slower_out` (room for all), in
  * order.
@@ -42,7 +42,8 @@ int64_t slow_rules_rest_ms(int64_t rests);
  * readings), 1) are done, another one is slow when its time exceeds max(multiplier × median of
  * those that are done, min_runtime_ms). A single reading never is. The median of an even number is
  * the mean of the middle two. */
-size_t slow_rules_compare(const struct speculation_settings *settings,
-                          const struct source_reading *readings, size_t count, size_t *slower_out);
+size_t slow_fetch_rules_compare(const struct speculation_settings *settings,
+                                const struct source_reading *readings, size_t count,
+                                size_t *slower_out);
 
 #endif

@@ -5,7 +5,7 @@
  *
  * Readings that fail in the same look share a fresh consumer and an event: a dead leader of 300
  * partitions makes one of each. */
-#include "parts/slow/slow.h"
+#include "parts/slow_fetch/slow_fetch.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -13,9 +13,9 @@
 #include "core/reader.h"
 #include "core/source_partition.h"
 #include "core/topics.h"
-#include "parts/held/held.h"
-#include "parts/slow/slow_rules.h"
-#include "parts/slow/slow_second.h"
+#include "parts/topic_pause/topic_pause.h"
+#include "parts/slow_fetch/slow_fetch_rules.h"
+#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -35,7 +35,8 @@ static const char *topic_of(const struct reader *reader, size_t index)
 
 /* How many readings are in that state; their indexes go to `indexes_out` (room for all, or
  * NULL). */
-static size_t list_readings(const struct reader *reader, enum slow_state state, size_t *indexes_out)
+static size_t list_readings(const struct reader *reader, enum slow_fetch_state state,
+                            size_t *indexes_out)
 {
     size_t count = 0;
 
@@ -101,8 +102,8 @@ __attribute__((format(printf, 4, 5))) static bool note(const struct reader *read
     return runtime_transaction(reader->runtime, note_steps, &note, err);
 }
 
-bool slow_note_empty(const struct reader *reader, const struct source_reading *reading,
-                     int64_t from, struct err *err)
+bool slow_fetch_note_empty(const struct reader *reader, const struct source_reading *reading,
+                           int64_t from, struct err *err)
 {
     return note(reader, EVENT_GAP, err,
                 "input '%s'[%d]: nothing readable between %" PRId64 " and %" PRId64 " (compacted)",
@@ -117,7 +118,7 @@ bool slow_note_empty(const struct reader *reader, const struct source_reading *r
  * without one 1, 3, 7 … times. */
 static bool is_spared(struct source_reading *reading)
 {
-    struct slow_partition *partition = &reading->partition->slow;
+    struct slow_fetch_partition *partition = &reading->partition->slow;
 
     reading->slow.was_slower = true;
     if (partition->spared > 0) {
@@ -136,12 +137,12 @@ static bool help_slower(struct reader *reader, int64_t now_ms, struct err *err)
     bool ok = true;
 
     if (!settings->enabled || now_ms - reader->slow.compared_ms < settings->interval_ms ||
-        !slow_second_can_begin(reader->source)) {
+        !slow_fetch_second_can_begin(reader->source)) {
         return true;
     }
     reader->slow.compared_ms = now_ms;
     slower = mem_array(reader->count, sizeof(*slower));
-    found = slow_rules_compare(settings, reader->readings, reader->count, slower);
+    found = slow_fetch_rules_compare(settings, reader->readings, reader->count, slower);
     for (size_t i = 0; i < found; i++) {
         struct source_reading *reading = &reader->readings[slower[i]];
 
@@ -154,18 +155,18 @@ static bool help_slower(struct reader *reader, int64_t now_ms, struct err *err)
                       reading->partition->topic, reading->range.partition, reading->next);
         }
     }
-    ok = count == 0 || slow_second_begin(reader->source, slower, count, false, err);
+    ok = count == 0 || slow_fetch_second_begin(reader->source, slower, count, false, err);
     free(slower);
     return ok;
 }
 
-void slow_end(const struct reader *reader)
+void slow_fetch_end(const struct reader *reader)
 {
     for (size_t i = 0; i < reader->count; i++) {
         const struct source_reading *reading = &reader->readings[i];
         int64_t first_ms = reading->slow.second_at_ms;
         int64_t second_ms = reading->waited_ms - first_ms;
-        struct slow_partition *partition;
+        struct slow_fetch_partition *partition;
 
         if (first_ms == 0 || !reading->done) {
             continue;
@@ -183,16 +184,17 @@ void slow_end(const struct reader *reader)
 
 /* ── a failed attempt ────────────────────────────────────────────────────────────────────────── */
 
-static struct slow_limits limits_of(const struct reader *reader)
+static struct slow_fetch_limits limits_of(const struct reader *reader)
 {
-    return (struct slow_limits){.timeout_ms = reader->config.fetch_timeout_ms,
-                                .failures_max = reader->config.task_max_failures};
+    return (struct slow_fetch_limits){.timeout_ms = reader->config.fetch_timeout_ms,
+                                      .failures_max = reader->config.task_max_failures};
 }
 
 static bool tell_attempt(struct reader *reader, const size_t *failed, size_t count, struct err *err)
 {
-    struct slow_limits limits = limits_of(reader);
-    int64_t waited_ms = slow_rules_attempt_ms(&limits, reader->readings[failed[0]].slow.rests);
+    struct slow_fetch_limits limits = limits_of(reader);
+    int64_t waited_ms =
+        slow_fetch_rules_attempt_ms(&limits, reader->readings[failed[0]].slow.rests);
     int64_t failures = 0;
     char names[NAMES_SIZE];
 
@@ -220,13 +222,13 @@ static bool replace_silent(struct reader *reader, struct err *err)
 {
     size_t *failed = mem_array(reader->count, sizeof(*failed));
     size_t count = list_readings(reader, SLOW_MOVING, failed);
-    bool can_begin = slow_second_can_begin(reader->source);
+    bool can_begin = slow_fetch_second_can_begin(reader->source);
     bool ok = true;
 
     reader->is_paused = count > 0 && !can_begin && source_has_replaced(reader->source);
     if (count > 0 && can_begin) {
         ok = tell_attempt(reader, failed, count, err) &&
-             slow_second_begin(reader->source, failed, count, true, err);
+             slow_fetch_second_begin(reader->source, failed, count, true, err);
         for (size_t i = 0; i < count; i++) {
             reader->readings[failed[i]].slow.state = SLOW_RUNNING;
             reader->readings[failed[i]].silent_ms = 0;
@@ -238,11 +240,12 @@ static bool replace_silent(struct reader *reader, struct err *err)
 
 static bool tell_failure(struct reader *reader, struct err *err)
 {
-    struct slow_limits limits = limits_of(reader);
+    struct slow_fetch_limits limits = limits_of(reader);
     size_t *resting = mem_array(reader->count, sizeof(*resting));
     size_t count = list_readings(reader, SLOW_RESTING, resting);
     int64_t rest_ms = reader->slow.rest_until_ms - wait_now_ms();
-    int64_t waited_ms = slow_rules_attempt_ms(&limits, reader->readings[resting[0]].slow.rests - 1);
+    int64_t waited_ms =
+        slow_fetch_rules_attempt_ms(&limits, reader->readings[resting[0]].slow.rests - 1);
     char names[NAMES_SIZE];
 
     rest_ms = rest_ms > 0 ? rest_ms : 0;
@@ -265,7 +268,7 @@ static bool tell_failure(struct reader *reader, struct err *err)
 static bool check_topics(struct reader *reader, int64_t now_ms, struct err *err)
 {
     struct topics *topics = reader->topics;
-    int64_t missing_ms = held_may_add(topics) ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
+    int64_t missing_ms = topic_pause_may_add(topics) ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
     struct patience patience = loop_patience(&reader->runtime->loop, METADATA_WAIT_MS);
     struct err trouble; /* brokers that are away are told of elsewhere */
     bool ok = true;
@@ -283,8 +286,9 @@ static bool check_topics(struct reader *reader, int64_t now_ms, struct err *err)
                 return true;
             }
         }
-        ok = held_check_missing(topics, topic_of(reader, i), missing_ms, err) &&
-             (!held_may_add(topics) || held_check_leader(topics, topic_of(reader, i), err));
+        ok = topic_pause_check_missing(topics, topic_of(reader, i), missing_ms, err) &&
+             (!topic_pause_may_add(topics) ||
+              topic_pause_check_leader(topics, topic_of(reader, i), err));
     }
     return ok;
 }
@@ -311,14 +315,14 @@ static int64_t look_every_ms(const struct reader *reader)
     return some_ms < LOOK_MS_MIN ? LOOK_MS_MIN : some_ms > LOOK_MS_MAX ? LOOK_MS_MAX : some_ms;
 }
 
-bool slow_step(struct reader *reader, bool idle, bool *consumers_ended_out, struct err *err)
+bool slow_fetch_step(struct reader *reader, bool idle, bool *consumers_ended_out, struct err *err)
 {
-    struct slow_limits limits = limits_of(reader);
+    struct slow_fetch_limits limits = limits_of(reader);
     int64_t now_ms = wait_now_ms();
     bool failed;
 
     if (idle && source_has_replaced(reader->source)) {
-        slow_second_close(reader->source);
+        slow_fetch_second_close(reader->source);
         *consumers_ended_out = true;
     }
     if (!help_slower(reader, now_ms, err)) {
@@ -332,7 +336,8 @@ bool slow_step(struct reader *reader, bool idle, bool *consumers_ended_out, stru
         return false;
     }
     tell_arrivals(reader);
-    failed = slow_rules_judge(&reader->slow, &limits, reader->readings, reader->count, now_ms);
+    failed =
+        slow_fetch_rules_judge(&reader->slow, &limits, reader->readings, reader->count, now_ms);
     reader->silent_count = list_readings(reader, SLOW_RESTING, NULL);
     return (!failed || tell_failure(reader, err)) && replace_silent(reader, err);
 }

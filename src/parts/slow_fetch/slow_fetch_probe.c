@@ -12,7 +12,7 @@
  * without telling: an answer full of them would look like an empty one, and the committed records
  * after them would be given up. For the same reason the high watermark proves nothing once the
  * position has moved: it may come from an earlier answer. */
-#include "parts/slow/slow_probe.h"
+#include "parts/slow_fetch/slow_fetch_probe.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -29,7 +29,7 @@ enum {
     SMALL_SHARE = 100, /* it only looks whether a record comes: a 100th of the memory will do */
 };
 
-struct slow_probe {
+struct slow_fetch_probe {
     rd_kafka_t *client;
     char *topic; /* owned: the reader that needed the probe may be freed first */
     int32_t partition;
@@ -40,14 +40,15 @@ struct slow_probe {
     int64_t event_position;
 };
 
-struct slow_probe *slow_probe_new(const struct config *config, enum client_purpose purpose,
-                                  const char *topic, int32_t partition, int64_t from, int64_t until)
+struct slow_fetch_probe *slow_fetch_probe_new(const struct config *config,
+                                              enum client_purpose purpose, const char *topic,
+                                              int32_t partition, int64_t from, int64_t until)
 {
     struct client_options options = {
         .purpose = client_conf_side(purpose) == SIDE_INPUTS ? CLIENT_INPUT_LOG : CLIENT_OUTPUT,
         .partitions = SMALL_SHARE,
         .spare = true};
-    struct slow_probe *probe = mem_zero(sizeof(*probe));
+    struct slow_fetch_probe *probe = mem_zero(sizeof(*probe));
     rd_kafka_topic_partition_list_t *list;
     struct err err;
 
@@ -68,7 +69,7 @@ struct slow_probe *slow_probe_new(const struct config *config, enum client_purpo
     return probe;
 }
 
-void slow_probe_free(struct slow_probe *probe)
+void slow_fetch_probe_free(struct slow_fetch_probe *probe)
 {
     if (probe == NULL) {
         return;
@@ -78,7 +79,8 @@ void slow_probe_free(struct slow_probe *probe)
     free(probe);
 }
 
-static enum slow_probe_answer judge(struct slow_probe *probe, const rd_kafka_message_t *message)
+static enum slow_fetch_probe_answer judge(struct slow_fetch_probe *probe,
+                                          const rd_kafka_message_t *message)
 {
     if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         return message->offset >= probe->until ? PROBE_EMPTY : PROBE_RECORDS;
@@ -93,7 +95,7 @@ static enum slow_probe_answer judge(struct slow_probe *probe, const rd_kafka_mes
 }
 
 /* Negative as long as no record was taken. */
-static int64_t position_of(const struct slow_probe *probe)
+static int64_t position_of(const struct slow_fetch_probe *probe)
 {
     rd_kafka_topic_partition_list_t *list;
     int64_t position;
@@ -106,7 +108,7 @@ static int64_t position_of(const struct slow_probe *probe)
     return position == probe->event_position ? -1 : position;
 }
 
-enum slow_probe_answer slow_probe_step(struct slow_probe *probe)
+enum slow_fetch_probe_answer slow_fetch_probe_step(struct slow_fetch_probe *probe)
 {
     int64_t low = -1;
     int64_t high = -1;
@@ -114,7 +116,7 @@ enum slow_probe_answer slow_probe_step(struct slow_probe *probe)
 
     for (int i = 0; i < EVENTS_MAX; i++) {
         rd_kafka_message_t *message = rd_kafka_consumer_poll(probe->client, 0);
-        enum slow_probe_answer answer;
+        enum slow_fetch_probe_answer answer;
 
         if (message == NULL) {
             break;

@@ -1,0 +1,17 @@
+/* --until-end: the job reads up to where its inputs ended at the start, and stops. Main thread. */
+#ifndef UNTIL_END_H
+#define UNTIL_END_H
+
+#include "core/plan.h"
+
+/* The goals are where the inputs end now. */
+MUST_CHECK bool until_end_set(struct planner *planner, struct err *err);
+void until_end_deinit(struct planner *planner); /* accepts that none were set */
+
+/* How far the input partition is to be read. */
+int64_t until_end_goal(const struct planner *planner, const char *topic, int32_t partition);
+
+/* Every input has reached its goal, whichever process did the work. */
+bool until_end_is_reached(struct planner *planner);
+
+#endif
