@@ -54,7 +54,7 @@ static bool checking_compare(struct checking *it, struct err *err)
 /* Names the columns that the rows have, and tries their statements. */
 static bool checking_try_rows(struct checking *it, const struct rows_table *rows, struct err *err)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct table_def *def;
 
     if (!postgres_tables_need(&it->tables, it->postgres, rows->name, &def, err)) {
@@ -74,7 +74,7 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
         script_list(&text, ", ", "%s %s%s", column->name, column->type, is_key ? " (key)" : "");
     }
     check_say(it->check, "table", def->name, "%s", script_text(&text));
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     return rows->column_count == (rows_follow_topic(rows) ? 1 : 0) ||
            postgres_write(it->postgres, def, &(struct postgres_rows){.rows = rows}, err);
 }

@@ -2,16 +2,16 @@
  * a batch is the latest timestamp so far, so that the same sample always gives the same answer. */
 #include "check/trial.h"
 
+#include "base/buffer.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "formats/json_writer.h"
 #include "ledger/ledger_scratch.h"
-#include "sql/record_json.h"
 #include "parts/database/database_columns.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/pipeline.h"
 #include "parts/sql/translator.h"
+#include "sql/record_json.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -34,7 +34,7 @@ struct trial {
     FILE *in;
     FILE *out;
 
-    struct json_writer line;
+    struct buffer line;
     int64_t line_number;
     int64_t timestamp_ms; /* of the last record */
     bool is_warned;       /* of unknown fields */
@@ -96,7 +96,7 @@ static void trial_close(struct trial *trial)
     ledger_close(trial->ledger);
     free(trial->default_topic);
     free(trial->lines);
-    json_writer_deinit(&trial->line);
+    buffer_deinit(&trial->line);
 }
 
 /* The SQL that output.table stands for, for whoever wants to go on from there. */
@@ -245,16 +245,16 @@ static void sort_lines(struct trial *trial)
 /* As getline, but it ends behind LINE_MIB_MAX. Returns the size; 0 = the sample has ended. */
 static size_t read_line(struct trial *trial)
 {
-    struct json_writer *line = &trial->line;
+    struct buffer *line = &trial->line;
     int byte = 0;
 
-    json_writer_reset(line);
+    buffer_reset(line);
     while (byte != '\n' && line->size <= (size_t)LINE_MIB_MAX << 20 &&
            (byte = getc_unlocked(trial->in)) != EOF) {
-        *json_room(line, 1) = (char)byte;
+        *buffer_room(line, 1) = (char)byte;
         line->size++;
     }
-    *json_room(line, 1) = '\0';
+    *buffer_room(line, 1) = '\0';
     return line->size;
 }
 

@@ -29,12 +29,12 @@
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
-#include "parts/reconfigure/reconfigure.h"
 #include "parts/codec/codec.h"
 #include "parts/database/database.h"
-#include "parts/until_end/until_end.h"
-#include "parts/topic_pause/topic_pause.h"
 #include "parts/members/members.h"
+#include "parts/reconfigure/reconfigure.h"
+#include "parts/topic_pause/topic_pause.h"
+#include "parts/until_end/until_end.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "core/keeper.h"
 #include "core/plan_ends.h"
 #include "core/watch.h"
-#include "parts/until_end/until_end.h"
 #include "parts/members/members.h"
+#include "parts/until_end/until_end.h"
 
 #include <stdlib.h>
 

@@ -21,8 +21,8 @@
 #include "core/resume.h"
 #include "core/topics.h"
 #include "parts/acls/acls.h"
-#include "parts/reconfigure/reconfigure.h"
 #include "parts/members/members.h"
+#include "parts/reconfigure/reconfigure.h"
 
 #include <assert.h>
 

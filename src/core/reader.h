@@ -2,7 +2,7 @@
  *
  *     reader_open → (reader_begin → (reader_take … → reader_step)… → reader_end)… → reader_close
  *
- * Input that was lost or truncated is dealt with here, and slow or silent brokers by parts/slow_fetch/:
+ * Input that was lost or truncated is dealt with here, and slow brokers by parts/slow_fetch/:
  * whoever takes the records only sees records. Main thread. */
 #ifndef READER_H
 #define READER_H

@@ -103,7 +103,7 @@ int source_wait_ms(const struct source *source, int most);
 MUST_CHECK bool source_skip(struct source *source, struct source_reading *reading, int64_t offset,
                             struct err *err);
 
-/* Consumers that were replaced (slow_fetch.h) are still open: they have to be closed once no message
+/* Consumers that were replaced (slow_fetch.h) are still open: they must be closed once no message
  * taken is in use any more. */
 bool source_has_replaced(const struct source *source);
 

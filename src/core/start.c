@@ -16,9 +16,9 @@
 #include "core/keeper_ledger.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
+#include "parts/clusters/clusters.h"
 #include "parts/lost/lost.h"
 #include "parts/reconfigure/reconfigure.h"
-#include "parts/clusters/clusters.h"
 #include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>

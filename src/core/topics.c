@@ -12,13 +12,13 @@
 #include "config/config_list.h"
 #include "core/topics_inputs.h"
 #include "core/topics_outputs.h"
-#include "parts/lost/lost.h"
 #include "kafka/client_cluster.h"
 #include "parts/acls/acls.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
-#include "parts/topic_pause/topic_pause.h"
+#include "parts/lost/lost.h"
 #include "parts/patterns/patterns.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <stdlib.h>
 #include <string.h>

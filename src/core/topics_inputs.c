@@ -10,8 +10,8 @@
 #include "config/config_inputs.h"
 #include "kafka/list_offsets.h"
 #include "parts/clusters/clusters.h"
-#include "parts/topic_pause/topic_pause.h"
 #include "parts/patterns/patterns.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

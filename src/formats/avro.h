@@ -39,10 +39,10 @@
 #ifndef AVRO_H
 #define AVRO_H
 
+#include "base/buffer.h"
 #include "base/err.h"
 #include "formats/avro_choices.h"
 #include "formats/field_type.h"
-#include "formats/json_writer.h"
 #include "formats/schema_file.h"
 
 struct avro;
@@ -56,7 +56,7 @@ void avro_free(struct avro *avro);
 void avro_fields(const struct avro *avro, struct field_type *type);
 
 /* Appends a number in Avro's form, as it also stands before bytes. */
-void avro_put_long_number(struct json_writer *datum, int64_t number);
+void avro_put_long_number(struct buffer *datum, int64_t number);
 
 /* The whole schema is bytes, or a decimal of them. */
 bool avro_is_bytes(const struct avro *avro);
@@ -67,18 +67,17 @@ bool avro_has_text(const struct avro *avro);
 /* Appends the JSON of one datum, which takes all `size` bytes, and adds to `choices`, which may be
  * NULL. On failure (ERR_CONTENT) the text is as before. decoded.h has its limit. */
 MUST_CHECK bool avro_decode(const struct avro *avro, const void *datum, size_t size,
-                            struct avro_choices *choices, struct json_writer *json,
-                            struct err *err);
+                            struct avro_choices *choices, struct buffer *json, struct err *err);
 
 /* Appends the datum of one text of JSON. `choices` may be NULL. On failure (ERR_CONTENT) the datum
  * is as before. */
 MUST_CHECK bool avro_encode(const struct avro *avro, const char *json, size_t size,
-                            const struct avro_choices *choices, struct json_writer *datum,
+                            const struct avro_choices *choices, struct buffer *datum,
                             struct err *err);
 
 /* The same for what SQL sends: JSON, or one text without its quotes. */
 MUST_CHECK bool avro_encode_bare(const struct avro *avro, const char *text, size_t size,
-                                 const struct avro_choices *choices, struct json_writer *datum,
+                                 const struct avro_choices *choices, struct buffer *datum,
                                  struct err *err);
 
 #endif

@@ -20,11 +20,11 @@ static_assert(AVRO_DECIMAL_BYTES % 4 == 0 && AVRO_DECIMAL_BYTES * 2409 / 1000 < 
 /* ---- to text ---- */
 
 /* `text`: digits without a sign. */
-static void put_point(struct json_writer *json, bool negative, const char *text, size_t size,
+static void put_point(struct buffer *json, bool negative, const char *text, size_t size,
                       uint32_t digits)
 {
     size_t whole = size > digits ? size - digits : 0;
-    char *to = json_room(json, size + digits + 3);
+    char *to = buffer_room(json, size + digits + 3);
     char *start = to;
 
     if (negative) {
@@ -68,7 +68,7 @@ static size_t load_parts(const uint8_t *bytes, size_t size, bool negative, uint3
     return (size + 3) / 4;
 }
 
-void avro_put_decimal(struct json_writer *json, const uint8_t *bytes, size_t size, uint32_t digits)
+void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, uint32_t digits)
 {
     bool negative = size > 0 && bytes[0] >= 0x80;
     char text[TEXT_DIGITS];

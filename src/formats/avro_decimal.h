@@ -3,14 +3,14 @@
 #ifndef AVRO_DECIMAL_H
 #define AVRO_DECIMAL_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 
 #include <stdbool.h>
 
 enum { AVRO_DECIMAL_BYTES = 416 }; /* hold 1,000 digits */
 
 /* All digits of at most AVRO_DECIMAL_BYTES, `digits` of them behind the point. */
-void avro_put_decimal(struct json_writer *json, const uint8_t *bytes, size_t size, uint32_t digits);
+void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, uint32_t digits);
 
 enum avro_decimal_fault {
     AVRO_DECIMAL_OK,

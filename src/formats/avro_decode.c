@@ -7,6 +7,7 @@
 #include "formats/decoded.h"
 #include "formats/json_map.h"
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 
 #include <endian.h>
 #include <inttypes.h>
@@ -16,7 +17,7 @@ enum { EMPTY_VALUES_MAX = 100000 };
 
 struct decoder {
     const uint8_t *at, *end;
-    struct json_writer *json;
+    struct buffer *json;
     struct err *err;
     struct avro_choices *choices; /* NULL = nobody needs them */
     size_t json_max;              /* for json->size */
@@ -215,7 +216,7 @@ static bool decode_uuid(struct decoder *in, const struct avro_type *type)
         *to++ = DIGITS[bytes[i] & 15];
     }
     *to++ = '"';
-    json_put(in->json, text, (size_t)(to - text));
+    buffer_put(in->json, text, (size_t)(to - text));
     return true;
 }
 
@@ -227,7 +228,7 @@ static bool decode_boolean(struct decoder *in)
     if (*in->at > 1) {
         return FAULT(in, "%u is neither true nor false", *in->at);
     }
-    json_put(in->json, *in->at == 1 ? "true" : "false", *in->at == 1 ? 4 : 5);
+    buffer_put(in->json, *in->at == 1 ? "true" : "false", *in->at == 1 ? 4 : 5);
     in->at++;
     return true;
 }
@@ -266,13 +267,13 @@ static bool take_part(struct decoder *in, const struct avro_type *type,
 }
 
 /* To copy a fixed size is faster, even if it is more. */
-static inline void put_name(struct json_writer *json, const struct avro_part *part)
+static inline void put_name(struct buffer *json, const struct avro_part *part)
 {
     if (part->json_size <= AVRO_NAME_ROOM) {
-        memcpy(json_room(json, AVRO_NAME_ROOM), part->json, AVRO_NAME_ROOM);
+        memcpy(buffer_room(json, AVRO_NAME_ROOM), part->json, AVRO_NAME_ROOM);
         json->size += part->json_size;
     } else {
-        json_put(json, part->json, part->json_size);
+        buffer_put(json, part->json, part->json_size);
     }
 }
 
@@ -284,7 +285,7 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
         return false;
     }
     if (type->count == 0) {
-        json_put(in->json, "{}", 2);
+        buffer_put(in->json, "{}", 2);
         return take_empty(in);
     }
     for (const struct avro_part *part = type->parts; part < type->parts + type->count; part++) {
@@ -298,7 +299,7 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
         }
     }
     in->json->at[start] = '{'; /* was the first name's comma */
-    json_put(in->json, "}", 1);
+    buffer_put(in->json, "}", 1);
     return true;
 }
 
@@ -310,7 +311,7 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
     const size_t start = in->json->size;
     size_t size = 0;
 
-    json_put(in->json, ",", 1);
+    buffer_put(in->json, ",", 1);
     if (type->kind == AVRO_MAP) {
         if (!take_bytes(in, &KEY, &key, &size)) {
             json_trail_index(&in->trail, index);
@@ -318,7 +319,7 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
         }
         json_put_string(in->json, key, size);
         json_map_note_key(&in->keys, in->json, start);
-        json_put(in->json, ":", 1);
+        buffer_put(in->json, ":", 1);
     }
     if (!decode(in, type->parts[0].type)) {
         if (type->kind == AVRO_MAP) {
@@ -378,7 +379,7 @@ static bool decode(struct decoder *in, const struct avro_type *type)
 
     switch (type->kind) {
     case AVRO_NULL:
-        json_put(in->json, "null", 4);
+        buffer_put(in->json, "null", 4);
         return take_empty(in);
     case AVRO_BOOLEAN:
         return decode_boolean(in);
@@ -404,7 +405,7 @@ static bool decode(struct decoder *in, const struct avro_type *type)
         if (!take_part(in, type, &part)) {
             return false;
         }
-        json_put(in->json, part->json + 1, part->json_size - 2);
+        buffer_put(in->json, part->json + 1, part->json_size - 2);
         return true;
     case AVRO_UNION:
         if (!take_part(in, type, &part) || !go_deeper(in)) {
@@ -426,7 +427,7 @@ static bool decode(struct decoder *in, const struct avro_type *type)
 }
 
 bool avro_decode(const struct avro *avro, const void *datum, size_t size,
-                 struct avro_choices *choices, struct json_writer *json, struct err *err)
+                 struct avro_choices *choices, struct buffer *json, struct err *err)
 {
     size_t before = json->size;
     struct decoder in;

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "formats/decoded.h"
+#include "formats/json_writer.h"
 
 #include <stdlib.h>
 
@@ -16,7 +17,7 @@ enum {
 };
 
 struct encoder {
-    struct json_writer *datum;
+    struct buffer *datum;
     struct err *err;
     unsigned depth;
     enum avro_bytes_form form;          /* AVRO_LETTERS: defaults are made */
@@ -35,7 +36,7 @@ static bool encode(struct encoder *out, const struct avro_type *type, yyjson_val
 #define FAULT(out, ...) err_set((out)->err, ERR_CONTENT, 0, __VA_ARGS__)
 
 /* Leaves the values as they are: to clear them all would take longer than a small record. */
-static void encoder_init(struct encoder *out, struct json_writer *datum, enum avro_bytes_form form,
+static void encoder_init(struct encoder *out, struct buffer *datum, enum avro_bytes_form form,
                          struct err *err)
 {
     out->datum = datum;
@@ -102,7 +103,7 @@ static bool encode_missing(struct encoder *out, const struct avro_part *part)
         make_default(part, out->depth, out->defaults_size);
     }
     if (part->preset != NULL && part->preset->is_ready) {
-        json_put(out->datum, part->preset->datum.at, part->preset->datum.size);
+        buffer_put(out->datum, part->preset->datum.at, part->preset->datum.size);
         out->is_final = out->datum->size > out->datum_max;
         return !out->is_final || FAULT(out,
                                        "the defaults make the record too large: the limit is %d "
@@ -212,7 +213,7 @@ static bool encode_map(struct encoder *out, const struct avro_type *type, yyjson
     yyjson_obj_foreach(object, i, count, key, value)
     {
         avro_put_number(out->datum, (int64_t)yyjson_get_len(key));
-        json_put(out->datum, yyjson_get_str(key), yyjson_get_len(key));
+        buffer_put(out->datum, yyjson_get_str(key), yyjson_get_len(key));
         if (!encode(out, type->parts[0].type, value)) {
             json_trail_name(&out->trail, yyjson_get_str(key), yyjson_get_len(key));
             return false;
@@ -416,8 +417,7 @@ static bool encode(struct encoder *out, const struct avro_type *type, yyjson_val
 
 /* `size`: of the value's JSON. */
 static bool encode_root(const struct avro *avro, yyjson_val *value, size_t size,
-                        const struct avro_choices *choices, struct json_writer *datum,
-                        struct err *err)
+                        const struct avro_choices *choices, struct buffer *datum, struct err *err)
 {
     struct encoder out;
     size_t before = datum->size;
@@ -447,7 +447,7 @@ static yyjson_doc *read_json(const char *json, size_t size, struct err *err)
 }
 
 bool avro_encode(const struct avro *avro, const char *json, size_t size,
-                 const struct avro_choices *choices, struct json_writer *datum, struct err *err)
+                 const struct avro_choices *choices, struct buffer *datum, struct err *err)
 {
     yyjson_doc *doc = read_json(json, size, err);
     bool ok = doc != NULL && encode_root(avro, yyjson_doc_get_root(doc), size, choices, datum, err);
@@ -471,8 +471,7 @@ static bool has_kind(const struct avro_type *type, enum avro_kind kind)
 
 /* 123 is both JSON and a text. `json`: NULL = it is only a text. */
 static bool encode_either(const struct avro *avro, yyjson_val *json, yyjson_val *text, size_t size,
-                          const struct avro_choices *choices, struct json_writer *datum,
-                          struct err *err)
+                          const struct avro_choices *choices, struct buffer *datum, struct err *err)
 {
     const struct avro_part *as_text[2];
     const struct avro_part *as_json[2];
@@ -500,10 +499,9 @@ static bool encode_either(const struct avro *avro, yyjson_val *json, yyjson_val 
 }
 
 bool avro_encode_bare(const struct avro *avro, const char *text, size_t size,
-                      const struct avro_choices *choices, struct json_writer *datum,
-                      struct err *err)
+                      const struct avro_choices *choices, struct buffer *datum, struct err *err)
 {
-    struct json_writer quoted = {0};
+    struct buffer quoted = {0};
     yyjson_doc *as_json;
     yyjson_doc *as_text;
     bool ok;
@@ -518,6 +516,6 @@ bool avro_encode_bare(const struct avro *avro, const char *text, size_t size,
                                           yyjson_doc_get_root(as_text), size, choices, datum, err);
     yyjson_doc_free(as_json);
     yyjson_doc_free(as_text);
-    json_writer_deinit(&quoted);
+    buffer_deinit(&quoted);
     return ok;
 }

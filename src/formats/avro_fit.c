@@ -1,6 +1,8 @@
 /* How well a value fits a type, as its text alone tells; and what to say when it fits nowhere. */
 #include "formats/avro_fit.h"
 
+#include "formats/json_writer.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -63,10 +65,10 @@ static enum avro_fit fit_text(const struct avro_type *type, yyjson_val *value)
 static enum avro_fit fit_scalar(const struct avro_type *type, yyjson_val *value,
                                 enum avro_bytes_form form)
 {
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     bool fits = avro_put_scalar(&datum, type, value, form);
 
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     return !fits                  ? FIT_NOT
            : yyjson_is_raw(value) ? fit_number(type, yyjson_get_raw(value))
            : yyjson_is_str(value) ? fit_text(type, value)
@@ -168,12 +170,12 @@ const struct avro_part *avro_named_branch(const struct avro_type *type, yyjson_v
 
 /* ---- what is wanted ---- */
 
-static void put_text(struct json_writer *text, const char *words)
+static void put_text(struct buffer *text, const char *words)
 {
-    json_put(text, words, strlen(words));
+    buffer_put(text, words, strlen(words));
 }
 
-static void put_wanted(struct json_writer *text, const struct avro_type *type)
+static void put_wanted(struct buffer *text, const struct avro_type *type)
 {
     static const char *const WANTED[] = {
         [AVRO_NULL] = "null",
@@ -213,7 +215,7 @@ static void put_wanted(struct json_writer *text, const struct avro_type *type)
                 break;
             }
             if (type->kind == AVRO_ENUM) {
-                json_put(text, type->parts[i].json + 1, type->parts[i].json_size - 2);
+                buffer_put(text, type->parts[i].json + 1, type->parts[i].json_size - 2);
             } else if (type->parts[i].type->kind != AVRO_UNION) {
                 put_wanted(text, type->parts[i].type);
             }
@@ -226,7 +228,7 @@ static void put_wanted(struct json_writer *text, const struct avro_type *type)
 bool avro_refuse(const struct avro_type *type, yyjson_val *value, struct err *err)
 {
     const size_t shown_max = 60;
-    struct json_writer text = {0};
+    struct buffer text = {0};
 
     put_text(&text, "must be ");
     put_wanted(&text, type);
@@ -237,11 +239,11 @@ bool avro_refuse(const struct avro_type *type, yyjson_val *value, struct err *er
         char *shown = yyjson_val_write(value, 0, NULL);
         int fit = shown == NULL ? 0 : err_fit(shown, shown_max);
 
-        json_put(&text, shown, (size_t)fit);
+        buffer_put(&text, shown, (size_t)fit);
         put_text(&text, shown != NULL && shown[fit] != '\0' ? "…" : "");
         free(shown);
     }
     err_set(err, ERR_CONTENT, 0, "%.*s", (int)text.size, text.at);
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     return false;
 }

@@ -17,10 +17,10 @@ enum avro_fit {
     FIT_WHOLLY,    /* an object with all fields of a record, and no others */
 };
 
-static inline void avro_put_number(struct json_writer *datum, int64_t number)
+static inline void avro_put_number(struct buffer *datum, int64_t number)
 {
     if (number >= 0 && number < 64) {
-        *json_room(datum, 1) = (char)(number * 2);
+        *buffer_room(datum, 1) = (char)(number * 2);
         datum->size++;
     } else {
         avro_put_long_number(datum, number);
@@ -28,7 +28,7 @@ static inline void avro_put_number(struct json_writer *datum, int64_t number)
 }
 
 /* Appends a value that has no others inside. false: it doesn't fit, and the datum is as before. */
-bool avro_put_scalar(struct json_writer *datum, const struct avro_type *type, yyjson_val *value,
+bool avro_put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
                      enum avro_bytes_form form);
 
 /* Looks one level into an object, no further. */

@@ -3,17 +3,18 @@
 #include "formats/avro_decimal.h"
 #include "formats/avro_fit.h"
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 
 #include <ctype.h>
 #include <endian.h>
 #include <math.h>
 #include <stdio.h>
 
-void avro_put_long_number(struct json_writer *datum, int64_t number)
+void avro_put_long_number(struct buffer *datum, int64_t number)
 {
     enum { NUMBER_BYTES_MAX = 10 };
     uint64_t bits = (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0);
-    char *to = json_room(datum, NUMBER_BYTES_MAX);
+    char *to = buffer_room(datum, NUMBER_BYTES_MAX);
 
     for (; bits > 0x7F; bits >>= 7) {
         *to++ = (char)(bits | 0x80);
@@ -72,7 +73,7 @@ static bool read_real(yyjson_val *value, double *real_out)
     return true;
 }
 
-static bool put_real(struct json_writer *datum, bool is_float, yyjson_val *value)
+static bool put_real(struct buffer *datum, bool is_float, yyjson_val *value)
 {
     double real;
     float single;
@@ -85,7 +86,7 @@ static bool put_real(struct json_writer *datum, bool is_float, yyjson_val *value
     if (!is_float) {
         memcpy(&bits, &real, sizeof(bits));
         bits = htole64(bits);
-        json_put(datum, &bits, sizeof(bits));
+        buffer_put(datum, &bits, sizeof(bits));
         return true;
     }
     single = (float)real;
@@ -94,7 +95,7 @@ static bool put_real(struct json_writer *datum, bool is_float, yyjson_val *value
     }
     memcpy(&single_bits, &single, sizeof(single_bits));
     single_bits = htole32(single_bits);
-    json_put(datum, &single_bits, sizeof(single_bits));
+    buffer_put(datum, &single_bits, sizeof(single_bits));
     return true;
 }
 
@@ -133,7 +134,7 @@ static bool read_time(const struct avro_type *type, yyjson_val *value, int64_t *
 }
 
 /* All that Avro writes as a number. */
-static bool put_whole(struct json_writer *datum, const struct avro_type *type, yyjson_val *value)
+static bool put_whole(struct buffer *datum, const struct avro_type *type, yyjson_val *value)
 {
     bool is_int = type->kind == AVRO_INT || type->kind == AVRO_DATE ||
                   (type->kind == AVRO_TIME && type->digits == 3);
@@ -150,10 +151,10 @@ static bool put_whole(struct json_writer *datum, const struct avro_type *type, y
 
 /* ---- bytes ---- */
 
-static bool put_letters(struct json_writer *datum, const char *text, size_t size)
+static bool put_letters(struct buffer *datum, const char *text, size_t size)
 {
     const uint8_t *at = (const uint8_t *)text;
-    char *to = json_room(datum, size);
+    char *to = buffer_room(datum, size);
 
     for (const uint8_t *end = at + size; at < end; at++) {
         if (*at > 0xC3) {
@@ -166,7 +167,7 @@ static bool put_letters(struct json_writer *datum, const char *text, size_t size
     return true;
 }
 
-static bool put_uuid(struct json_writer *datum, const char *text, size_t size)
+static bool put_uuid(struct buffer *datum, const char *text, size_t size)
 {
     uint8_t bytes[16] = {0};
     size_t digits = 0;
@@ -184,11 +185,11 @@ static bool put_uuid(struct json_writer *datum, const char *text, size_t size)
             (uint8_t)(bytes[digits / 2] << 4 | (letter <= '9' ? letter - '0' : letter - 'a' + 10));
         digits++;
     }
-    json_put(datum, bytes, sizeof(bytes));
+    buffer_put(datum, bytes, sizeof(bytes));
     return digits == 2 * sizeof(bytes);
 }
 
-static bool put_decimal(struct json_writer *datum, const struct avro_type *type, yyjson_val *value)
+static bool put_decimal(struct buffer *datum, const struct avro_type *type, yyjson_val *value)
 {
     const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
     uint8_t bytes[AVRO_DECIMAL_BYTES];
@@ -204,15 +205,16 @@ static bool put_decimal(struct json_writer *datum, const struct avro_type *type,
     } else if (size > left) {
         return false;
     } else {
-        memset(json_room(datum, left), bytes[sizeof(bytes) - size] >= 0x80 ? 0xFF : 0, left - size);
+        memset(buffer_room(datum, left), bytes[sizeof(bytes) - size] >= 0x80 ? 0xFF : 0,
+               left - size);
         datum->size += left - size;
     }
-    json_put(datum, bytes + sizeof(bytes) - size, size);
+    buffer_put(datum, bytes + sizeof(bytes) - size, size);
     return true;
 }
 
 /* The bytes come first, and then move to make room for their number, which is known only then. */
-static bool put_bytes(struct json_writer *datum, const struct avro_type *type, yyjson_val *value,
+static bool put_bytes(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
                       enum avro_bytes_form form)
 {
     const char *text = yyjson_get_str(value);
@@ -244,7 +246,7 @@ static bool put_bytes(struct json_writer *datum, const struct avro_type *type, y
 
 /* ---- all of them ---- */
 
-static bool put_symbol(struct json_writer *datum, const struct avro_type *type, yyjson_val *value)
+static bool put_symbol(struct buffer *datum, const struct avro_type *type, yyjson_val *value)
 {
     const struct avro_part *symbol = avro_part_named(type, value);
 
@@ -255,7 +257,7 @@ static bool put_symbol(struct json_writer *datum, const struct avro_type *type, 
 }
 
 /* SQLite has no other true and false than 1 and 0. */
-static bool put_boolean(struct json_writer *datum, yyjson_val *value)
+static bool put_boolean(struct buffer *datum, yyjson_val *value)
 {
     const char *number = yyjson_get_raw(value);
     bool is_one = number != NULL && strcmp(number, "1") == 0;
@@ -263,11 +265,11 @@ static bool put_boolean(struct json_writer *datum, yyjson_val *value)
     if (!yyjson_is_bool(value) && !is_one && (number == NULL || strcmp(number, "0") != 0)) {
         return false;
     }
-    json_put(datum, is_one || yyjson_is_true(value) ? "\1" : "\0", 1);
+    buffer_put(datum, is_one || yyjson_is_true(value) ? "\1" : "\0", 1);
     return true;
 }
 
-static bool put_scalar(struct json_writer *datum, const struct avro_type *type, yyjson_val *value,
+static bool put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
                        enum avro_bytes_form form)
 {
     switch (type->kind) {
@@ -290,7 +292,7 @@ static bool put_scalar(struct json_writer *datum, const struct avro_type *type, 
             return false;
         }
         avro_put_number(datum, (int64_t)yyjson_get_len(value));
-        json_put(datum, yyjson_get_str(value), yyjson_get_len(value));
+        buffer_put(datum, yyjson_get_str(value), yyjson_get_len(value));
         return true;
     case AVRO_ENUM:
         return put_symbol(datum, type, value);
@@ -310,7 +312,7 @@ static bool put_scalar(struct json_writer *datum, const struct avro_type *type, 
     return false;
 }
 
-bool avro_put_scalar(struct json_writer *datum, const struct avro_type *type, yyjson_val *value,
+bool avro_put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
                      enum avro_bytes_form form)
 {
     size_t before = datum->size;

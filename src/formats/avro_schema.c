@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "formats/json_writer.h"
 
 #include <search.h>
 #include <stdlib.h>
@@ -111,7 +112,7 @@ static const struct avro_type *find_type(struct build *build, const char *name, 
 /* `,"name":`, as the decoder puts it. */
 static bool name_part(struct build *build, struct avro_part *part, yyjson_val *name)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
     size_t size = yyjson_get_len(name);
 
     if (!yyjson_is_str(name) || size == 0) {
@@ -120,10 +121,10 @@ static bool name_part(struct build *build, struct avro_part *part, yyjson_val *n
     if (!check_name_size(build, yyjson_get_str(name), size)) {
         return false;
     }
-    memset(json_room(&json, AVRO_NAME_ROOM), 0, AVRO_NAME_ROOM);
-    json_put(&json, ",", 1);
+    memset(buffer_room(&json, AVRO_NAME_ROOM), 0, AVRO_NAME_ROOM);
+    buffer_put(&json, ",", 1);
     json_put_string(&json, yyjson_get_str(name), size);
-    json_put(&json, ":", 1);
+    buffer_put(&json, ":", 1);
     part->json = json.at;
     part->json_size = json.size;
     return json.size == size + 4 || err_set(build->err, ERR_SETTINGS, 0,
@@ -490,7 +491,7 @@ void avro_free(struct avro *avro)
         next = type->next;
         for (uint32_t i = 0; i < type->count; i++) {
             if (type->parts[i].preset != NULL) {
-                json_writer_deinit(&type->parts[i].preset->datum);
+                buffer_deinit(&type->parts[i].preset->datum);
             }
             free(type->parts[i].preset);
             free(type->parts[i].json);

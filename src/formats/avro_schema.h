@@ -42,7 +42,7 @@ enum {
 /* A field's default, in Avro's binary form. */
 struct avro_default {
     yyjson_val *value; /* while the schema is read; NULL = none, or it doesn't fit the type */
-    struct json_writer datum;
+    struct buffer datum;
     bool is_ready;
 };
 

@@ -17,7 +17,7 @@ void json_map_deinit(struct json_map_keys *keys)
     mem_free_rare(keys->items);
 }
 
-void json_map_note_key(struct json_map_keys *keys, const struct json_writer *json, size_t start)
+void json_map_note_key(struct json_map_keys *keys, const struct buffer *json, size_t start)
 {
     enum { ROOM_MIN = 16 };
 
@@ -43,7 +43,7 @@ static void json_map_mark_replaced(struct json_map_key *items, size_t count, con
     free(seen.slots);
 }
 
-void json_map_end(struct json_map_keys *keys, size_t first, struct json_writer *json)
+void json_map_end(struct json_map_keys *keys, size_t first, struct buffer *json)
 {
     const size_t until = keys->count;
     size_t size;

@@ -7,7 +7,7 @@
 #ifndef JSON_MAP_H
 #define JSON_MAP_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 
 /* The keys of all maps that are being written. Zero at first. */
 struct json_map_keys {
@@ -18,9 +18,9 @@ struct json_map_keys {
 void json_map_deinit(struct json_map_keys *keys);
 
 /* A comma and a key have just been written, from `start` on. The first key has a comma, too. */
-void json_map_note_key(struct json_map_keys *keys, const struct json_writer *json, size_t start);
+void json_map_note_key(struct json_map_keys *keys, const struct buffer *json, size_t start);
 
 /* The last value of a map has just been written. `first`: keys->count before the map began. */
-void json_map_end(struct json_map_keys *keys, size_t first, struct json_writer *json);
+void json_map_end(struct json_map_keys *keys, size_t first, struct buffer *json);
 
 #endif

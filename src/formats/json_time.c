@@ -2,6 +2,8 @@
  * the last day of its year. After an era of 400 years the calendar repeats. */
 #include "formats/json_time.h"
 
+#include "formats/json_writer.h"
+
 #include <ctype.h>
 
 enum {
@@ -45,11 +47,11 @@ static char *put_day(char *to, int64_t days)
     return put_digits(to, (uint64_t)(rest - (153 * month + 2) / 5 + 1), 2);
 }
 
-void json_put_time_parts(struct json_writer *writer, unsigned parts, int64_t seconds,
-                         uint32_t nanos, int digits)
+void json_put_time_parts(struct buffer *writer, unsigned parts, int64_t seconds, uint32_t nanos,
+                         int digits)
 {
     enum { TIME_BYTES_MAX = 64 };
-    char *start = json_room(writer, TIME_BYTES_MAX);
+    char *start = buffer_room(writer, TIME_BYTES_MAX);
     char *to = start;
     int64_t days = seconds / DAY_S;
     int64_t rest = seconds % DAY_S;
@@ -86,7 +88,7 @@ void json_put_time_parts(struct json_writer *writer, unsigned parts, int64_t sec
     writer->size += (size_t)(to - start);
 }
 
-void json_put_time(struct json_writer *writer, int64_t seconds, uint32_t nanos)
+void json_put_time(struct buffer *writer, int64_t seconds, uint32_t nanos)
 {
     json_put_time_parts(writer, JSON_TIME_UTC, seconds, nanos,
                         nanos == 0             ? 0

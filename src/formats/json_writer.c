@@ -1,7 +1,6 @@
 /* Most bytes of a text need no escape, so it is copied in runs between those that do. */
 #include "formats/json_writer.h"
 
-#include "base/mem.h"
 #include "base/text.h"
 
 #include <math.h>
@@ -9,25 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <yyjson.h>
-
-void json_writer_deinit(struct json_writer *writer)
-{
-    free(writer->at);
-    *writer = (struct json_writer){0};
-}
-
-void json_writer_reset(struct json_writer *writer)
-{
-    writer->size = 0;
-}
-
-void json_writer_grow(struct json_writer *writer, size_t size)
-{
-    enum { ROOM_MIN = 256 };
-
-    writer->room = writer->size + size + writer->size / 2 + ROOM_MIN;
-    writer->at = mem_grow(writer->at, writer->room, 1);
-}
 
 /* ---- texts ---- */
 
@@ -75,7 +55,7 @@ static size_t copy_plain(char *to, const uint8_t *bytes, size_t size)
 
 /* Puts what isn't plain at the beginning, and returns its size: a byte with an escape, or a run of
  * letters that aren't ASCII. */
-static size_t put_special(struct json_writer *writer, const uint8_t *bytes, size_t size)
+static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t size)
 {
     static const char SHORT[] = {['\b'] = 'b', ['\t'] = 't',  ['\n'] = 'n', ['\f'] = 'f',
                                  ['\r'] = 'r', ['\"'] = '\"', ['\\'] = '\\'};
@@ -83,33 +63,33 @@ static size_t put_special(struct json_writer *writer, const uint8_t *bytes, size
     size_t valid;
 
     if (bytes[0] < sizeof(SHORT) && SHORT[bytes[0]] != '\0') {
-        json_put(writer, (char[]){'\\', SHORT[bytes[0]]}, 2);
+        buffer_put(writer, (char[]){'\\', SHORT[bytes[0]]}, 2);
         return 1;
     }
     if (bytes[0] < 0x20) {
-        writer->size += (size_t)snprintf(json_room(writer, 7), 7, "\\u%04x", bytes[0]);
+        writer->size += (size_t)snprintf(buffer_room(writer, 7), 7, "\\u%04x", bytes[0]);
         return 1;
     }
     while (run < size && bytes[run] >= 0x80) {
         run++;
     }
     valid = text_valid((const char *)bytes, run);
-    json_put(writer, bytes, valid);
+    buffer_put(writer, bytes, valid);
     if (valid < run) {
-        json_put(writer, "\xEF\xBF\xBD", 3);
+        buffer_put(writer, "\xEF\xBF\xBD", 3);
         return valid + 1;
     }
     return run;
 }
 
-void json_put_string(struct json_writer *writer, const void *bytes, size_t size)
+void json_put_string(struct buffer *writer, const void *bytes, size_t size)
 {
     const uint8_t *at = bytes;
 
-    *json_room(writer, size + 2) = '"';
+    *buffer_room(writer, size + 2) = '"';
     writer->size++;
     while (size > 0) {
-        size_t done = copy_plain(json_room(writer, size + 1), at, size);
+        size_t done = copy_plain(buffer_room(writer, size + 1), at, size);
 
         writer->size += done;
         if (done < size) {
@@ -118,16 +98,16 @@ void json_put_string(struct json_writer *writer, const void *bytes, size_t size)
         at += done;
         size -= done;
     }
-    json_put(writer, "\"", 1);
+    buffer_put(writer, "\"", 1);
 }
 
-void json_put_base64(struct json_writer *writer, const void *bytes, size_t size)
+void json_put_base64(struct buffer *writer, const void *bytes, size_t size)
 {
     static const char LETTERS[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
     enum { PAD = 64 };
     const uint8_t *from = bytes;
-    char *to = json_room(writer, (size + 2) / 3 * 4 + 2);
+    char *to = buffer_room(writer, (size + 2) / 3 * 4 + 2);
     char *start = to;
 
     *to++ = '"';
@@ -156,7 +136,7 @@ static int base64_value(char letter)
                                             : -1;
 }
 
-bool json_read_base64(struct json_writer *writer, const char *text, size_t size, bool is_strict)
+bool json_read_base64(struct buffer *writer, const char *text, size_t size, bool is_strict)
 {
     size_t letters = size;
     uint32_t bits = 0;
@@ -169,7 +149,7 @@ bool json_read_base64(struct json_writer *writer, const char *text, size_t size,
         (is_strict && letters < size && (size % 4 != 0 || size - letters > 2))) {
         return false;
     }
-    to = json_room(writer, letters);
+    to = buffer_room(writer, letters);
     for (size_t i = 0; i < letters; i++) {
         int value = base64_value(text[i]);
 
@@ -208,30 +188,30 @@ static char *digits_of(uint64_t number, char *end)
     return end;
 }
 
-void json_put_uint(struct json_writer *writer, uint64_t number)
+void json_put_uint(struct buffer *writer, uint64_t number)
 {
     char text[20];
     char *end = text + sizeof(text);
     char *at = digits_of(number, end);
 
     if (number < 10) { /* a size that the compiler knows needs no call */
-        json_put(writer, at, 1);
+        buffer_put(writer, at, 1);
     } else {
-        json_put(writer, at, (size_t)(end - at));
+        buffer_put(writer, at, (size_t)(end - at));
     }
 }
 
-void json_put_int(struct json_writer *writer, int64_t number)
+void json_put_int(struct buffer *writer, int64_t number)
 {
     if (number < 0) {
-        json_put(writer, "-", 1);
+        buffer_put(writer, "-", 1);
     }
     json_put_uint(writer, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
 }
 
 /* Most numbers are short decimals, and these are millionths. With 15 digits no two of them are the
  * same double, so it is the shortest, too. false: it isn't one. */
-static bool put_millionths(struct json_writer *writer, double number)
+static bool put_millionths(struct buffer *writer, double number)
 {
     const double most = 1e15;
     const double unit = 1e6;
@@ -255,11 +235,11 @@ static bool put_millionths(struct json_writer *writer, double number)
     if (signbit(number)) {
         *--at = '-';
     }
-    json_put(writer, at, (size_t)(end - at));
+    buffer_put(writer, at, (size_t)(end - at));
     return true;
 }
 
-void json_put_double(struct json_writer *writer, double number)
+void json_put_double(struct buffer *writer, double number)
 {
     char memory[512];
     yyjson_alc pool;
@@ -269,7 +249,7 @@ void json_put_double(struct json_writer *writer, double number)
 
     if (!isfinite(number)) {
         text = isnan(number) ? "\"NaN\"" : number > 0 ? "\"Infinity\"" : "\"-Infinity\"";
-        json_put(writer, text, strlen(text));
+        buffer_put(writer, text, strlen(text));
         return;
     }
     if (put_millionths(writer, number)) {
@@ -278,12 +258,12 @@ void json_put_double(struct json_writer *writer, double number)
     yyjson_alc_pool_init(&pool, memory, sizeof(memory));
     yyjson_set_real(&value, number);
     text = yyjson_val_write_opts(&value, 0, &pool, &size, NULL);
-    json_put(writer, text, size);
+    buffer_put(writer, text, size);
 }
 
 /* 0.1f as a double is 0.10000000149011612. So the decimal with the fewest digits is looked for that
  * is the same float. */
-void json_put_float(struct json_writer *writer, float number)
+void json_put_float(struct buffer *writer, float number)
 {
     const double LEAST = 1e-13;   /* above it, 22 digits behind the point tell all floats apart; */
     const double MOST = 16777216; /* from here on a float is whole */

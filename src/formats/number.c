@@ -1,6 +1,8 @@
 /* The bytes don't tell which kind of number they are. Only their count can be checked. */
 #include "formats/number.h"
 
+#include "formats/json_writer.h"
+
 static const struct {
     const char *name;
     size_t size;
@@ -9,7 +11,7 @@ static const struct {
     [FIELD_FLOAT32] = {"float", 4}, [FIELD_FLOAT64] = {"double", 8},
 };
 
-bool number_decode(enum field_kind kind, const void *datum, size_t size, struct json_writer *json,
+bool number_decode(enum field_kind kind, const void *datum, size_t size, struct buffer *json,
                    struct err *err)
 {
     const uint8_t *bytes = datum;

@@ -3,13 +3,13 @@
 #ifndef NUMBER_H
 #define NUMBER_H
 
+#include "base/buffer.h"
 #include "base/err.h"
 #include "formats/field_type.h"
-#include "formats/json_writer.h"
 
 /* Appends the number's JSON. `kind`: FIELD_INT16, _INT32, _INT64, _FLOAT32 or _FLOAT64.
  * ERR_CONTENT: such a number has another size; nothing is appended then. */
 MUST_CHECK bool number_decode(enum field_kind kind, const void *datum, size_t size,
-                              struct json_writer *json, struct err *err);
+                              struct buffer *json, struct err *err);
 
 #endif

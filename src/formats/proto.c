@@ -123,7 +123,7 @@ bool proto_index_is_unsure(const struct proto *proto)
     return proto->file->is_index_unsure;
 }
 
-void proto_put_index(const struct proto_message *message, struct json_writer *datum)
+void proto_put_index(const struct proto_message *message, struct buffer *datum)
 {
     size_t indexes[PROTO_DEPTH_MAX + 1];
     size_t count = 0;
@@ -132,7 +132,7 @@ void proto_put_index(const struct proto_message *message, struct json_writer *da
         indexes[count++] = message->index;
     }
     if (count == 1 && indexes[0] == 0) {
-        json_put(datum, "", 1);
+        buffer_put(datum, "", 1);
         return;
     }
     proto_put_varint(datum, count * 2);

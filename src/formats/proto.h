@@ -24,9 +24,9 @@
 #ifndef PROTO_H
 #define PROTO_H
 
+#include "base/buffer.h"
 #include "base/err.h"
 #include "formats/field_type.h"
-#include "formats/json_writer.h"
 #include "formats/schema_file.h"
 
 struct proto;
@@ -61,7 +61,7 @@ const struct proto_message *proto_indexed(const struct proto *proto, const uint8
 bool proto_index_is_unsure(const struct proto *proto);
 
 /* Writes the same as proto_indexed reads. The message is one of the last file. */
-void proto_put_index(const struct proto_message *message, struct json_writer *datum);
+void proto_put_index(const struct proto_message *message, struct buffer *datum);
 
 /* Fills a zero type with what the schema says about the message's JSON. It borrows nothing. */
 void proto_fields(const struct proto_message *message, struct field_type *type);
@@ -69,13 +69,13 @@ void proto_fields(const struct proto_message *message, struct field_type *type);
 /* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message, or past a limit
  * (decoded.h, proto_types.h); nothing is appended then. */
 MUST_CHECK bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                             struct json_writer *json, struct err *err);
+                             struct buffer *json, struct err *err);
 
 /* Appends the message's bytes, fields by number as Google's serializers do. null is the same as no
  * field. A bool may be 0 or 1, as SQLite knows no other, and a number may be in quotes.
  * ERR_CONTENT names the field that doesn't fit, and what it wants; nothing is appended then. */
 MUST_CHECK bool proto_encode(const struct proto_message *message, const char *json, size_t size,
-                             struct json_writer *datum, struct err *err);
+                             struct buffer *datum, struct err *err);
 
 /* Is a message with this full name among the records that the JSON was made of? */
 typedef bool proto_was_read(const void *arg, const char *name);

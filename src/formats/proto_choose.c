@@ -49,7 +49,7 @@ static bool choice_may_be(const struct choice *choice, const struct proto_messag
     yyjson_doc *doc = choice_parse(choice);
     const size_t members = yyjson_obj_size(yyjson_doc_get_root(doc));
     size_t always = 0;
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     struct err unfit;
     bool may_be;
 
@@ -58,7 +58,7 @@ static bool choice_may_be(const struct choice *choice, const struct proto_messag
         always += message->fields[i].absent.size > 0 || message->fields[i].required;
     }
     may_be = members >= always && proto_encode(message, choice->json, choice->size, &datum, &unfit);
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     return may_be;
 }
 

@@ -13,6 +13,7 @@
 #include "formats/proto_forms.h"
 
 #include "base/mem.h"
+#include "formats/json_writer.h"
 
 #include <stdlib.h>
 
@@ -28,7 +29,7 @@ struct slot {
 enum { SLOTS = 256 }; /* of all messages that are in each other; more come from the heap */
 
 struct decoder {
-    struct json_writer *json;
+    struct buffer *json;
     struct err *err;
     struct slot *slots;
     size_t used;     /* of SLOTS */
@@ -58,12 +59,12 @@ static bool other_type(const struct decoder *decoder, const struct proto_message
 
 /* ---- values ---- */
 
-static void put_enum(struct json_writer *json, const struct proto_enum *enumeration, int32_t number)
+static void put_enum(struct buffer *json, const struct proto_enum *enumeration, int32_t number)
 {
     uint32_t found = proto_numbers_find(&enumeration->by_number, (uint32_t)number);
 
     if (enumeration->null) {
-        json_put(json, "null", 4);
+        buffer_put(json, "null", 4);
     } else if (found == PROTO_NONE) {
         json_put_int(json, number);
     } else {
@@ -76,7 +77,7 @@ static void put_enum(struct json_writer *json, const struct proto_enum *enumerat
 static bool put_value(struct decoder *decoder, const struct proto_field *field,
                       const struct proto_value *value, unsigned depth)
 {
-    struct json_writer *json = decoder->json;
+    struct buffer *json = decoder->json;
     const uint64_t bits = value->bits;
     double real;
     float small;
@@ -113,7 +114,7 @@ static bool put_value(struct decoder *decoder, const struct proto_field *field,
         json_put_int(json, (int64_t)(bits >> 1 ^ (0 - (bits & 1))));
         return true;
     case PROTO_BOOL:
-        json_put(json, bits != 0 ? "true" : "false", bits != 0 ? 4 : 5);
+        buffer_put(json, bits != 0 ? "true" : "false", bits != 0 ? 4 : 5);
         return true;
     case PROTO_STRING:
         json_put_string(json, value->contents, bits);
@@ -152,7 +153,7 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
             return err_set(decoder->err, ERR_CONTENT, 0,
                            "the numbers of the field '%s' are damaged", field->name);
         }
-        json_put(decoder->json, ",", 1);
+        buffer_put(decoder->json, ",", 1);
         if (!put_value(decoder, field, &value, 0) || !within_limits(decoder)) {
             return false;
         }
@@ -164,7 +165,7 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
 static bool put_entry(struct decoder *decoder, const struct proto_message *entry,
                       struct proto_bytes in, unsigned depth)
 {
-    struct json_writer *json = decoder->json;
+    struct buffer *json = decoder->json;
     const struct proto_field *fields[2];
     struct proto_value values[2] = {{0}, {0}};
     const size_t start = json->size;
@@ -190,12 +191,12 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
         }
     }
     quoted = fields[0]->type == PROTO_STRING;
-    json_put(json, ",\"", quoted ? 1 : 2);
+    buffer_put(json, ",\"", quoted ? 1 : 2);
     if (!put_value(decoder, fields[0], &values[0], depth)) {
         return false;
     }
     json_map_note_key(&decoder->keys, json, start);
-    json_put(json, quoted ? ":" : "\":", quoted ? 1 : 2);
+    buffer_put(json, quoted ? ":" : "\":", quoted ? 1 : 2);
     return put_value(decoder, fields[1], &values[1], depth);
 }
 
@@ -228,7 +229,7 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
         } else if (value.wire != field->wire) {
             ok = put_packed(decoder, field, &value);
         } else {
-            json_put(decoder->json, ",", 1);
+            buffer_put(decoder->json, ",", 1);
             ok = put_value(decoder, field, &value, depth);
         }
         ok = ok && within_limits(decoder);
@@ -247,14 +248,14 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
 static bool put_parts(struct decoder *decoder, const struct proto_field *field,
                       const struct slot *slot, unsigned depth)
 {
-    struct json_writer all = {0};
+    struct buffer all = {0};
     struct proto_bytes in = {.at = slot->from, .end = slot->to};
     struct proto_value value;
     const size_t size_max = decoder->size_max;
     bool ok;
 
     while (next_value(decoder, field, &in, &value)) {
-        json_put(&all, value.contents, value.bits);
+        buffer_put(&all, value.contents, value.bits);
     }
     value = slot->last;
     value.contents = (const uint8_t *)all.at;
@@ -262,7 +263,7 @@ static bool put_parts(struct decoder *decoder, const struct proto_field *field,
     decoder->size_max = all.size < size_max ? size_max - all.size : 0;
     ok = within_limits(decoder) && put_value(decoder, field, &value, depth);
     decoder->size_max = size_max;
-    json_writer_deinit(&all);
+    buffer_deinit(&all);
     return ok;
 }
 
@@ -332,13 +333,13 @@ static bool find_fields(const struct decoder *decoder, const struct proto_messag
 }
 
 /* Most texts are short: copying a fixed size is faster than a call that looks how much it is. */
-static void put_text(struct json_writer *json, struct proto_text text)
+static void put_text(struct buffer *json, struct proto_text text)
 {
     if (text.size <= PROTO_TEXT_SPARE) {
-        memcpy(json_room(json, PROTO_TEXT_SPARE), text.at, PROTO_TEXT_SPARE);
+        memcpy(buffer_room(json, PROTO_TEXT_SPARE), text.at, PROTO_TEXT_SPARE);
         json->size += text.size;
     } else {
-        json_put(json, text.at, text.size);
+        buffer_put(json, text.at, text.size);
     }
 }
 
@@ -391,10 +392,10 @@ static bool put_bare(struct decoder *decoder, const struct proto_message *messag
         return put_field(decoder, field, &slots[i], depth);
     }
     if (first->absent.size == 0) {
-        json_put(decoder->json, "null", 4);
+        buffer_put(decoder->json, "null", 4);
     } else {
-        json_put(decoder->json, first->absent.at + first->key.size,
-                 first->absent.size - first->key.size);
+        buffer_put(decoder->json, first->absent.at + first->key.size,
+                   first->absent.size - first->key.size);
     }
     return true;
 }
@@ -427,7 +428,7 @@ static bool with_slots(struct decoder *decoder, const struct proto_message *mess
 static bool put_any(struct decoder *decoder, const struct proto_message *message,
                     struct proto_bytes in, unsigned depth)
 {
-    struct json_writer *json = decoder->json;
+    struct buffer *json = decoder->json;
     struct proto_value url = {0};
     struct proto_value contents = {0};
     const struct proto_message *type;
@@ -437,23 +438,23 @@ static bool put_any(struct decoder *decoder, const struct proto_message *message
         return proto_refuse_bytes(message, decoder->err);
     }
     if (url.bits == 0) {
-        json_put(json, "{}", 2);
+        buffer_put(json, "{}", 2);
         return true;
     }
-    json_put(json, "{\"@type\":", 9);
+    buffer_put(json, "{\"@type\":", 9);
     json_put_string(json, url.contents, url.bits);
     type = proto_any_type(message->proto, (const char *)url.contents, url.bits);
     if (type != NULL && type->form == PROTO_OBJECT) {
         ok = with_slots(decoder, type, proto_contents(&contents), depth + 1, put_fields);
     } else {
-        json_put(json, ",\"value\":", 9);
+        buffer_put(json, ",\"value\":", 9);
         if (type == NULL) {
             json_put_base64(json, contents.contents, contents.bits);
         } else {
             ok = put_message(decoder, type, proto_contents(&contents), depth + 1);
         }
     }
-    json_put(json, "}", 1);
+    buffer_put(json, "}", 1);
     return ok;
 }
 
@@ -487,7 +488,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
 }
 
 bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                  struct json_writer *json, struct err *err)
+                  struct buffer *json, struct err *err)
 {
     struct slot slots[SLOTS]; /* clearing them would cost as much as half a record */
     const size_t start = json->size;

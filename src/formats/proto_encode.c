@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/nearest.h"
+#include "formats/json_writer.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ struct member {
 };
 
 struct encoder {
-    struct json_writer *datum;
+    struct buffer *datum;
     struct err *err;
     const struct proto_message *message; /* whose fields are written now */
     struct member *slots;
@@ -49,38 +50,38 @@ static bool unfit(const struct encoder *encoder, const struct proto_field *field
 
 /* ---- sizes ---- */
 
-static void put_tag(struct json_writer *datum, uint32_t number, enum proto_wire_type wire)
+static void put_tag(struct buffer *datum, uint32_t number, enum proto_wire_type wire)
 {
     proto_put_varint(datum, (uint64_t)number << 3 | (uint64_t)wire);
 }
 
 /* Where the contents begin. */
-static size_t begin_sized(struct json_writer *datum, uint32_t number)
+static size_t begin_sized(struct buffer *datum, uint32_t number)
 {
     put_tag(datum, number, PROTO_SIZED);
-    json_put(datum, "", 1);
+    buffer_put(datum, "", 1);
     return datum->size;
 }
 
-static void end_sized(struct json_writer *datum, size_t start)
+static void end_sized(struct buffer *datum, size_t start)
 {
     size_t size = datum->size - start;
     size_t more = proto_varint_size(size) - 1;
 
     if (more > 0) {
-        json_room(datum, more);
+        buffer_room(datum, more);
         memmove(datum->at + start + more, datum->at + start, size);
         datum->size += more;
     }
     proto_write_varint(datum->at + start - 1, size);
 }
 
-static void put_number(struct json_writer *datum, enum proto_wire_type wire, uint64_t bits)
+static void put_number(struct buffer *datum, enum proto_wire_type wire, uint64_t bits)
 {
     if (wire == PROTO_VARINT) {
         proto_put_varint(datum, bits);
     } else {
-        json_put(datum, &bits, wire == PROTO_64_BITS ? sizeof(uint64_t) : sizeof(uint32_t));
+        buffer_put(datum, &bits, wire == PROTO_64_BITS ? sizeof(uint64_t) : sizeof(uint32_t));
     }
 }
 
@@ -94,7 +95,7 @@ static bool put_bytes(struct encoder *encoder, const struct proto_field *field, 
     }
     start = begin_sized(encoder->datum, field->number);
     if (field->type == PROTO_STRING) {
-        json_put(encoder->datum, yyjson_get_str(value), yyjson_get_len(value));
+        buffer_put(encoder->datum, yyjson_get_str(value), yyjson_get_len(value));
     } else if (!json_read_base64(encoder->datum, yyjson_get_str(value), yyjson_get_len(value),
                                  false)) {
         return unfit(encoder, field, value, "a string with base64");
@@ -109,7 +110,7 @@ static bool put_bytes(struct encoder *encoder, const struct proto_field *field, 
 static bool put_value(struct encoder *encoder, const struct proto_field *field, yyjson_val *value,
                       bool always, unsigned depth)
 {
-    struct json_writer *datum = encoder->datum;
+    struct buffer *datum = encoder->datum;
     const char *wanted;
     size_t start;
     uint64_t bits;
@@ -400,7 +401,7 @@ static bool put_any(struct encoder *encoder, const struct proto_field *field, yy
                     unsigned depth)
 {
     enum { URL = 1, CONTENTS = 2 };
-    struct json_writer *datum = encoder->datum;
+    struct buffer *datum = encoder->datum;
     yyjson_val *url = yyjson_obj_get(value, "@type");
     const struct proto_message *type;
     struct proto_field inner = *field;
@@ -418,7 +419,7 @@ static bool put_any(struct encoder *encoder, const struct proto_field *field, yy
         return unfit(encoder, field, value, "only \"@type\" and \"value\" for this type");
     }
     start = begin_sized(datum, URL);
-    json_put(datum, yyjson_get_str(url), yyjson_get_len(url));
+    buffer_put(datum, yyjson_get_str(url), yyjson_get_len(url));
     end_sized(datum, start);
     start = begin_sized(datum, CONTENTS);
     if (type == NULL) {
@@ -471,7 +472,7 @@ static bool put_message(struct encoder *encoder, const struct proto_field *field
 }
 
 bool proto_encode(const struct proto_message *message, const char *json, size_t size,
-                  struct json_writer *datum, struct err *err)
+                  struct buffer *datum, struct err *err)
 {
     struct member slots[SLOTS]; /* not cleared: most of them aren't used */
     struct encoder encoder = {

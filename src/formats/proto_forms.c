@@ -3,6 +3,7 @@
 
 #include "formats/avro_decimal.h"
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -69,7 +70,7 @@ bool proto_take_group(struct proto_bytes *in, struct proto_value *value)
     return false;
 }
 
-void proto_put_value_number(struct json_writer *json, uint64_t bits)
+void proto_put_value_number(struct buffer *json, uint64_t bits)
 {
     static const char BEFORE[] = "{\"" PROTO_NUMBER_MEMBER "\":";
     const double most = 9007199254740992; /* above, not every whole number is a double */
@@ -77,9 +78,9 @@ void proto_put_value_number(struct json_writer *json, uint64_t bits)
 
     memcpy(&number, &bits, sizeof(number));
     if (!isfinite(number)) {
-        json_put(json, BEFORE, strlen(BEFORE));
+        buffer_put(json, BEFORE, strlen(BEFORE));
         json_put_double(json, number);
-        json_put(json, "}", 1);
+        buffer_put(json, "}", 1);
     } else if (fabs(number) > most || trunc(number) != number || (number == 0 && bits != 0)) {
         json_put_double(json, number);
     } else {
@@ -106,13 +107,13 @@ const struct proto_message *proto_any_type(const struct proto *proto, const char
 /* ---- to JSON ---- */
 
 /* Seconds with a fraction of up to nine digits: 1, 1.5, -0.25 */
-static void put_duration(struct json_writer *json, int64_t seconds, int32_t nanos)
+static void put_duration(struct buffer *json, int64_t seconds, int32_t nanos)
 {
     char digits[FRACTION_DIGITS + 1];
     int size = FRACTION_DIGITS;
     int32_t fraction = abs(nanos);
 
-    json_put(json, "-", seconds == 0 && nanos < 0);
+    buffer_put(json, "-", seconds == 0 && nanos < 0);
     json_put_int(json, seconds);
     if (fraction == 0) {
         return;
@@ -125,13 +126,13 @@ static void put_duration(struct json_writer *json, int64_t seconds, int32_t nano
     while (digits[size] == '0') {
         size--;
     }
-    json_put(json, digits, (size_t)size + 1);
+    buffer_put(json, digits, (size_t)size + 1);
 }
 
 /* "name,address.city" */
-static bool put_mask(struct json_writer *json, struct proto_bytes in)
+static bool put_mask(struct buffer *json, struct proto_bytes in)
 {
-    struct json_writer paths = {0};
+    struct buffer paths = {0};
     struct proto_value value;
     size_t count = 0;
     bool ok = true;
@@ -139,12 +140,12 @@ static bool put_mask(struct json_writer *json, struct proto_bytes in)
     while (ok && in.at < in.end) {
         ok = proto_take_value(&in, &value) && (value.number != 1 || value.wire == PROTO_SIZED);
         if (ok && value.number == 1) {
-            json_put(&paths, ",", count++ > 0);
-            json_put(&paths, value.contents, value.bits);
+            buffer_put(&paths, ",", count++ > 0);
+            buffer_put(&paths, value.contents, value.bits);
         }
     }
     json_put_string(json, paths.at, paths.size);
-    json_writer_deinit(&paths);
+    buffer_deinit(&paths);
     return ok;
 }
 
@@ -152,7 +153,7 @@ enum { DECIMAL_DIGITS = 1000 }; /* that avro_decimal.h can do */
 
 /* Bytes, precision and scale: 12.50. A scale below 0 stands for zeros behind the digits. */
 static bool put_decimal(const struct proto_message *message, struct proto_bytes in,
-                        struct json_writer *json, struct err *err)
+                        struct buffer *json, struct err *err)
 {
     struct proto_value number = {0};
     int32_t scale = 0;
@@ -175,13 +176,13 @@ static bool put_decimal(const struct proto_message *message, struct proto_bytes 
     }
     avro_put_decimal(json, number.contents, number.bits, scale < 0 ? 0 : (uint32_t)scale);
     if (scale < 0 && json->at[start] != '0') {
-        memset(json_room(json, (size_t)-scale), '0', (size_t)-scale);
+        memset(buffer_room(json, (size_t)-scale), '0', (size_t)-scale);
         json->size += (size_t)-scale;
     }
     return true;
 }
 
-static bool put_seconds(enum proto_form form, struct proto_bytes in, struct json_writer *json)
+static bool put_seconds(enum proto_form form, struct proto_bytes in, struct buffer *json)
 {
     struct proto_value first = {0};
     struct proto_value second = {0};
@@ -212,8 +213,8 @@ static bool put_seconds(enum proto_form form, struct proto_bytes in, struct json
     return true;
 }
 
-bool proto_put_form(const struct proto_message *message, struct proto_bytes in,
-                    struct json_writer *json, struct err *err)
+bool proto_put_form(const struct proto_message *message, struct proto_bytes in, struct buffer *json,
+                    struct err *err)
 {
     if (message->form == PROTO_DECIMAL) {
         return put_decimal(message, in, json, err);
@@ -227,20 +228,20 @@ bool proto_put_form(const struct proto_message *message, struct proto_bytes in,
 /* ---- from JSON ---- */
 
 /* Fields 1 and 2, if they aren't zero. */
-static void put_pair(struct json_writer *datum, int64_t seconds, int32_t nanos)
+static void put_pair(struct buffer *datum, int64_t seconds, int32_t nanos)
 {
     if (seconds != 0) {
-        json_put(datum, "\x08", 1);
+        buffer_put(datum, "\x08", 1);
         proto_put_varint(datum, (uint64_t)seconds);
     }
     if (nanos != 0) {
-        json_put(datum, "\x10", 1);
+        buffer_put(datum, "\x10", 1);
         proto_put_varint(datum, (uint64_t)(int64_t)nanos);
     }
 }
 
 /* "1.5s" as Protobuf's own JSON has it, or 1.5. A zero byte stands behind the text. */
-static bool read_duration(const char *text, size_t size, struct json_writer *datum)
+static bool read_duration(const char *text, size_t size, struct buffer *datum)
 {
     const char *end = text + size;
     bool negative = size > 0 && *text == '-';
@@ -277,7 +278,7 @@ static bool read_duration(const char *text, size_t size, struct json_writer *dat
     return true;
 }
 
-static void read_mask(const char *text, size_t size, struct json_writer *datum)
+static void read_mask(const char *text, size_t size, struct buffer *datum)
 {
     const char *end = text + size;
     const char *comma = size == 0 ? NULL : text;
@@ -287,15 +288,15 @@ static void read_mask(const char *text, size_t size, struct json_writer *datum)
 
         comma = memchr(text, ',', (size_t)(end - text));
         length = (size_t)((comma == NULL ? end : comma) - text);
-        json_put(datum, "\x0a", 1);
+        buffer_put(datum, "\x0a", 1);
         proto_put_varint(datum, length);
-        json_put(datum, text, length);
+        buffer_put(datum, text, length);
         text += length + (comma != NULL);
     }
 }
 
 /* With as many digits behind the point as the number has there. */
-static bool read_decimal(const char *text, size_t size, struct json_writer *datum)
+static bool read_decimal(const char *text, size_t size, struct buffer *datum)
 {
     const char *point = memchr(text, '.', size);
     uint32_t digits = 0; /* in all */
@@ -311,19 +312,19 @@ static bool read_decimal(const char *text, size_t size, struct json_writer *datu
         avro_read_decimal(text, size, DECIMAL_DIGITS, scale, bytes, &count) != AVRO_DECIMAL_OK) {
         return false;
     }
-    json_put(datum, "\x0a", 1);
+    buffer_put(datum, "\x0a", 1);
     proto_put_varint(datum, count);
-    json_put(datum, bytes + AVRO_DECIMAL_BYTES - count, count);
-    json_put(datum, "\x10", 1);
+    buffer_put(datum, bytes + AVRO_DECIMAL_BYTES - count, count);
+    buffer_put(datum, "\x10", 1);
     proto_put_varint(datum, digits);
     if (scale > 0) {
-        json_put(datum, "\x18", 1);
+        buffer_put(datum, "\x18", 1);
         proto_put_varint(datum, scale);
     }
     return true;
 }
 
-bool proto_read_form(enum proto_form form, const char *text, size_t size, struct json_writer *datum)
+bool proto_read_form(enum proto_form form, const char *text, size_t size, struct buffer *datum)
 {
     int64_t seconds;
     uint32_t nanos;

@@ -12,7 +12,7 @@ MUST_CHECK bool proto_take_pair(struct proto_bytes in, enum proto_wire_type firs
                                 struct proto_value *second);
 
 /* The number of a google.protobuf.Value, which has one type for all. A whole one stays whole. */
-void proto_put_value_number(struct json_writer *json, uint64_t bits);
+void proto_put_value_number(struct buffer *json, uint64_t bits);
 
 /* The name of the one member of an object that stands for a Value's NaN or infinity. */
 #define PROTO_NUMBER_MEMBER "@number"
@@ -23,7 +23,7 @@ const struct proto_message *proto_any_type(const struct proto *proto, const char
 /* Any form that has no fields of the user's: from PROTO_TIMESTAMP on.
  * ERR_CONTENT: the bytes are no such message. */
 MUST_CHECK bool proto_put_form(const struct proto_message *message, struct proto_bytes in,
-                               struct json_writer *json, struct err *err);
+                               struct buffer *json, struct err *err);
 
 /* ERR_CONTENT: the bytes are no such message. Returns false. */
 bool proto_refuse_bytes(const struct proto_message *message, struct err *err);
@@ -31,7 +31,7 @@ bool proto_refuse_bytes(const struct proto_message *message, struct err *err);
 /* The reverse, of a text or a number as text, with a zero byte behind it. false: it is no such
  * value. */
 MUST_CHECK bool proto_read_form(enum proto_form form, const char *text, size_t size,
-                                struct json_writer *datum);
+                                struct buffer *datum);
 
 /* What to tell who gave something else. */
 const char *proto_form_wanted(enum proto_form form);

@@ -3,6 +3,7 @@
 #include "formats/proto_types.h"
 
 #include "base/mem.h"
+#include "formats/json_writer.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -92,7 +93,7 @@ static bool collect_types(struct proto *proto, struct err *err)
 uint32_t proto_find_type(const struct proto *proto, const char *scope, const char *name)
 {
     size_t size = strlen(scope);
-    struct json_writer full = {0};
+    struct buffer full = {0};
     uint32_t found;
 
     if (*name == '\0') {
@@ -102,17 +103,17 @@ uint32_t proto_find_type(const struct proto *proto, const char *scope, const cha
         return proto_names_find(&proto->types, name + 1, strlen(name + 1));
     }
     do {
-        json_writer_reset(&full);
-        json_put(&full, scope, size);
-        json_put(&full, ".", size > 0);
-        json_put(&full, name, strlen(name));
+        buffer_reset(&full);
+        buffer_put(&full, scope, size);
+        buffer_put(&full, ".", size > 0);
+        buffer_put(&full, name, strlen(name));
         found = proto_names_find(&proto->types, full.at, full.size);
         while (size > 0 && scope[size - 1] != '.') {
             size--;
         }
         size -= size > 0; /* without the dot */
     } while (found == PROTO_NONE && full.size > strlen(name));
-    json_writer_deinit(&full);
+    buffer_deinit(&full);
     return found;
 }
 
@@ -120,7 +121,7 @@ static bool refuse_type(const struct proto *proto, const struct proto_message *m
                         const struct proto_field *field, struct err *err)
 {
     enum { NAMED_MAX = 5 };
-    struct json_writer missing = {0};
+    struct buffer missing = {0};
     size_t count = 0;
 
     for (size_t i = 0; i < proto->file_count; i++) {
@@ -130,11 +131,11 @@ static bool refuse_type(const struct proto *proto, const struct proto_message *m
         if (file->top == NULL && count <= NAMED_MAX) {
             const char *name = count++ < NAMED_MAX ? file->name : "and more";
 
-            json_put(&missing, before, strlen(before));
-            json_put(&missing, name, strlen(name));
+            buffer_put(&missing, before, strlen(before));
+            buffer_put(&missing, name, strlen(name));
         }
     }
-    json_put(&missing, "", 1);
+    buffer_put(&missing, "", 1);
     (void)err_set(err, ERR_SETTINGS, 0,
                   "the field '%s' of %s has the type %s, which isn't in the schema%s%s",
                   field->name, message->name, field->type_name == NULL ? "\"\"" : field->type_name,
@@ -142,7 +143,7 @@ static bool refuse_type(const struct proto *proto, const struct proto_message *m
                   count == 0 ? ""
                              : "; protoc --include_imports --descriptor_set_out=FILE writes a "
                                "schema with all its imports");
-    json_writer_deinit(&missing);
+    buffer_deinit(&missing);
     return false;
 }
 
@@ -209,7 +210,7 @@ static bool is_default_known(const struct proto_field *field)
     return errno == 0 && *end == '\0';
 }
 
-static void put_default(struct json_writer *json, const struct proto_field *field)
+static void put_default(struct buffer *json, const struct proto_field *field)
 {
     const struct proto_text value = field->default_value;
     const char *text = value.at == NULL ? "0" : value.at;
@@ -223,7 +224,7 @@ static void put_default(struct json_writer *json, const struct proto_field *fiel
         break;
     case PROTO_BOOL:
         text = strcmp(text, "true") == 0 ? "true" : "false";
-        json_put(json, text, strlen(text));
+        buffer_put(json, text, strlen(text));
         break;
     case PROTO_STRING:
         json_put_string(json, value.at, value.size);
@@ -234,7 +235,7 @@ static void put_default(struct json_writer *json, const struct proto_field *fiel
     case PROTO_ENUM:
         text = value.size == 0 ? field->enumeration->values[0].name : text;
         if (field->enumeration->null) {
-            json_put(json, "null", 4);
+            buffer_put(json, "null", 4);
         } else {
             json_put_string(json, text, strlen(text));
         }
@@ -265,27 +266,27 @@ static void put_default(struct json_writer *json, const struct proto_field *fiel
 static void make_texts(struct proto *proto, struct proto_field *field)
 {
     bool named = field->default_value.at != NULL;
-    struct json_writer json = {0};
+    struct buffer json = {0};
     char *kept;
 
-    json_put(&json, ",", 1);
+    buffer_put(&json, ",", 1);
     json_put_string(&json, field->name, strlen(field->name));
-    json_put(&json, ":", 1);
+    buffer_put(&json, ":", 1);
     field->key.size = json.size;
     if (field->repeated) {
-        json_put(&json, field->map ? "{}" : "[]", 2);
+        buffer_put(&json, field->map ? "{}" : "[]", 2);
     } else if (field->message == NULL && field->oneof == PROTO_NONE && !field->required &&
                (named || !field->presence)) {
         put_default(&json, field);
     }
-    memset(json_room(&json, PROTO_TEXT_SPARE), 0, PROTO_TEXT_SPARE);
+    memset(buffer_room(&json, PROTO_TEXT_SPARE), 0, PROTO_TEXT_SPARE);
     kept = proto_keep(proto, json.at, json.size + PROTO_TEXT_SPARE);
     field->key.at = kept;
     field->absent = (struct proto_text){
         .at = kept,
         .size = json.size > field->key.size ? json.size : 0,
     };
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
 }
 
 /* ---- messages ---- */

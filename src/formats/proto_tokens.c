@@ -180,7 +180,7 @@ bool proto_expect(struct proto_tokens *tokens, const char *text)
 
 bool proto_take_name(struct proto_tokens *tokens, const char *wanted, const char **name_out)
 {
-    struct json_writer name = {0};
+    struct buffer name = {0};
     bool ends_with_dot;
     bool ok;
 
@@ -189,12 +189,12 @@ bool proto_take_name(struct proto_tokens *tokens, const char *wanted, const char
     }
     /* Blanks and comments may stand beside a name's dots. */
     do {
-        json_put(&name, tokens->text, tokens->size);
+        buffer_put(&name, tokens->text, tokens->size);
         ends_with_dot = tokens->text[tokens->size - 1] == '.';
         ok = proto_next(tokens);
     } while (ok && tokens->kind == PROTO_TOKEN_NAME && (ends_with_dot || *tokens->text == '.'));
     *name_out = proto_keep(tokens->proto, name.at, name.size);
-    json_writer_deinit(&name);
+    buffer_deinit(&name);
     return ok;
 }
 
@@ -227,11 +227,11 @@ bool proto_take_integer(struct proto_tokens *tokens, const char *wanted, int64_t
 
 bool proto_take_string(struct proto_tokens *tokens, struct proto_text *text_out)
 {
-    struct json_writer all = {0}; /* the pieces */
+    struct buffer all = {0}; /* the pieces */
     bool ok = tokens->kind == PROTO_TOKEN_STRING || proto_unexpected(tokens, "a string in quotes");
 
     while (ok && tokens->kind == PROTO_TOKEN_STRING) {
-        char *piece = json_room(&all, tokens->size);
+        char *piece = buffer_room(&all, tokens->size);
 
         memcpy(piece, tokens->text + 1, tokens->size - 2);
         all.size += proto_unescape(piece, tokens->size - 2);
@@ -241,7 +241,7 @@ bool proto_take_string(struct proto_tokens *tokens, struct proto_text *text_out)
         .at = proto_keep(tokens->proto, all.at, all.size),
         .size = all.size,
     };
-    json_writer_deinit(&all);
+    buffer_deinit(&all);
     return ok;
 }
 

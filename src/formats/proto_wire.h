@@ -154,9 +154,9 @@ static inline char *proto_write_varint(char *to, uint64_t number)
     return to;
 }
 
-static inline void proto_put_varint(struct json_writer *datum, uint64_t number)
+static inline void proto_put_varint(struct buffer *datum, uint64_t number)
 {
-    char *start = json_room(datum, PROTO_VARINT_BYTES_MAX);
+    char *start = buffer_room(datum, PROTO_VARINT_BYTES_MAX);
 
     datum->size += (size_t)(proto_write_varint(start, number) - start);
 }

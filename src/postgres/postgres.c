@@ -186,7 +186,7 @@ bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
                    "PostgreSQL: a COMMIT was cancelled while it waited for a synchronous standby");
 }
 
-bool postgres_send(struct postgres *postgres, const char *sql, const struct json_writer *parameters,
+bool postgres_send(struct postgres *postgres, const char *sql, const struct buffer *parameters,
                    size_t count, struct err *err)
 {
     PGconn *connection = postgres->connection;

@@ -17,9 +17,9 @@
 #ifndef POSTGRES_H
 #define POSTGRES_H
 
+#include "base/buffer.h"
 #include "base/wait.h"
 #include "config/config.h"
-#include "formats/json_writer.h"
 
 struct postgres;
 
@@ -54,7 +54,7 @@ MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 /* Sends a statement, and doesn't wait for it. Its parameters are in PostgreSQL's binary form. Until
  * postgres_finish only further ones may be sent. The same text again isn't planned again. */
 MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql,
-                              const struct json_writer *parameters, size_t count, struct err *err);
+                              const struct buffer *parameters, size_t count, struct err *err);
 
 /* Waits for those that were sent; none runs after one has failed. The rows that stay are those of
  * the first that has given some. */

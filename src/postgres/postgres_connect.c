@@ -26,7 +26,7 @@ enum {
 
 /* The lists of libpq's options host, hostaddr and port. Empty = as the address says. */
 struct servers {
-    struct json_writer hosts, addresses, ports;
+    struct buffer hosts, addresses, ports;
     size_t count;
 };
 
@@ -38,9 +38,9 @@ struct server {
 
 static void servers_deinit(struct servers *servers)
 {
-    json_writer_deinit(&servers->hosts);
-    json_writer_deinit(&servers->addresses);
-    json_writer_deinit(&servers->ports);
+    buffer_deinit(&servers->hosts);
+    buffer_deinit(&servers->addresses);
+    buffer_deinit(&servers->ports);
 }
 
 static bool server_is(const struct server *server, const struct server *other)
@@ -219,7 +219,7 @@ static bool line_is_refusal(const char *line)
 static bool postgres_refuse_connection(const struct postgres *postgres, struct err *err)
 {
     char *words = mem_text(pq.PQerrorMessage(postgres->connection));
-    struct json_writer lines = {0};
+    struct buffer lines = {0};
     bool is_refused = false;
 
     for (char *rest = words, *line; !is_refused && (line = strsep(&rest, "\n")) != NULL;) {
@@ -234,7 +234,7 @@ static bool postgres_refuse_connection(const struct postgres *postgres, struct e
     err_set(err, is_refused ? ERR_SETTINGS : ERR_TEMPORARY, 0, "PostgreSQL: %s",
             script_text(&lines));
     text_clean(err->text, sizeof(err->text));
-    json_writer_deinit(&lines);
+    buffer_deinit(&lines);
     free(words);
     return false;
 }

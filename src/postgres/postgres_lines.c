@@ -9,28 +9,28 @@ enum { TEXT_OID = 25, ARRAY_HEAD_WORDS = 5 };
 
 /* ---- arrays ---- */
 
-static void array_put_word(struct json_writer *array, size_t at, uint32_t word)
+static void array_put_word(struct buffer *array, size_t at, uint32_t word)
 {
     word = htonl(word);
     memcpy(array->at + at * sizeof(word), &word, sizeof(word));
 }
 
-void array_begin(struct json_writer *array)
+void array_begin(struct buffer *array)
 {
     array->size = 0;
-    json_put(array, (uint32_t[ARRAY_HEAD_WORDS]){0}, ARRAY_HEAD_WORDS * sizeof(uint32_t));
+    buffer_put(array, (uint32_t[ARRAY_HEAD_WORDS]){0}, ARRAY_HEAD_WORDS * sizeof(uint32_t));
 }
 
-void array_add(struct json_writer *array, struct bytes text)
+void array_add(struct buffer *array, struct bytes text)
 {
     uint32_t size = htonl((uint32_t)text.size); /* −1 is null there, too */
 
-    json_put(array, &size, sizeof(size));
-    json_put(array, text.at, text.size < 0 ? 0 : (size_t)text.size);
+    buffer_put(array, &size, sizeof(size));
+    buffer_put(array, text.at, text.size < 0 ? 0 : (size_t)text.size);
 }
 
 /* Dimensions, flags, the items' type, their number, and the first one's index. */
-void array_end(struct json_writer *array, size_t count)
+void array_end(struct buffer *array, size_t count)
 {
     const uint32_t head[ARRAY_HEAD_WORDS] = {1, 0, TEXT_OID, (uint32_t)count, 1};
 
@@ -235,9 +235,9 @@ static void step_note_value(struct writing *writing, struct step *step, size_t a
     }
     if (slot->is_key) {
         step->key_is_exact &= column_tells_apart(slot->column, value);
-        json_put(&writing->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
-        json_put(&writing->unescaped, is_text ? "\t" : "\n", step->key_is_exact ? 0 : 1);
-        json_put(&writing->unescaped, "\t", 1);
+        buffer_put(&writing->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
+        buffer_put(&writing->unescaped, is_text ? "\t" : "\n", step->key_is_exact ? 0 : 1);
+        buffer_put(&writing->unescaped, "\t", 1);
     }
     step_note_rank(writing, step, slot->column, value, is_text);
 }
@@ -318,7 +318,7 @@ bool writing_init(struct writing *writing, struct err *err)
 void writing_deinit(struct writing *writing)
 {
     for (size_t i = 0; i < 2 * (writing->width + 1); i++) {
-        json_writer_deinit(&writing->arrays.items[i]);
+        buffer_deinit(&writing->arrays.items[i]);
     }
     for (size_t i = 0; i < STATEMENTS; i++) {
         free(writing->statements[i]);
@@ -328,9 +328,9 @@ void writing_deinit(struct writing *writing)
     free(writing->lines);
     free(writing->steps);
     arena_free(&writing->keys);
-    json_writer_deinit(&writing->unescaped);
-    json_writer_deinit(&writing->converted);
-    json_writer_deinit(&writing->marks);
+    buffer_deinit(&writing->unescaped);
+    buffer_deinit(&writing->converted);
+    buffer_deinit(&writing->marks);
 }
 
 /* ---- their values ---- */
@@ -368,9 +368,9 @@ void writing_add_to_arrays(struct writing *writing, struct bytes line, bool is_s
 {
     struct arrays *arrays = &writing->arrays;
     size_t count = writing_array_count(writing);
-    struct json_writer *first = arrays->items + (is_second ? count : 0);
-    struct json_writer *array = first + 1;
-    char *marks = json_room(&writing->marks, writing->width);
+    struct buffer *first = arrays->items + (is_second ? count : 0);
+    struct buffer *array = first + 1;
+    char *marks = buffer_room(&writing->marks, writing->width);
 
     for (size_t i = 0; (arrays->rows == 0 || is_second) && i < count; i++) {
         array_begin(&first[i]);
@@ -410,7 +410,7 @@ bool writing_send(struct writing *writing, enum statement statement, struct err 
                          err);
 }
 
-void writing_add_to_copy(struct writing *writing, struct bytes line, struct json_writer *text)
+void writing_add_to_copy(struct writing *writing, struct bytes line, struct buffer *text)
 {
     (void)rows_take_value(&line);
     for (size_t i = 0; i < writing->width; i++) {
@@ -428,13 +428,13 @@ void writing_add_to_copy(struct writing *writing, struct bytes line, struct json
             continue;
         }
         if (value.size < 0) {
-            json_put(text, "\\N", 2);
+            buffer_put(text, "\\N", 2);
         } else if (slot->is_plain) {
-            json_put(text, value.at, (size_t)value.size);
+            buffer_put(text, value.at, (size_t)value.size);
         } else {
             rows_escape(text, value.at, (size_t)value.size);
         }
-        json_put(text, "\t", 1);
+        buffer_put(text, "\t", 1);
     }
     text->at[text->size - 1] = '\n';
 }

@@ -13,14 +13,14 @@
 
 /* Lists for SQL, each grown by every column that it is about. */
 struct lists {
-    struct json_writer names, values, keys, same_key, new_key, has_new_key;
-    struct json_writer excluded, updates, equal, deleted, filled;
+    struct buffer names, values, keys, same_key, new_key, has_new_key;
+    struct buffer excluded, updates, equal, deleted, filled;
     bool overrides; /* an identity gets values */
 };
 
 /* `at`: its place among the arrays. For an `interval day`, 3 is three days. A cast would read three
  * seconds, and cut them off; json_to_record reads a text as COPY does. */
-static void add_cast(struct json_writer *text, const struct column *column, size_t at)
+static void add_cast(struct buffer *text, const struct column *column, size_t at)
 {
     if (column->kind == COLUMN_INTERVAL && strchr(column->cast, ' ') != NULL) {
         script_add(text, "(SELECT c FROM json_to_record(json_build_object('c', c%zu)) AS r (c %s))",
@@ -31,9 +31,9 @@ static void add_cast(struct json_writer *text, const struct column *column, size
 }
 
 /* The rows of the arrays from $first on. */
-static void add_source(struct json_writer *text, const struct writing *writing, size_t first)
+static void add_source(struct buffer *text, const struct writing *writing, size_t first)
 {
-    struct json_writer arrays = {0};
+    struct buffer arrays = {0};
     size_t parameter = first;
 
     script_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
@@ -49,7 +49,7 @@ static void add_source(struct json_writer *text, const struct writing *writing, 
         }
     }
     script_add(text, " FROM (SELECT %s) u)", arrays.at);
-    json_writer_deinit(&arrays);
+    buffer_deinit(&arrays);
 }
 
 /* Some types have no equality, and some take different values for equal. */
@@ -124,18 +124,18 @@ static void lists_init(struct lists *lists, const struct writing *writing)
 
 static void lists_deinit(struct lists *lists)
 {
-    struct json_writer *all[] = {&lists->names,    &lists->values,  &lists->keys,
-                                 &lists->same_key, &lists->new_key, &lists->has_new_key,
-                                 &lists->excluded, &lists->updates, &lists->equal,
-                                 &lists->deleted,  &lists->filled};
+    struct buffer *all[] = {&lists->names,    &lists->values,  &lists->keys,
+                            &lists->same_key, &lists->new_key, &lists->has_new_key,
+                            &lists->excluded, &lists->updates, &lists->equal,
+                            &lists->deleted,  &lists->filled};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        json_writer_deinit(all[i]);
+        buffer_deinit(all[i]);
     }
 }
 
 /* Takes the condition, which may be NULL. */
-static void add_condition(struct json_writer *text, const char *before, char *condition)
+static void add_condition(struct buffer *text, const char *before, char *condition)
 {
     if (condition != NULL) {
         script_add(text, " %s %s", before, condition);
@@ -143,7 +143,7 @@ static void add_condition(struct json_writer *text, const char *before, char *co
     free(condition);
 }
 
-static void add_insert(struct json_writer *text, const struct writing *writing,
+static void add_insert(struct buffer *text, const struct writing *writing,
                        const struct lists *lists)
 {
     script_add(text, "INSERT INTO %s AS t (%s)%s SELECT %s FROM ", writing->def->name,
@@ -151,8 +151,7 @@ static void add_insert(struct json_writer *text, const struct writing *writing,
                lists->values.at);
 }
 
-static void add_write(struct json_writer *text, const struct writing *writing,
-                      const struct lists *lists)
+static void add_write(struct buffer *text, const struct writing *writing, const struct lists *lists)
 {
     add_insert(text, writing, lists);
     add_source(text, writing, 1);
@@ -167,8 +166,7 @@ static void add_write(struct json_writer *text, const struct writing *writing,
 
 /* ON CONFLICT checks the new row before it looks for an old one, and takes no key that is
  * deferrable. This gives a row if a new row lacks a value that only an old one could have. */
-static void add_merge(struct json_writer *text, const struct writing *writing,
-                      const struct lists *lists)
+static void add_merge(struct buffer *text, const struct writing *writing, const struct lists *lists)
 {
     const struct table_def *def = writing->def;
     char *table = mem_print("%s%s", def->has_heirs ? "ONLY " : "", def->name);
@@ -200,7 +198,7 @@ static void add_merge(struct json_writer *text, const struct writing *writing,
 
 /* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The
  * tables that inherit from this one have truncates of their own. */
-static void add_deletion(struct json_writer *text, const struct writing *writing,
+static void add_deletion(struct buffer *text, const struct writing *writing,
                          const struct lists *lists, const char *which)
 {
     const struct column *deleted = writing->newest.parts[FROM_DELETED];
@@ -220,7 +218,7 @@ static void add_deletion(struct json_writer *text, const struct writing *writing
 }
 
 /* Of one row without a key. It gives a row if the table has no equal one. */
-static void add_deletion_of_equal(struct json_writer *text, const struct writing *writing,
+static void add_deletion_of_equal(struct buffer *text, const struct writing *writing,
                                   const struct lists *lists)
 {
     const struct column *deleted = writing->newest.parts[FROM_DELETED];
@@ -239,8 +237,7 @@ static void add_deletion_of_equal(struct json_writer *text, const struct writing
     script_add(text, ") SELECT '' WHERE NOT EXISTS (SELECT FROM oncesink_found)");
 }
 
-static void add_move(struct json_writer *text, const struct writing *writing,
-                     const struct lists *lists)
+static void add_move(struct buffer *text, const struct writing *writing, const struct lists *lists)
 {
     script_add(text, "UPDATE %s t SET %s FROM ", writing->def->name, lists->new_key.at);
     add_source(text, writing, 1);
@@ -253,7 +250,7 @@ static void add_move(struct json_writer *text, const struct writing *writing,
 
 char *statement_text(const struct writing *writing, enum statement statement)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct lists lists;
 
     lists_init(&lists, writing);

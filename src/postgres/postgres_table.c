@@ -166,7 +166,7 @@ static void table_warn_of_unsafe(struct postgres_table *table, const struct post
 static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
                             struct err *err)
 {
-    struct json_writer names = {0};
+    struct buffer names = {0};
     int64_t now_ms = wait_now_ms();
     int row = 0;
     bool ok;
@@ -181,7 +181,7 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
     }
     ok = postgres_run(postgres,
                       mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL, names.at), err);
-    json_writer_deinit(&names);
+    buffer_deinit(&names);
     for (size_t i = 0; ok && i < tables->count; i++) {
         struct postgres_table *table = &tables->items[i];
 
@@ -232,7 +232,7 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
 
 static bool table_refuse_column(const struct table_def *def, const char *name, struct err *err)
 {
-    struct json_writer names = {0};
+    struct buffer names = {0};
 
     for (size_t i = 0; i < def->count; i++) {
         script_list(&names, ", ", "%s", def->columns[i].name);
@@ -241,7 +241,7 @@ static bool table_refuse_column(const struct table_def *def, const char *name, s
             "the table %s of the database has no column \"%s\": add it, or fix the SQL. A name "
             "with capitals needs double quotes. The table has: %.*s",
             def->name, name, err_fit(script_text(&names), COLUMNS_SHOWN), script_text(&names));
-    json_writer_deinit(&names);
+    buffer_deinit(&names);
     return false;
 }
 

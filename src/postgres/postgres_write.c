@@ -103,7 +103,7 @@ static bool writing_roll_back(struct writing *writing, struct err *err)
 static bool part_copy(struct part *part, size_t from, size_t until, struct err *err)
 {
     struct writing *writing = part->writing;
-    struct json_writer text = {0};
+    struct buffer text = {0};
     char *copy = statement_copy(writing);
     bool ok =
         postgres_run(writing->postgres, mem_print("RELEASE part; SAVEPOINT part; %s", copy), err);
@@ -119,7 +119,7 @@ static bool part_copy(struct part *part, size_t from, size_t until, struct err *
     if (!ok && postgres_refused_line(writing->postgres) > 0) {
         part->named = from + postgres_refused_line(writing->postgres) - 1;
     }
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     free(copy);
     return ok;
 }
@@ -158,7 +158,7 @@ static bool part_send_special(struct part *part, const struct step *step, enum r
 {
     struct writing *writing = part->writing;
     struct bytes line = writing->lines[step->row];
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct bytes others;
     bool ok;
 
@@ -176,7 +176,7 @@ static bool part_send_special(struct part *part, const struct step *step, enum r
         writing_add_to_arrays(writing, others, false);
         ok = part_send(part, STATEMENT_DELETE, step, err);
     }
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     if (ok) {
         writing_add_to_arrays(writing, line, false);
     }
@@ -298,7 +298,7 @@ static bool writing_name_column(struct writing *writing, struct bytes line, size
  * False: that couldn't be tried. */
 static bool writing_find_column(struct writing *writing, struct bytes line, struct err *err)
 {
-    struct json_writer array = {0};
+    struct buffer array = {0};
     struct bytes rest = line;
     struct err why;
     bool ok = true;
@@ -316,7 +316,7 @@ static bool writing_find_column(struct writing *writing, struct bytes line, stru
         ok = postgres_send(writing->postgres, statement, &array, is_there ? 1 : 0, &why);
         free(statement);
     }
-    json_writer_deinit(&array);
+    buffer_deinit(&array);
     if (ok && postgres_finish(writing->postgres, &why)) {
         return true;
     }

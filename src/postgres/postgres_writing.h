@@ -45,7 +45,7 @@ struct slot {
 
 /* Values on their way to PostgreSQL: an array of texts for the marks, and one for each slot. */
 struct arrays {
-    struct json_writer *items;
+    struct buffer *items;
     size_t rows;
     size_t size; /* bytes of all */
 };
@@ -72,7 +72,7 @@ struct writing {
 
     char *statements[STATEMENTS]; /* those that were needed */
     struct arrays arrays;
-    struct json_writer unescaped, converted, marks;
+    struct buffer unescaped, converted, marks;
 };
 
 /* ---- postgres_lines.c ---- */
@@ -94,7 +94,7 @@ size_t writing_array_count(const struct writing *writing);
 void writing_add_to_arrays(struct writing *writing, struct bytes line, bool is_second);
 
 /* Adds the line to the text of a COPY. */
-void writing_add_to_copy(struct writing *writing, struct bytes line, struct json_writer *text);
+void writing_add_to_copy(struct writing *writing, struct bytes line, struct buffer *text);
 
 /* Sends the statement with the arrays (postgres_send), which are empty afterwards. */
 MUST_CHECK bool writing_send(struct writing *writing, enum statement statement, struct err *err);
@@ -111,8 +111,8 @@ char *statement_try_column(const struct column *column);
 
 /* ---- an array of texts, in PostgreSQL's binary form ---- */
 
-void array_begin(struct json_writer *array);
-void array_add(struct json_writer *array, struct bytes text); /* may be null */
-void array_end(struct json_writer *array, size_t count);
+void array_begin(struct buffer *array);
+void array_add(struct buffer *array, struct bytes text); /* may be null */
+void array_end(struct buffer *array, size_t count);
 
 #endif

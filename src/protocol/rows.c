@@ -1,6 +1,7 @@
 #include "protocol/rows.h"
 
 #include "base/mem.h"
+#include "formats/json_writer.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -9,7 +10,7 @@
 static const char SPECIAL[] = "\\\t\n\r";
 static const char ESCAPED[] = "\\tnr";
 
-#define PUT(writer, literal) json_put(writer, literal, sizeof(literal) - 1)
+#define PUT(writer, literal) buffer_put(writer, literal, sizeof(literal) - 1)
 
 void rows_deinit(struct rows *rows)
 {
@@ -22,7 +23,7 @@ void rows_deinit(struct rows *rows)
         free(table->columns);
         free(table->name);
         free(table->roles);
-        json_writer_deinit(&table->lines);
+        buffer_deinit(&table->lines);
     }
     free(rows->tables);
     *rows = (struct rows){0};
@@ -117,7 +118,7 @@ static bool rows_is_plain(const char *text, size_t size)
 }
 
 /* A zero byte becomes \000: PostgreSQL then refuses the row in its own words. */
-void rows_escape(struct json_writer *out, const char *text, size_t size)
+void rows_escape(struct buffer *out, const char *text, size_t size)
 {
     size_t plain = 0; /* where the bytes begin that aren't put yet */
 
@@ -128,21 +129,21 @@ void rows_escape(struct json_writer *out, const char *text, size_t size)
             (special = strchr(SPECIAL, text[i])) == NULL) {
             continue;
         }
-        json_put(out, text + plain, i - plain);
+        buffer_put(out, text + plain, i - plain);
         plain = i + 1;
         if (text[i] == '\0') {
             PUT(out, "\\000");
         } else {
             PUT(out, "\\");
-            json_put(out, &ESCAPED[special - SPECIAL], 1);
+            buffer_put(out, &ESCAPED[special - SPECIAL], 1);
         }
     }
     if (plain < size) {
-        json_put(out, text + plain, size - plain);
+        buffer_put(out, text + plain, size - plain);
     }
 }
 
-void rows_escape_blob(struct json_writer *out, struct bytes blob)
+void rows_escape_blob(struct buffer *out, struct bytes blob)
 {
     static const char DIGITS[] = "0123456789abcdef";
 
@@ -150,11 +151,11 @@ void rows_escape_blob(struct json_writer *out, struct bytes blob)
     for (int64_t i = 0; i < blob.size; i++) {
         unsigned char byte = (unsigned char)blob.at[i];
 
-        json_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
+        buffer_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
     }
 }
 
-void rows_unescape(struct json_writer *out, struct bytes value)
+void rows_unescape(struct buffer *out, struct bytes value)
 {
     for (int64_t i = 0; i < value.size; i++) {
         char letter = value.at[i];
@@ -165,7 +166,7 @@ void rows_unescape(struct json_writer *out, struct bytes value)
             letter = (char)(escaped != NULL ? SPECIAL[escaped - ESCAPED] : '\0');
             i += escaped != NULL ? 0 : 2;
         }
-        json_put(out, &letter, 1);
+        buffer_put(out, &letter, 1);
     }
 }
 
@@ -213,12 +214,12 @@ void rows_put_text(struct rows_table *table, struct bytes text)
 void rows_put_number(struct rows_table *table, struct bytes digits)
 {
     PUT(&table->lines, "\t");
-    json_put(&table->lines, digits.at, (size_t)digits.size);
+    buffer_put(&table->lines, digits.at, (size_t)digits.size);
 }
 
 void rows_put_mark(struct rows_table *table, enum rows_mark mark)
 {
-    json_put(&table->lines, (char[]){'\t', '\\', (char)mark}, 3);
+    buffer_put(&table->lines, (char[]){'\t', '\\', (char)mark}, 3);
 }
 
 void rows_put_integer(struct rows_table *table, int64_t number)
@@ -251,7 +252,7 @@ void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_ta
     if (others != NULL) {
         rows_escape(&table->lines, others->lines.at, others->lines.size);
     }
-    json_put(&table->lines, (char[]){(char)op}, 1);
+    buffer_put(&table->lines, (char[]){(char)op}, 1);
 }
 
 void rows_close(struct rows_table *table)
@@ -310,7 +311,7 @@ enum rows_op rows_op(const struct rows_table *table, struct bytes line)
     return rows_follow_topic(table) ? (enum rows_op)line.at[line.size - 1] : ROWS_WRITE;
 }
 
-void rows_others(struct bytes line, struct json_writer *out)
+void rows_others(struct bytes line, struct buffer *out)
 {
     const char *begin = (const char *)memrchr(line.at, '\t', (size_t)line.size) + 1;
 
@@ -323,8 +324,8 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
     enum rows_op op = rows_op(table, line);
     const char *verb = op == ROWS_WRITE || op == ROWS_REPLACE ? ",\"is\":{" : ",\"was\":{";
     char *name = mem_print("db.%s", table->name);
-    struct json_writer out = {0};
-    struct json_writer text = {0};
+    struct buffer out = {0};
+    struct buffer text = {0};
 
     PUT(&out, "{\"table\":");
     json_put_string(&out, name, strlen(name));
@@ -332,25 +333,25 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
         PUT(&out, ",\"input\":");
         json_put_string(&out, input, strlen(input));
     }
-    json_put(&out, verb, strlen(verb));
+    buffer_put(&out, verb, strlen(verb));
     (void)rows_take_value(&line);
     for (size_t c = 0; c < count; c++) {
         struct bytes value = rows_take_value(&line);
 
         (void)rows_take_mark(&value);
-        json_put(&out, ",", c > 0 ? 1 : 0);
+        buffer_put(&out, ",", c > 0 ? 1 : 0);
         json_put_string(&out, table->columns[c], strlen(table->columns[c]));
         PUT(&out, ":");
-        json_writer_reset(&text);
+        buffer_reset(&text);
         rows_unescape(&text, value);
         if (value.size < 0) {
             PUT(&out, "null");
         } else {
-            json_put_string(&out, json_room(&text, 0) - text.size, text.size);
+            json_put_string(&out, buffer_room(&text, 0) - text.size, text.size);
         }
     }
-    json_put(&out, "}}", sizeof("}}")); /* with its zero byte */
-    json_writer_deinit(&text);
+    buffer_put(&out, "}}", sizeof("}}")); /* with its zero byte */
+    buffer_deinit(&text);
     free(name);
     return out.at;
 }
@@ -360,12 +361,12 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
 /* No name begins so: a backslash in a name is written twice. */
 #define ROLES_MARK "\\R"
 
-static void rows_pack_roles(struct json_writer *out, const struct rows_table *table)
+static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
 {
     PUT(out, "\t" ROLES_MARK);
-    json_put(out, table->is_retry ? "1" : "0", 1);
-    json_put(out, table->is_one_partition ? "1" : "0", 1);
-    json_put(out, table->roles, strlen(table->roles));
+    buffer_put(out, table->is_retry ? "1" : "0", 1);
+    buffer_put(out, table->is_one_partition ? "1" : "0", 1);
+    buffer_put(out, table->roles, strlen(table->roles));
 }
 
 /* `rest`: behind the mark. */
@@ -382,9 +383,9 @@ static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
 
 void *rows_pack(const struct rows *rows, size_t *size_out)
 {
-    struct json_writer out = {0};
+    struct buffer out = {0};
 
-    (void)json_room(&out, rows_size(rows));
+    (void)buffer_room(&out, rows_size(rows));
     for (size_t i = 0; i < rows->table_count; i++) {
         const struct rows_table *table = &rows->tables[i];
 
@@ -400,7 +401,7 @@ void *rows_pack(const struct rows *rows, size_t *size_out)
             rows_pack_roles(&out, table);
         }
         PUT(&out, "\n");
-        json_put(&out, table->lines.at, table->lines.size);
+        buffer_put(&out, table->lines.at, table->lines.size);
         PUT(&out, "\n");
     }
     *size_out = out.size;
@@ -409,10 +410,10 @@ void *rows_pack(const struct rows *rows, size_t *size_out)
 
 static char *rows_take_name(struct bytes *rest)
 {
-    struct json_writer name = {0};
+    struct buffer name = {0};
 
     rows_unescape(&name, rows_take_until(rest, '\t'));
-    json_put(&name, "", 1);
+    buffer_put(&name, "", 1);
     return name.at;
 }
 
@@ -445,7 +446,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
             if (rows_count_values(line) != 1 + table->column_count) {
                 return false;
             }
-            json_put(&table->lines, line.at, (size_t)line.size);
+            buffer_put(&table->lines, line.at, (size_t)line.size);
             rows_close(table);
         }
         if (table->column_count == 0 || rest.size < 0) {

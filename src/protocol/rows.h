@@ -36,7 +36,7 @@
 #ifndef ROWS_H
 #define ROWS_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 #include "protocol/records.h"
 
 enum { STAMP_SIZE = 17 }; /* names one staging of a batch: 16 hex digits and a zero byte */
@@ -75,7 +75,7 @@ struct rows_table {
     char *roles;
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
-    struct json_writer lines;
+    struct buffer lines;
     size_t count;
 };
 
@@ -147,15 +147,15 @@ struct rows_origin rows_origin(struct bytes line);
 enum rows_op rows_op(const struct rows_table *table, struct bytes line);
 
 /* Of a ROWS_MOVE or a ROWS_REPLACE: appends the line with its other values to `out`. */
-void rows_others(struct bytes line, struct json_writer *out);
+void rows_others(struct bytes line, struct buffer *out);
 
 /* The text is a sign, digits, and perhaps a fraction. */
 bool rows_looks_like_number(struct bytes text);
 
 /* These append to `out`: a value as a line has it, and the other way round. */
-void rows_escape(struct json_writer *out, const char *text, size_t size);
-void rows_escape_blob(struct json_writer *out, struct bytes blob); /* as PostgreSQL's bytea */
-void rows_unescape(struct json_writer *out, struct bytes value);
+void rows_escape(struct buffer *out, const char *text, size_t size);
+void rows_escape_blob(struct buffer *out, struct bytes blob); /* as PostgreSQL's bytea */
+void rows_unescape(struct buffer *out, struct bytes value);
 
 /* The row for people, which the caller frees: {"table":"db.t","is":{"id":"1"}}. One that deletes
  * has "was" in place of "is". `input`: which record it comes from; NULL = that isn't shown. */

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/wait.h"
+#include "formats/json_writer.h"
 #include "ledger/ledger_origin.h"
 #include "table/script.h"
 
@@ -105,7 +106,7 @@ bool fill_catalog_is_in_text(const struct user_sql *sql, const char *table)
 
 /* ---- a table of the ledger ---- */
 
-static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct json_writer *json,
+static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct buffer *json,
                              struct err *err)
 {
     bool ok = true;
@@ -121,7 +122,7 @@ static bool catalog_describe(struct user_sql *sql, const char *table, struct tab
                              struct err *err)
 {
     struct ledger *ledger = sql->ledger;
-    struct json_writer json = {0};
+    struct buffer json = {0};
     char *name = fill_quoted(table);
     char *other;
     int64_t columns = (int64_t)text_count_columns(sql->text, table, &other);
@@ -144,7 +145,7 @@ static bool catalog_describe(struct user_sql *sql, const char *table, struct tab
         ok = *def_out != NULL || err_set(err, ERR_SETTINGS, 0,
                                          "output.table: the definition of %s can't be read", table);
     }
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
     free(other);
     free(name);
     return ok;

@@ -14,7 +14,7 @@ struct printing {
     const struct table_def *def;
     const struct table_key *key;
     const char *key_json, *value_json; /* the columns of batch_changes that have them */
-    struct json_writer names, values, key_names, key_values, updates, key_checks, value_checks;
+    struct buffer names, values, key_names, key_values, updates, key_checks, value_checks;
     bool has_fields, needs_value;
 };
 
@@ -65,7 +65,7 @@ static bool is_strict_integer(const struct column *column, bool in_key)
 static void printing_add_checks(struct printing *printing, const struct column *column, bool in_key,
                                 const char *source)
 {
-    struct json_writer *checks = in_key ? &printing->key_checks : &printing->value_checks;
+    struct buffer *checks = in_key ? &printing->key_checks : &printing->value_checks;
     const char *subject = column->name;
     char *label;
 
@@ -125,7 +125,7 @@ static void printing_add_column(struct printing *printing, const struct column *
     free(name);
 }
 
-static void print_set_aside(struct json_writer *sql, const struct printing *printing,
+static void print_set_aside(struct buffer *sql, const struct printing *printing,
                             const char *records)
 {
     const char *value = printing->value_json;
@@ -153,8 +153,7 @@ static void print_set_aside(struct json_writer *sql, const struct printing *prin
 
 /* SQLite judges by the first column of a list whether it can use the index for all of them; with a
  * constant there it can. */
-static void print_changes(struct json_writer *sql, const struct printing *printing,
-                          const char *records)
+static void print_changes(struct buffer *sql, const struct printing *printing, const char *records)
 {
     const char *value = printing->value_json;
     const char *keys = printing->key_values.at;
@@ -190,7 +189,7 @@ static void print_changes(struct json_writer *sql, const struct printing *printi
 }
 
 /* `records`: a condition for those that are the table's. */
-static void print_table(struct json_writer *sql, const struct table_def *def, const char *records)
+static void print_table(struct buffer *sql, const struct table_def *def, const char *records)
 {
     const struct table_settings defaults = {0};
     bool is_typed = def->release == RELEASE_NONE;
@@ -198,9 +197,9 @@ static void print_table(struct json_writer *sql, const struct table_def *def, co
                                 .key = row_usual_key(def, &defaults),
                                 .key_json = is_typed ? "typed_key" : "key",
                                 .value_json = is_typed ? "typed_value" : "value"};
-    struct json_writer *lists[] = {&printing.names,       &printing.values,  &printing.key_names,
-                                   &printing.key_values,  &printing.updates, &printing.key_checks,
-                                   &printing.value_checks};
+    struct buffer *lists[] = {&printing.names,       &printing.values,  &printing.key_names,
+                              &printing.key_values,  &printing.updates, &printing.key_checks,
+                              &printing.value_checks};
 
     if (!released_opens_envelopes(def)) {
         printing.key_json = "kafka_key";
@@ -219,7 +218,7 @@ static void print_table(struct json_writer *sql, const struct table_def *def, co
                    printing.names.at, printing.values.at, records);
     }
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        json_writer_deinit(lists[i]);
+        buffer_deinit(lists[i]);
     }
 }
 
@@ -234,8 +233,8 @@ static bool text_is_open(const char *text)
     return is_open;
 }
 
-static bool print_target(struct json_writer *sql, struct user_sql *from,
-                         const struct target *target, struct err *err)
+static bool print_target(struct buffer *sql, struct user_sql *from, const struct target *target,
+                         struct err *err)
 {
     char *records = from->fill->targets->count == 1
                         ? mem_text("true")
@@ -259,7 +258,7 @@ static bool print_target(struct json_writer *sql, struct user_sql *from,
 bool user_sql_print_fill(struct user_sql *sql, char **text_out, struct err *err)
 {
     const struct targets *targets = sql->fill->targets;
-    struct json_writer text = {0};
+    struct buffer text = {0};
     bool ok = true;
 
     script_add(&text, "%s%s", sql->text, text_is_open(sql->text) ? "\n;\n" : "");

@@ -59,8 +59,8 @@ static struct writing writing_begin(struct user_sql *sql, const struct target *t
 
 /* Lists for SQL, each grown by every column that it is about. */
 struct lists {
-    struct json_writer names, values, keys, same_key, new_key, has_new_key;
-    struct json_writer excluded, updates, equal, parts, deleted, filled;
+    struct buffer names, values, keys, same_key, new_key, has_new_key;
+    struct buffer excluded, updates, equal, parts, deleted, filled;
 };
 
 static void lists_add_value(struct lists *lists, const struct column *column, size_t at,
@@ -119,19 +119,18 @@ static void lists_init(struct lists *lists, const struct writing *writing, const
 
 static void lists_deinit(struct lists *lists)
 {
-    struct json_writer *all[] = {&lists->names,    &lists->values,  &lists->keys,
-                                 &lists->same_key, &lists->new_key, &lists->has_new_key,
-                                 &lists->excluded, &lists->updates, &lists->equal,
-                                 &lists->parts,    &lists->deleted, &lists->filled};
+    struct buffer *all[] = {&lists->names,    &lists->values,  &lists->keys,
+                            &lists->same_key, &lists->new_key, &lists->has_new_key,
+                            &lists->excluded, &lists->updates, &lists->equal,
+                            &lists->parts,    &lists->deleted, &lists->filled};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        json_writer_deinit(all[i]);
+        buffer_deinit(all[i]);
     }
 }
 
 /* Takes the condition, which may be NULL. */
-static void statement_add_newest(struct json_writer *text, const struct lists *lists,
-                                 char *condition)
+static void statement_add_newest(struct buffer *text, const struct lists *lists, char *condition)
 {
     if (condition != NULL) {
         script_add(text, " AND (SELECT %s FROM (SELECT %s) s)", condition, lists->parts.at);
@@ -139,7 +138,7 @@ static void statement_add_newest(struct json_writer *text, const struct lists *l
     free(condition);
 }
 
-static void statement_write(struct json_writer *text, const struct writing *writing,
+static void statement_write(struct buffer *text, const struct writing *writing,
                             const struct lists *lists, const struct newest *newest)
 {
     char *condition = newest_for_write(newest, "excluded");
@@ -156,7 +155,7 @@ static void statement_write(struct json_writer *text, const struct writing *writ
 }
 
 /* With the column kafka_deleted, rows stay. */
-static void statement_delete(struct json_writer *text, const struct writing *writing,
+static void statement_delete(struct buffer *text, const struct writing *writing,
                              const struct lists *lists, const struct newest *newest, bool is_all)
 {
     const char *table = writing->def->name;
@@ -185,7 +184,7 @@ static char *statement_text(const struct writing *writing, enum fill_statement w
     const char *version = writing->sql->fill->targets->config->table.version;
     struct newest newest = {.is_retry = writing->table->is_retry,
                             .is_one_partition = writing->table->is_one_partition};
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct lists lists;
 
     memcpy(newest.parts, def->parts, sizeof(newest.parts));

@@ -5,9 +5,9 @@
  * each further question to SQLite would cost several copies more. */
 #include "sql/record_json.h"
 
+#include "base/buffer.h"
 #include "base/mem.h"
 #include "formats/json_reader.h"
-#include "formats/json_writer.h"
 #include "ledger/ledger_internal.h"
 #include "protocol/packed_headers.h"
 #include "protocol/provenance.h"
@@ -229,7 +229,7 @@ static size_t read_fields(struct record_json *json, const char *object, struct b
                           const char **unknown_out)
 {
     const size_t names = sizeof(FIELD_NAMES) / sizeof(FIELD_NAMES[0]);
-    struct json_writer unknown = {0};
+    struct buffer unknown = {0};
     size_t count = 0;
 
     for (struct bytes item; (item = take_item(&object)).size > 0; count++) {
@@ -245,12 +245,12 @@ static size_t read_fields(struct record_json *json, const char *object, struct b
             fields[which] = item;
         }
         if (which == names || which == SCHEMA) {
-            json_put(&unknown, ", ", unknown.size > 0 ? 2 : 0);
-            json_put(&unknown, name.at, (size_t)name.size);
+            buffer_put(&unknown, ", ", unknown.size > 0 ? 2 : 0);
+            buffer_put(&unknown, name.at, (size_t)name.size);
         }
     }
     *unknown_out = arena_copy(&json->bytes, unknown.at, unknown.size);
-    json_writer_deinit(&unknown);
+    buffer_deinit(&unknown);
     return count;
 }
 

@@ -34,7 +34,7 @@ struct changes_cursor {
     bool is_read;
     struct change change;
     struct change_schemas schemas;
-    struct json_writer texts[TYPED_VALUE + 1]; /* of columns that had to be made, once they are */
+    struct buffer texts[TYPED_VALUE + 1]; /* of columns that had to be made, once they are */
 };
 
 /* ---- the last record of each key ---- */
@@ -116,7 +116,7 @@ static int changes_close(sqlite3_vtab_cursor *base)
     change_deinit(&cursor->change);
     change_schemas_deinit(&cursor->schemas);
     for (size_t i = 0; i <= TYPED_VALUE; i++) {
-        json_writer_deinit(&cursor->texts[i]);
+        buffer_deinit(&cursor->texts[i]);
     }
     free(cursor->order);
     free(cursor->is_last);
@@ -173,7 +173,7 @@ static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *co
     const struct user_sql_run *run = cursor->sql->run;
     struct input_record *record = &run->records->items[cursor->order[cursor->at]];
     bool is_key = column == KEY || column == TYPED_KEY;
-    struct json_writer *text = &cursor->texts[column];
+    struct buffer *text = &cursor->texts[column];
     struct conversion conversion = {.kind = COLUMN_JSON};
     struct change_part part;
 

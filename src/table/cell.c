@@ -3,6 +3,7 @@
 #include "table/cell.h"
 
 #include "base/log.h"
+#include "formats/json_writer.h"
 #include "table/lack.h"
 #include "table/meaning.h"
 #include "table/released.h"
@@ -187,7 +188,7 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
 /* The cell's text is in its room, with a zero byte behind it. */
 static void cell_take_room(struct cell *cell, enum cell_kind kind)
 {
-    *json_room(&cell->room, 1) = '\0';
+    *buffer_room(&cell->room, 1) = '\0';
     cell->kind = kind;
     cell->text = (struct bytes){.at = cell->room.at, .size = (int64_t)cell->room.size};
 }

@@ -2,8 +2,8 @@
 #ifndef CELL_H
 #define CELL_H
 
+#include "base/buffer.h"
 #include "config/config.h"
-#include "formats/json_writer.h"
 #include "table/change.h"
 #include "table/table_def.h"
 
@@ -26,8 +26,8 @@ enum cell_kind {
 /* Zero at first. */
 struct cell {
     enum cell_kind kind;
-    struct bytes text;       /* from CELL_TEXT on; borrowed from the change, or from `room` */
-    struct json_writer room; /* stays from record to record */
+    struct bytes text;  /* from CELL_TEXT on; borrowed from the change, or from `room` */
+    struct buffer room; /* stays from record to record */
 };
 
 /* A value of a record. */

@@ -263,8 +263,8 @@ bool lack_has_columns(const struct lack *lack)
 char *lack_statement(const struct lack *lack, const struct table_def *def, const char *name,
                      bool in_database)
 {
-    struct json_writer list = {0};
-    struct json_writer key = {0};
+    struct buffer list = {0};
+    struct buffer key = {0};
     char *statement;
 
     for (size_t i = 0; i < lack->count; i++) {
@@ -287,7 +287,7 @@ char *lack_statement(const struct lack *lack, const struct table_def *def, const
         free(type);
     }
     if (def != NULL) {
-        json_writer_deinit(&key);
+        buffer_deinit(&key);
         return script_take(&list);
     }
     if (key.size > 0) {
@@ -295,8 +295,8 @@ char *lack_statement(const struct lack *lack, const struct table_def *def, const
     }
     statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s)%s", name, script_text(&list),
                           in_database ? "" : " STRICT");
-    json_writer_deinit(&list);
-    json_writer_deinit(&key);
+    buffer_deinit(&list);
+    buffer_deinit(&key);
     return statement;
 }
 

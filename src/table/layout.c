@@ -148,7 +148,7 @@ static struct rows_table *layout_open(struct layout *layout, const struct target
 {
     struct layout_table *table = &layout->tables[target->index];
     struct layout_open *open = is_late ? &table->late : &table->early;
-    char *roles = json_room(&layout->roles, target->def->count + 1);
+    char *roles = buffer_room(&layout->roles, target->def->count + 1);
     size_t index = layout->rows->table_count;
 
     for (size_t i = 0; i < target->def->count; i++) {
@@ -293,8 +293,8 @@ void layout_finish(struct layout *layout)
     }
     free(layout->tables);
     free(layout->places);
-    json_writer_deinit(&layout->roles);
-    json_writer_deinit(&layout->others.lines);
+    buffer_deinit(&layout->roles);
+    buffer_deinit(&layout->others.lines);
 }
 
 void layout_add_shape(struct rows *rows, const struct target *target,

@@ -29,7 +29,7 @@ struct layout {
     struct layout_slot *places;  /* beside the rows' tables */
     struct layout_table *tables; /* beside the targets */
     size_t table_count;
-    struct json_writer roles;
+    struct buffer roles;
     struct rows_table others;
 };
 

@@ -1,12 +1,13 @@
 #include "table/meaning.h"
 
 #include "formats/avro_decimal.h"
+#include "formats/json_writer.h"
 #include "table/change.h"
 #include "table/meaning_time.h"
 
 #include <yyjson.h>
 
-#define PUT(out, literal) json_put(out, literal, sizeof(literal) - 1)
+#define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
 enum {
     PADDED_BITS_MAX = 1 << 20, /* a schema of a few bytes must not ask for gigabytes of zeros */
@@ -19,32 +20,32 @@ static enum meaning meaning_refuse(struct conversion *conversion, const char *fa
     return MEANING_NONE;
 }
 
-static bool read_bytes(yyjson_val *json, struct json_writer *bytes)
+static bool read_bytes(yyjson_val *json, struct buffer *bytes)
 {
     return yyjson_is_str(json) &&
            json_read_base64(bytes, yyjson_get_str(json), yyjson_get_len(json), true);
 }
 
-static void put_as_it_is(yyjson_val *json, struct json_writer *out)
+static void put_as_it_is(yyjson_val *json, struct buffer *out)
 {
     size_t size = yyjson_get_len(json);
     char *made;
 
     if (yyjson_is_raw(json)) {
-        json_put(out, yyjson_get_raw(json), size);
+        buffer_put(out, yyjson_get_raw(json), size);
         return;
     }
     made = change_json_write(json, &size);
-    json_put(out, made, size);
+    buffer_put(out, made, size);
     free(made);
 }
 
 /* ---- decimals ---- */
 
 static enum meaning put_decimal(struct conversion *conversion, yyjson_val *digits, long scale,
-                                struct json_writer *out)
+                                struct buffer *out)
 {
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     enum meaning meaning = MEANING_NUMBER;
 
     if (!read_bytes(digits, &bytes) || bytes.size == 0) {
@@ -61,12 +62,12 @@ static enum meaning put_decimal(struct conversion *conversion, yyjson_val *digit
             PUT(out, "0");
         }
     }
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     return meaning;
 }
 
 static enum meaning put_variable_decimal(struct conversion *conversion, yyjson_val *json,
-                                         struct json_writer *out)
+                                         struct buffer *out)
 {
     const char *scale = yyjson_get_raw(yyjson_obj_get(json, "scale"));
 
@@ -81,17 +82,17 @@ static enum meaning put_variable_decimal(struct conversion *conversion, yyjson_v
 
 /* ---- bits ---- */
 
-static bool bit_is_set(const struct json_writer *bytes, size_t bit)
+static bool bit_is_set(const struct buffer *bytes, size_t bit)
 {
     return bit / 8 < bytes->size && ((unsigned char)bytes->at[bit / 8] >> bit % 8 & 1) != 0;
 }
 
 /* Debezium leaves out the highest bytes if they are zero. */
 static enum meaning put_bits(struct conversion *conversion, const struct field_type *type,
-                             yyjson_val *json, struct json_writer *out)
+                             yyjson_val *json, struct buffer *out)
 {
     bool is_number = conversion->kind == COLUMN_INTEGER || conversion->kind == COLUMN_DECIMAL;
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     enum meaning meaning = is_number ? MEANING_NUMBER : MEANING_TEXT;
     size_t length;
     uint64_t number = 0;
@@ -113,28 +114,27 @@ static enum meaning put_bits(struct conversion *conversion, const struct field_t
     }
     for (size_t bit = length; meaning != MEANING_NONE && bit-- > 0;) {
         number = number << 1 | bit_is_set(&bytes, bit);
-        json_put(out, bit_is_set(&bytes, bit) ? "1" : "0", is_number ? 0 : 1);
+        buffer_put(out, bit_is_set(&bytes, bit) ? "1" : "0", is_number ? 0 : 1);
     }
     if (meaning == MEANING_NUMBER) {
         json_put_uint(out, number);
     }
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     return meaning;
 }
 
 /* ---- shapes ---- */
 
 /* A coordinate may be the text "NaN". */
-static bool put_coordinate(yyjson_val *json, struct json_writer *out)
+static bool put_coordinate(yyjson_val *json, struct buffer *out)
 {
     const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
 
-    json_put(out, text, text == NULL ? 0 : yyjson_get_len(json));
+    buffer_put(out, text, text == NULL ? 0 : yyjson_get_len(json));
     return text != NULL;
 }
 
-static enum meaning put_point(struct conversion *conversion, yyjson_val *json,
-                              struct json_writer *out)
+static enum meaning put_point(struct conversion *conversion, yyjson_val *json, struct buffer *out)
 {
     bool ok;
 
@@ -147,12 +147,11 @@ static enum meaning put_point(struct conversion *conversion, yyjson_val *json,
 }
 
 /* PostGIS reads SRID=4326; and the WKB in hex digits. */
-static enum meaning put_shape(struct conversion *conversion, yyjson_val *json,
-                              struct json_writer *out)
+static enum meaning put_shape(struct conversion *conversion, yyjson_val *json, struct buffer *out)
 {
     static const char DIGITS[] = "0123456789ABCDEF";
     yyjson_val *srid = yyjson_obj_get(json, "srid");
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     bool ok;
 
     if (!yyjson_is_obj(json)) {
@@ -173,9 +172,9 @@ static enum meaning put_shape(struct conversion *conversion, yyjson_val *json,
     for (size_t i = 0; i < bytes.size; i++) {
         unsigned char byte = (unsigned char)bytes.at[i];
 
-        json_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
+        buffer_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
     }
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     if (!ok) {
         return meaning_refuse(conversion, "a geometry needs its wkb in base64");
     }
@@ -184,7 +183,7 @@ static enum meaning put_shape(struct conversion *conversion, yyjson_val *json,
 
 /* ---- documents ---- */
 
-static void put_hstore_text(yyjson_val *json, struct json_writer *out)
+static void put_hstore_text(yyjson_val *json, struct buffer *out)
 {
     size_t size = yyjson_get_len(json);
     char *made = yyjson_is_str(json) ? NULL : change_json_write(json, &size);
@@ -192,21 +191,21 @@ static void put_hstore_text(yyjson_val *json, struct json_writer *out)
 
     PUT(out, "\"");
     for (size_t i = 0; i < size; i++) {
-        json_put(out, "\\", text[i] == '"' || text[i] == '\\' ? 1 : 0);
-        json_put(out, &text[i], 1);
+        buffer_put(out, "\\", text[i] == '"' || text[i] == '\\' ? 1 : 0);
+        buffer_put(out, &text[i], 1);
     }
     PUT(out, "\"");
     free(made);
 }
 
-static void put_hstore(yyjson_val *object, struct json_writer *out)
+static void put_hstore(yyjson_val *object, struct buffer *out)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(object);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         yyjson_val *value = yyjson_obj_iter_get_val(name);
 
-        json_put(out, ",", names.idx > 1 ? 1 : 0);
+        buffer_put(out, ",", names.idx > 1 ? 1 : 0);
         put_hstore_text(name, out);
         PUT(out, "=>");
         if (yyjson_is_null(value)) {
@@ -218,7 +217,7 @@ static void put_hstore(yyjson_val *object, struct json_writer *out)
 }
 
 static enum meaning put_document(struct conversion *conversion, yyjson_val *json,
-                                 struct json_writer *out)
+                                 struct buffer *out)
 {
     struct bytes text = {.at = yyjson_get_str(json), .size = (int64_t)yyjson_get_len(json)};
     yyjson_doc *doc;
@@ -228,7 +227,7 @@ static enum meaning put_document(struct conversion *conversion, yyjson_val *json
         return MEANING_SAME;
     }
     if (conversion->kind == COLUMN_JSON) {
-        json_put(out, text.at, (size_t)text.size);
+        buffer_put(out, text.at, (size_t)text.size);
         return MEANING_DOCUMENT;
     }
     doc = change_json_read(text);
@@ -241,13 +240,13 @@ static enum meaning put_document(struct conversion *conversion, yyjson_val *json
 /* ---- any type ---- */
 
 enum meaning meaning_put(struct conversion *conversion, const struct field_type *type,
-                         yyjson_val *json, struct json_writer *out)
+                         yyjson_val *json, struct buffer *out)
 {
     enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
 
     /* These two need no type: the column takes nothing else of such a value. */
     if (conversion->kind == COLUMN_BITS && yyjson_is_bool(json)) {
-        json_put(out, yyjson_is_true(json) ? "1" : "0", 1);
+        buffer_put(out, yyjson_is_true(json) ? "1" : "0", 1);
         return MEANING_TEXT;
     }
     if (conversion->kind == COLUMN_HSTORE && yyjson_is_obj(json)) {
@@ -309,12 +308,12 @@ bool meaning_may_differ(const struct field_type *type)
 }
 
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
-                        yyjson_val *json, struct json_writer *out, int depth);
+                        yyjson_val *json, struct buffer *out, int depth);
 
 /* A list of lists has its items' type at each depth. A struct that comes as a list is the pair of a
  * map. */
 static bool put_json_list(struct conversion *conversion, const struct field_type *type,
-                          yyjson_val *list, struct json_writer *out, int depth)
+                          yyjson_val *list, struct buffer *out, int depth)
 {
     const struct field_type *item_type = type->kind == FIELD_LIST ? field_type_item(type) : type;
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
@@ -325,7 +324,7 @@ static bool put_json_list(struct conversion *conversion, const struct field_type
         if (type->kind == FIELD_STRUCT) {
             item_type = items.idx <= type->count ? &type->members[items.idx - 1] : NULL;
         }
-        json_put(out, ",", items.idx > 1 ? 1 : 0);
+        buffer_put(out, ",", items.idx > 1 ? 1 : 0);
         ok = put_json_at(conversion, item_type, item, out, depth + 1);
     }
     PUT(out, "]");
@@ -333,7 +332,7 @@ static bool put_json_list(struct conversion *conversion, const struct field_type
 }
 
 static bool put_json_object(struct conversion *conversion, const struct field_type *type,
-                            yyjson_val *object, struct json_writer *out, int depth)
+                            yyjson_val *object, struct buffer *out, int depth)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(object);
     bool ok = true;
@@ -344,7 +343,7 @@ static bool put_json_object(struct conversion *conversion, const struct field_ty
                                               ? field_type_item(type)
                                               : field_type_member(type, yyjson_get_str(name));
 
-        json_put(out, ",", names.idx > 1 ? 1 : 0);
+        buffer_put(out, ",", names.idx > 1 ? 1 : 0);
         put_as_it_is(name, out);
         PUT(out, ":");
         ok = put_json_at(conversion, member, yyjson_obj_iter_get_val(name), out, depth + 1);
@@ -364,9 +363,9 @@ static bool has_document(yyjson_val *text)
 }
 
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
-                        yyjson_val *json, struct json_writer *out, int depth)
+                        yyjson_val *json, struct buffer *out, int depth)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     enum meaning meaning = MEANING_SAME;
 
     if (type != NULL && type->kind != FIELD_ANY && depth < FIELD_DEPTH_MAX + LIST_DEPTH_MAX) {
@@ -393,14 +392,14 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
     } else if (meaning == MEANING_BYTES) {
         json_put_base64(out, text.at, text.size);
     } else {
-        json_put(out, text.at, text.size);
+        buffer_put(out, text.at, text.size);
     }
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     return meaning != MEANING_NONE;
 }
 
 bool meaning_put_json(struct conversion *conversion, const struct field_type *type,
-                      yyjson_val *json, struct json_writer *out)
+                      yyjson_val *json, struct buffer *out)
 {
     return put_json_at(conversion, type, json, out, 0);
 }

@@ -14,7 +14,7 @@
 #ifndef MEANING_H
 #define MEANING_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 #include "table/table_def.h"
 
 enum meaning {
@@ -34,11 +34,11 @@ struct conversion {
 
 /* Appends the meaning of one value to `out`. `json` isn't null. `type` may be NULL. */
 enum meaning meaning_put(struct conversion *conversion, const struct field_type *type,
-                         struct yyjson_val *json, struct json_writer *out);
+                         struct yyjson_val *json, struct buffer *out);
 
 /* Appends the value as JSON, with the meaning of all that is inside. False: see `fault`. */
 bool meaning_put_json(struct conversion *conversion, const struct field_type *type,
-                      struct yyjson_val *json, struct json_writer *out);
+                      struct yyjson_val *json, struct buffer *out);
 
 /* The type, or one inside it, may give a value another form. Accepts NULL. */
 bool meaning_may_differ(const struct field_type *type);

@@ -1,6 +1,7 @@
 #include "table/meaning_time.h"
 
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,7 +19,7 @@ enum {
 
 #define TICKS_MAX INT64_C(9223372036000000000) /* the same for timestamps, in any unit */
 
-#define PUT(out, literal) json_put(out, literal, sizeof(literal) - 1)
+#define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
 static int64_t ticks_of_a_second(int digits)
 {
@@ -30,15 +31,15 @@ static int64_t ticks_of_a_second(int digits)
     return ticks;
 }
 
-static void put_infinity(struct json_writer *out, bool is_negative)
+static void put_infinity(struct buffer *out, bool is_negative)
 {
-    json_put(out, "-", is_negative ? 1 : 0);
+    buffer_put(out, "-", is_negative ? 1 : 0);
     PUT(out, "infinity");
 }
 
 /* ISO 8601 has a year 0, and a sign before years that don't have four digits. PostgreSQL has
  * neither. A zero byte follows the text. */
-static void put_for_postgres(struct json_writer *out, const char *text, size_t size)
+static void put_for_postgres(struct buffer *out, const char *text, size_t size)
 {
     char *rest;
     long long year = strtoll(text, &rest, 10);
@@ -48,9 +49,9 @@ static void put_for_postgres(struct json_writer *out, const char *text, size_t s
         put_infinity(out, year < 0);
         return;
     }
-    json_put(out, digits,
-             (size_t)snprintf(digits, sizeof(digits), "%04lld", year > 0 ? year : 1 - year));
-    json_put(out, rest, size - (size_t)(rest - text));
+    buffer_put(out, digits,
+               (size_t)snprintf(digits, sizeof(digits), "%04lld", year > 0 ? year : 1 - year));
+    buffer_put(out, rest, size - (size_t)(rest - text));
     if (year <= 0) {
         PUT(out, " BC");
     }
@@ -69,7 +70,7 @@ static bool takes_days(enum column_kind kind)
 }
 
 static void put_moment(const struct conversion *conversion, unsigned parts, int64_t seconds,
-                       uint32_t nanos, int digits, struct json_writer *out)
+                       uint32_t nanos, int digits, struct buffer *out)
 {
     size_t begin = out->size;
     char text[CLOCK_SIZE];
@@ -84,13 +85,13 @@ static void put_moment(const struct conversion *conversion, unsigned parts, int6
     if (takes_days(conversion->kind) && has_odd_year(text)) {
         put_for_postgres(out, text, size);
     } else {
-        json_put(out, text, size);
+        buffer_put(out, text, size);
     }
 }
 
 /* A timestamp without a zone is taken as UTC where the column needs one. */
 static void put_timestamp(const struct conversion *conversion, const struct field_type *type,
-                          int64_t ticks, struct json_writer *out)
+                          int64_t ticks, struct buffer *out)
 {
     int64_t second = ticks_of_a_second(type->digits);
     int64_t rest = (ticks % second + second) % second;
@@ -106,7 +107,7 @@ static void put_timestamp(const struct conversion *conversion, const struct fiel
 
 /* As 13:45:00.123, which is both a time of day and an interval. MySQL's times may be negative, and
  * have hundreds of hours. */
-static void put_clock(const struct field_type *type, int64_t ticks, struct json_writer *out)
+static void put_clock(const struct field_type *type, int64_t ticks, struct buffer *out)
 {
     uint64_t second = (uint64_t)ticks_of_a_second(type->digits);
     uint64_t amount = ticks < 0 ? -(uint64_t)ticks : (uint64_t)ticks;
@@ -117,13 +118,13 @@ static void put_clock(const struct field_type *type, int64_t ticks, struct json_
                  ticks < 0 ? "-" : "", seconds / 3600, seconds / 60 % 60, seconds % 60,
                  type->digits, amount % second);
 
-    json_put(out, text, (size_t)size);
+    buffer_put(out, text, (size_t)size);
 }
 
 /* It is a text already, which few columns need in another form. */
 static enum meaning put_time_text(const struct conversion *conversion,
                                   const struct field_type *type, const char *text, size_t size,
-                                  struct json_writer *out)
+                                  struct buffer *out)
 {
     if (takes_days(conversion->kind) && has_odd_year(text)) {
         put_for_postgres(out, text, size);
@@ -131,7 +132,7 @@ static enum meaning put_time_text(const struct conversion *conversion,
     }
     if (conversion->kind == COLUMN_INTERVAL && type->kind == FIELD_TIME && size > 0 &&
         text[size - 1] == 'Z') {
-        json_put(out, text, size - 1);
+        buffer_put(out, text, size - 1);
         return MEANING_TEXT;
     }
     return MEANING_SAME;
@@ -145,8 +146,7 @@ static long member_number(yyjson_val *object, const char *name)
 }
 
 /* Protobuf's google.type.Date and TimeOfDay. The database judges their numbers. */
-static void put_time_object(const struct field_type *type, yyjson_val *json,
-                            struct json_writer *out)
+static void put_time_object(const struct field_type *type, yyjson_val *json, struct buffer *out)
 {
     char text[2 * CLOCK_SIZE];
     int size;
@@ -159,7 +159,7 @@ static void put_time_object(const struct field_type *type, yyjson_val *json,
                         member_number(json, "minutes"), member_number(json, "seconds"),
                         member_number(json, "nanos"));
     }
-    json_put(out, text, (size_t)size);
+    buffer_put(out, text, (size_t)size);
 }
 
 static bool keeps_number(const struct conversion *conversion)
@@ -174,7 +174,7 @@ static bool keeps_number(const struct conversion *conversion)
 }
 
 enum meaning meaning_put_time(struct conversion *conversion, const struct field_type *type,
-                              yyjson_val *json, struct json_writer *out)
+                              yyjson_val *json, struct buffer *out)
 {
     const char *digits = yyjson_get_raw(json);
     char *end = NULL;
@@ -195,7 +195,7 @@ enum meaning meaning_put_time(struct conversion *conversion, const struct field_
         if (conversion->kind != COLUMN_INTERVAL || digits == NULL) {
             return MEANING_SAME;
         }
-        json_put(out, digits, yyjson_get_len(json));
+        buffer_put(out, digits, yyjson_get_len(json));
         return MEANING_TEXT;
     }
     errno = 0;

@@ -6,6 +6,6 @@
 
 /* As meaning_put, for a date, a time, a timestamp or a duration. */
 enum meaning meaning_put_time(struct conversion *conversion, const struct field_type *type,
-                              struct yyjson_val *json, struct json_writer *out);
+                              struct yyjson_val *json, struct buffer *out);
 
 #endif

@@ -14,7 +14,7 @@ static char *newest_not_lower(const struct column *column, const char *values)
 /* The table has kafka_partition. */
 static char *newest_same_partition(const struct newest *newest, const char *values)
 {
-    struct json_writer same = {0};
+    struct buffer same = {0};
 
     for (enum column_source source = FROM_TOPIC; source <= FROM_PARTITION; source++) {
         const struct column *column = newest->parts[source];

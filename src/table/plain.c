@@ -2,13 +2,14 @@
 
 #include "base/log.h"
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 #include "protocol/rows.h"
 #include "table/change.h"
 
 #include <ctype.h>
 #include <yyjson.h>
 
-#define PUT(out, literal) json_put(out, literal, sizeof(literal) - 1)
+#define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
 #define DEBEZIUM_ADVICE                                                                            \
     "For Debezium's records without a schema set output.table.types = debezium; else convert it "  \
@@ -27,7 +28,7 @@ struct plain {
     bool is_text;
 };
 
-static struct bytes room_bytes(const struct json_writer *room)
+static struct bytes room_bytes(const struct buffer *room)
 {
     return (struct bytes){.at = room->size == 0 ? "" : room->at, .size = (int64_t)room->size};
 }
@@ -109,7 +110,7 @@ static void warn_of_zone(const struct plain *plain)
     }
 }
 
-static struct bytes convert_timestamp(const struct plain *plain, struct json_writer *room)
+static struct bytes convert_timestamp(const struct plain *plain, struct buffer *room)
 {
     struct bytes number = without_zero_fraction(plain->value);
     int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
@@ -163,10 +164,10 @@ static void warn_of_number(const struct plain *plain)
 /* ---- bytes ---- */
 
 /* Only what an encoder would write, so that no two texts become the same bytes. */
-static struct bytes convert_bytes(struct bytes value, struct json_writer *room)
+static struct bytes convert_bytes(struct bytes value, struct buffer *room)
 {
     static const char DIGITS[] = "0123456789abcdef";
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     bool is_base64 = json_read_base64(&bytes, value.at, (size_t)value.size, true);
 
     json_put_base64(room, bytes.at, bytes.size); /* in quotes */
@@ -177,15 +178,15 @@ static struct bytes convert_bytes(struct bytes value, struct json_writer *room)
     for (size_t i = 0; is_base64 && i < bytes.size; i++) {
         unsigned char byte = (unsigned char)bytes.at[i];
 
-        json_put(room, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
+        buffer_put(room, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
     }
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     return is_base64 ? room_bytes(room) : value;
 }
 
 /* ---- one value, wherever it stands ---- */
 
-static struct bytes convert_one(const struct plain *plain, struct json_writer *room)
+static struct bytes convert_one(const struct plain *plain, struct buffer *room)
 {
     enum column_kind kind = plain->column->kind;
 
@@ -207,13 +208,13 @@ static struct bytes convert_one(const struct plain *plain, struct json_writer *r
 
 /* ---- lists ---- */
 
-static void put_item(const struct plain *list, yyjson_val *json, struct json_writer *array)
+static void put_item(const struct plain *list, yyjson_val *json, struct buffer *array)
 {
     bool is_text = yyjson_is_str(json) && list->column->kind != COLUMN_JSON;
     size_t size = yyjson_get_len(json);
     char *made = is_text ? NULL : change_json_write(json, &size);
     struct plain item = *list;
-    struct json_writer room = {0};
+    struct buffer room = {0};
     struct bytes text;
 
     item.value = (struct bytes){.at = is_text ? yyjson_get_str(json) : made, .size = (int64_t)size};
@@ -221,22 +222,21 @@ static void put_item(const struct plain *list, yyjson_val *json, struct json_wri
     text = convert_one(&item, &room);
     PUT(array, "\"");
     for (int64_t i = 0; i < text.size; i++) {
-        json_put(array, "\\", text.at[i] == '"' || text.at[i] == '\\' ? 1 : 0);
-        json_put(array, &text.at[i], 1);
+        buffer_put(array, "\\", text.at[i] == '"' || text.at[i] == '\\' ? 1 : 0);
+        buffer_put(array, &text.at[i], 1);
     }
     PUT(array, "\"");
-    json_writer_deinit(&room);
+    buffer_deinit(&room);
     free(made);
 }
 
-static void put_items(const struct plain *plain, yyjson_val *list, struct json_writer *array,
-                      int depth)
+static void put_items(const struct plain *plain, yyjson_val *list, struct buffer *array, int depth)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
 
     PUT(array, "{");
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        json_put(array, ",", items.idx > 1 ? 1 : 0);
+        buffer_put(array, ",", items.idx > 1 ? 1 : 0);
         if (yyjson_is_null(item)) {
             PUT(array, "NULL");
         } else if (yyjson_is_arr(item) && plain->column->kind != COLUMN_JSON &&
@@ -250,7 +250,7 @@ static void put_items(const struct plain *plain, yyjson_val *list, struct json_w
 }
 
 struct bytes plain_convert(const struct table_def *def, struct column *column, struct bytes value,
-                           bool is_text, struct json_writer *room)
+                           bool is_text, struct buffer *room)
 {
     const struct plain plain = {.def = def, .column = column, .value = value, .is_text = is_text};
     yyjson_doc *doc;

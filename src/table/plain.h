@@ -12,7 +12,7 @@
 #ifndef PLAIN_H
 #define PLAIN_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 #include "table/table_def.h"
 
 /* plain_convert may change the column's values, or warn of them. */
@@ -22,6 +22,6 @@ bool plain_looks_at(const struct column *column);
  * PostgreSQL judges it. `is_text`: it only looks like a number. Logs once for each column where a
  * unit or a zone may be another one than PostgreSQL takes it for. */
 struct bytes plain_convert(const struct table_def *def, struct column *column, struct bytes value,
-                           bool is_text, struct json_writer *room);
+                           bool is_text, struct buffer *room);
 
 #endif

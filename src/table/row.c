@@ -24,8 +24,8 @@ static void row_reserve(struct row *row, size_t count)
 void row_deinit(struct row *row)
 {
     for (size_t i = 0; i < row->room; i++) {
-        json_writer_deinit(&row->cells[i].room);
-        json_writer_deinit(&row->others[i].room);
+        buffer_deinit(&row->cells[i].room);
+        buffer_deinit(&row->others[i].room);
     }
     free(row->cells);
     free(row->others);

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-__attribute__((format(printf, 2, 0))) static void script_print(struct json_writer *script,
+__attribute__((format(printf, 2, 0))) static void script_print(struct buffer *script,
                                                                const char *format, va_list args)
 {
     char *piece;
@@ -14,12 +14,12 @@ __attribute__((format(printf, 2, 0))) static void script_print(struct json_write
     if (size < 0) {
         abort(); /* as mem.h does */
     }
-    json_put(script, piece, (size_t)size + 1);
+    buffer_put(script, piece, (size_t)size + 1);
     script->size--;
     free(piece);
 }
 
-void script_add(struct json_writer *script, const char *format, ...)
+void script_add(struct buffer *script, const char *format, ...)
 {
     va_list args;
 
@@ -28,24 +28,24 @@ void script_add(struct json_writer *script, const char *format, ...)
     va_end(args);
 }
 
-void script_list(struct json_writer *list, const char *between, const char *format, ...)
+void script_list(struct buffer *list, const char *between, const char *format, ...)
 {
     va_list args;
 
     if (list->size > 0) {
-        json_put(list, between, strlen(between));
+        buffer_put(list, between, strlen(between));
     }
     va_start(args, format);
     script_print(list, format, args);
     va_end(args);
 }
 
-char *script_take(struct json_writer *script)
+char *script_take(struct buffer *script)
 {
     char *text = mem_text(script_text(script));
 
-    json_writer_deinit(script);
-    *script = (struct json_writer){0};
+    buffer_deinit(script);
+    *script = (struct buffer){0};
     return text;
 }
 

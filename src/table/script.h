@@ -2,24 +2,24 @@
 #ifndef SCRIPT_H
 #define SCRIPT_H
 
-#include "formats/json_writer.h"
+#include "base/buffer.h"
 
 /* Appends, and leaves a zero byte behind the text, which isn't counted. */
-void script_add(struct json_writer *script, const char *format, ...)
+void script_add(struct buffer *script, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* The same for an item of a list: `between` stands before each but the first. */
-void script_list(struct json_writer *list, const char *between, const char *format, ...)
+void script_list(struct buffer *list, const char *between, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* What was added so far; "" = nothing. */
-static inline const char *script_text(const struct json_writer *script)
+static inline const char *script_text(const struct buffer *script)
 {
     return script->size == 0 ? "" : script->at;
 }
 
 /* The same for the caller to free. Leaves the script zero. */
-char *script_take(struct json_writer *script);
+char *script_take(struct buffer *script);
 
 /* The text between two of `quote`, and each such letter in it twice: a name for SQL with '"', a
  * text with '\''. The caller frees it. */

@@ -13,7 +13,7 @@ enum { RANKS_MAX = 32 };
 
 /* ---- names ---- */
 
-static void name_add(struct json_writer *name, const char *part)
+static void name_add(struct buffer *name, const char *part)
 {
     char *cut = mem_print("%.*s", (int)table_def_name_size(part, strlen(part)), part);
     bool is_plain = !isdigit((unsigned char)cut[0]) &&
@@ -27,7 +27,7 @@ static void name_add(struct json_writer *name, const char *part)
 
 char *target_name_in_database(const char *schema, const char *table)
 {
-    struct json_writer name = {0};
+    struct buffer name = {0};
 
     if (schema != NULL) {
         name_add(&name, schema);

@@ -17,7 +17,7 @@ enum {
     LEFT_OUT_MAX = 200,    /* fields: with more, their names are data */
 };
 
-static void list_add(struct json_writer *list, const char *name)
+static void list_add(struct buffer *list, const char *name)
 {
     if (list->size < SHOWN_MAX) {
         script_list(list, ", ", "%.*s", err_fit(name, SHOWN_MAX), name);
@@ -27,7 +27,7 @@ static void list_add(struct json_writer *list, const char *name)
 char *target_field_names(const struct change *change)
 {
     yyjson_obj_iter fields = yyjson_obj_iter_with(change->row.json);
-    struct json_writer names = {0};
+    struct buffer names = {0};
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
         list_add(&names, change_json_name(name));
@@ -42,7 +42,7 @@ static void watch_tell_left_out(const struct target *target, const struct lack *
 {
     char *statement =
         lack_statement(lack, target->def, target->def->name, target->def->in_database);
-    struct json_writer names = {0};
+    struct buffer names = {0};
 
     for (size_t i = 0; i < lack->count; i++) {
         list_add(&names, lack->columns[i].name);
@@ -52,7 +52,7 @@ static void watch_tell_left_out(const struct target *target, const struct lack *
              "on, set output.create.columns = true, or: %s",
              target->def->name, target->watch.has_batch ? "new " : "", script_text(&names),
              statement);
-    json_writer_deinit(&names);
+    buffer_deinit(&names);
     free(statement);
 }
 
@@ -156,7 +156,7 @@ static bool is_for_field(const struct table_def *def, size_t index)
 static void watch_columns(struct target *target, const struct change *last)
 {
     struct table_def *def = target->def;
-    struct json_writer empty = {0};
+    struct buffer empty = {0};
     bool is_certain = target->watch.records >= SAMPLE_RECORDS || last->row.type != NULL;
     bool has_any = false;
 
@@ -189,7 +189,7 @@ static void watch_columns(struct target *target, const struct change *last)
             (void)warn_once(&def->columns[i].warned, WARN_OF_EMPTY);
         }
     }
-    json_writer_deinit(&empty);
+    buffer_deinit(&empty);
 }
 
 /* ---- tombstones ---- */

@@ -92,8 +92,8 @@ int main(int argc, char **argv)
 {
     const double most_us = (argc > 1 ? strtod(argv[1], NULL) : 2) * 1e6;
     static char orders[ORDERS][ORDER_ROOM];
-    static struct json_writer records[ORDERS];
-    struct json_writer json = {0};
+    static struct buffer records[ORDERS];
+    struct buffer json = {0};
     struct err err;
     struct avro *avro = make_schema();
     size_t record_bytes = 0;
@@ -108,13 +108,13 @@ int main(int argc, char **argv)
 
         while (cpu_us() - start < most_us) {
             for (int i = 0; i < ORDERS; i++, count++) {
-                struct json_writer *record = &records[i];
+                struct buffer *record = &records[i];
 
                 if (decoding != 0) {
-                    json_writer_reset(&json);
+                    buffer_reset(&json);
                     must(avro_decode(avro, record->at, record->size, NULL, &json, &err), &err);
                 } else {
-                    json_writer_reset(record);
+                    buffer_reset(record);
                     must(avro_encode(avro, orders[i], strlen(orders[i]), NULL, record, &err), &err);
                 }
             }
@@ -125,10 +125,10 @@ int main(int argc, char **argv)
     for (int i = 0; i < ORDERS; i++) {
         record_bytes += records[i].size;
         json_bytes += strlen(orders[i]);
-        json_writer_deinit(&records[i]);
+        buffer_deinit(&records[i]);
     }
     printf("%zu bytes as Avro, %zu as JSON\n", record_bytes / ORDERS, json_bytes / ORDERS);
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
     avro_free(avro);
     return 0;
 }

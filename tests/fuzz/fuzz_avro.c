@@ -23,8 +23,8 @@ static bool is_past_limit(const struct err *err)
 static void check_json(const struct avro *avro, const char *text, size_t size,
                        const struct avro_choices *choices)
 {
-    struct json_writer datum = {0};
-    struct json_writer json = {0};
+    struct buffer datum = {0};
+    struct buffer json = {0};
     struct err err;
 
     if (avro_encode_bare(avro, text, size, choices, &datum, &err) &&
@@ -33,8 +33,8 @@ static void check_json(const struct avro *avro, const char *text, size_t size,
 
         assert(ok || is_past_limit(&err));
     }
-    json_writer_deinit(&datum);
-    json_writer_deinit(&json);
+    buffer_deinit(&datum);
+    buffer_deinit(&json);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t schema_size = line == NULL ? size : (size_t)(line - data);
     const struct schema_file file = {.name = "fuzz", .at = data, .size = schema_size};
     struct avro_choices choices = {0};
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err;
     struct avro *avro = avro_new(&file, 1, &err);
 
@@ -66,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
         check_json(avro, (const char *)line + 1, rest, &choices);
     }
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
     avro_choices_deinit(&choices);
     avro_free(avro);
     return 0;

@@ -36,7 +36,7 @@ static const char SCHEMA[] =
     "  repeated E y = 23; enum E { ONE = 1; TWO = 2; } }";
 
 static bool decode(const struct proto_message *message, const void *bytes, size_t size,
-                   struct json_writer *json)
+                   struct buffer *json)
 {
     struct err err = {0};
     bool ok = proto_decode(message, bytes, size, json, &err);
@@ -67,9 +67,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct proto *proto;
     const struct schema_file file = {"all.proto", SCHEMA, sizeof(SCHEMA) - 1};
     const struct proto_message *message;
-    struct json_writer json = {0};
-    struct json_writer datum = {0};
-    struct json_writer again = {0};
+    struct buffer json = {0};
+    struct buffer datum = {0};
+    struct buffer again = {0};
     struct err err = {0};
 
     if (proto == NULL) {
@@ -88,8 +88,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             assert(again.size == json.size && memcmp(again.at, json.at, json.size) == 0);
         }
     }
-    json_writer_deinit(&json);
-    json_writer_deinit(&datum);
-    json_writer_deinit(&again);
+    buffer_deinit(&json);
+    buffer_deinit(&datum);
+    buffer_deinit(&again);
     return 0;
 }

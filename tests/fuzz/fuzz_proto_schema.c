@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct err err = {0};
     struct proto *proto = proto_new(&file, 1, &err);
     const struct proto_message *message = proto == NULL ? NULL : proto_named(proto, NULL);
-    struct json_writer out = {0};
+    struct buffer out = {0};
 
     assert(proto != NULL || (err.kind == ERR_SETTINGS && strlen(err.text) > 10));
     proto_imports(&file, check_import, &size);
@@ -40,13 +40,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             assert(err.kind == ERR_CONTENT);
         }
         assert(out.size <= decoded_bytes_max(0) + decoded_bytes_max(size));
-        json_writer_reset(&out);
+        buffer_reset(&out);
         if (!proto_encode(message, "{}", 2, &out, &err)) {
             assert(err.kind == ERR_CONTENT);
         }
         proto_put_index(message, &out);
     }
-    json_writer_deinit(&out);
+    buffer_deinit(&out);
     proto_free(proto);
     return 0;
 }

@@ -141,7 +141,7 @@ static const char *scene_run(const struct scene *scene, bool is_one_by_one, char
 
 /* ---- after ---- */
 
-static void rows_add_value(struct json_writer *rows, sqlite3_stmt *row, int at)
+static void rows_add_value(struct buffer *rows, sqlite3_stmt *row, int at)
 {
     int type = sqlite3_column_type(row, at);
 
@@ -162,7 +162,7 @@ static void rows_add_value(struct json_writer *rows, sqlite3_stmt *row, int at)
 static char *scene_rows(const struct scene *scene)
 {
     const char *query = scene->query != NULL ? scene->query : "SELECT * FROM t ORDER BY 1";
-    struct json_writer rows = {0};
+    struct buffer rows = {0};
     sqlite3_stmt *row = NULL;
     sqlite3 *db;
 

@@ -100,7 +100,7 @@ static void draw_record(uint64_t *random, struct story *story, size_t at, bool h
 /* If a constraint fails the run, its first half is tried. Returns
  * how many records are done. */
 static size_t run_batch(struct ledger *ledger, struct story *story, size_t from, size_t count,
-                        struct json_writer *refused)
+                        struct buffer *refused)
 {
     const char *answer;
 
@@ -122,10 +122,10 @@ static int line_compare(const void *a, const void *b)
 
 /* The table, the log and the refusals after batches of up to `size_max` records. */
 static void run_story(struct ledger *ledger, struct story *story, uint64_t *random,
-                      uint32_t size_max, struct json_writer *outcome)
+                      uint32_t size_max, struct buffer *outcome)
 {
     static char text[OUTCOME_SIZE];
-    struct json_writer refused = {0};
+    struct buffer refused = {0};
     char *lines[RECORDS + 1];
     size_t count = 0;
 
@@ -152,7 +152,7 @@ static void run_story(struct ledger *ledger, struct story *story, uint64_t *rand
              text, sizeof(text));
     script_add(outcome, "%s", text);
     tell(&place, "DELETE FROM t; DELETE FROM log");
-    json_writer_deinit(&refused);
+    buffer_deinit(&refused);
 }
 
 static void assert_same(struct ledger *ledger, size_t table, uint64_t seed)
@@ -160,7 +160,7 @@ static void assert_same(struct ledger *ledger, size_t table, uint64_t seed)
     static struct story story;
     uint64_t random = seed * COUNT(TABLES) + table;
     bool has_key = table + 1 < COUNT(TABLES);
-    struct json_writer expected = {0};
+    struct buffer expected = {0};
 
     story.filling = (struct sql_filling){
         .own = TABLES[table],
@@ -173,19 +173,19 @@ static void assert_same(struct ledger *ledger, size_t table, uint64_t seed)
     }
     run_story(ledger, &story, &random, 1, &expected);
     for (uint32_t size_max = 6; size_max < RECORDS; size_max *= 6) {
-        struct json_writer found = {0};
+        struct buffer found = {0};
 
         run_story(ledger, &story, &random, size_max, &found);
         if (strcmp(found.at, expected.at) != 0) {
             fail_msg("seed %d: %s\n%s\ninstead of\n%s", (int)seed, TABLES[table], found.at,
                      expected.at);
         }
-        json_writer_deinit(&found);
+        buffer_deinit(&found);
     }
     for (size_t i = 0; i < RECORDS; i++) {
         free((char *)story.inputs[i].headers.at);
     }
-    json_writer_deinit(&expected);
+    buffer_deinit(&expected);
 }
 
 static void a_table_does_not_depend_on_where_batches_end(void **state)

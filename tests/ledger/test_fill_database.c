@@ -41,8 +41,8 @@ static const char *def_of(const char *name, const char *columns)
 {
     static char texts[2][1024];
     static unsigned turn;
-    struct json_writer list = {0};
-    struct json_writer key = {0};
+    struct buffer list = {0};
+    struct buffer key = {0};
     char *all = strdup(columns);
     char *text = texts[turn++ % 2];
 
@@ -59,8 +59,8 @@ static const char *def_of(const char *name, const char *columns)
              "{\"name\":\"%s\",\"database\":true,\"columns\":[%s],\"keys\":[%s%s%s]}", name,
              list.at, key.size == 0 ? "" : "{\"primary\":true,\"columns\":[", script_text(&key),
              key.size == 0 ? "" : "]}");
-    json_writer_deinit(&list);
-    json_writer_deinit(&key);
+    buffer_deinit(&list);
+    buffer_deinit(&key);
     free(all);
     return text;
 }

@@ -36,7 +36,7 @@ static bool append_packed(void *text, int64_t id, struct rows *one)
     void *packed = rows_pack(one, &size);
 
     (void)id;
-    json_put(text, packed, size);
+    buffer_put(text, packed, size);
     free(packed);
     return true;
 }
@@ -49,7 +49,7 @@ static void count_rows(void *count, const char *reason, int64_t rows)
 
 static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **state)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct err err = {0};
     struct ledger *ledger;
     int64_t fit = 0;
@@ -77,11 +77,11 @@ static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **st
     must(ledger_refused_want(ledger, NULL, 0, &err));
     must(ledger_commit(ledger, &err));
     must(ledger_refused_load(ledger, append_packed, &text, &err));
-    json_put(&text, "", 1);
+    buffer_put(&text, "", 1);
     assert_string_equal(text.at, "s.t\tz\ta\n0 0 0\ta\\tb\\\\N\\n\\r\t\\N\n\n"
                                  "t\tid\toncesink_deletes\n0 0 0\t\t0\n\n"
                                  "t\tid\toncesink_deletes\n0 0 0\t7\t1\n\n");
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     ledger_close(ledger);
 }
 

@@ -45,7 +45,7 @@ static inline struct avro *avro_case_schema(const char *text)
 static inline char *avro_case_decode(const char *schema, const char *hex)
 {
     struct avro *avro = avro_case_schema(schema);
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err = {0};
     size_t size = strlen(hex) / 2;
     uint8_t *bytes = malloc(size > 0 ? size : 1); /* a sanitizer sees a byte too much */
@@ -64,7 +64,7 @@ static inline char *avro_case_decode(const char *schema, const char *hex)
         answer = mem_print("! %s", err.text);
     }
     free(bytes);
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
     avro_free(avro);
     return answer;
 }
@@ -73,7 +73,7 @@ static inline char *avro_case_decode(const char *schema, const char *hex)
 static inline char *avro_case_encode(const char *schema, const char *text)
 {
     struct avro *avro = avro_case_schema(schema);
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     struct err err = {0};
     char *json = avro_case_quoted(text);
     char *answer;
@@ -89,7 +89,7 @@ static inline char *avro_case_encode(const char *schema, const char *text)
         answer = mem_print("! %s", err.text);
     }
     free(json);
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     avro_free(avro);
     return answer;
 }

@@ -37,7 +37,7 @@ static inline const struct proto_message *named(const struct proto *proto, const
     return message;
 }
 
-static inline void assert_written(const struct json_writer *writer, const void *bytes, size_t size)
+static inline void assert_written(const struct buffer *writer, const void *bytes, size_t size)
 {
     assert_int_equal(writer->size, size);
     assert_memory_equal(writer->at, bytes, size);
@@ -47,7 +47,7 @@ static inline void assert_written(const struct json_writer *writer, const void *
 static inline void assert_decoded(const struct proto_message *message, const void *bytes,
                                   size_t size, const char *wanted)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err = {0};
     char *copy = malloc(size > 0 ? size : 1); /* a sanitizer sees a byte too much */
 
@@ -55,23 +55,23 @@ static inline void assert_decoded(const struct proto_message *message, const voi
     if (!proto_decode(message, copy, size, &json, &err)) {
         fail_msg("%s", err.text);
     }
-    json_put(&json, "", 1);
+    buffer_put(&json, "", 1);
     assert_string_equal(json.at, wanted);
     free(copy);
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
 }
 
 static inline void assert_encoded(const struct proto_message *message, const char *json,
                                   const void *bytes, size_t size)
 {
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     struct err err = {0};
 
     if (!proto_encode(message, json, strlen(json), &datum, &err)) {
         fail_msg("%s", err.text);
     }
     assert_written(&datum, bytes, size);
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
 }
 
 #endif

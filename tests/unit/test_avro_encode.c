@@ -199,16 +199,16 @@ static void assert_type_is_kept(const char *schema, const char *bytes, size_t si
 {
     struct avro *avro = avro_case_schema(schema);
     struct avro_choices choices = {0};
-    struct json_writer json = {0};
-    struct json_writer datum = {0};
+    struct buffer json = {0};
+    struct buffer datum = {0};
     struct err err;
 
     assert_true(avro_decode(avro, bytes, size, &choices, &json, &err));
     assert_true(avro_encode(avro, json.at, json.size, &choices, &datum, &err));
     assert_int_equal(datum.size, size);
     assert_memory_equal(datum.at, bytes, size);
-    json_writer_deinit(&json);
-    json_writer_deinit(&datum);
+    buffer_deinit(&json);
+    buffer_deinit(&datum);
     avro_choices_deinit(&choices);
     avro_free(avro);
 }

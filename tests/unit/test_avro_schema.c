@@ -10,16 +10,16 @@ static void a_schema_refers_to_types_of_files_before_it(void **state)
                                 "{\"name\":\"from\",\"type\":[\"null\",\"shop.Address\"]}]}";
     const struct schema_file files[] = {{"shop.Address", ADDRESS, sizeof(ADDRESS) - 1},
                                         {"order", ORDER, sizeof(ORDER) - 1}};
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err = {0};
     struct avro *avro = avro_new(files, 2, &err);
 
     (void)state;
     assert_non_null(avro);
     assert_true(avro_decode(avro, "\2a\2\2b", 5, NULL, &json, &err));
-    json_put(&json, "", 1);
+    buffer_put(&json, "", 1);
     assert_string_equal(json.at, "{\"to\":{\"city\":\"a\"},\"from\":{\"city\":\"b\"}}");
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
     avro_free(avro);
     assert_null(avro_new(files + 1, 1, &err));
     assert_int_equal(err.kind, ERR_SETTINGS);
@@ -125,32 +125,32 @@ static void a_byte_order_mark_and_comments_are_skipped(void **state)
 /* A union of records. Each has `fields` fields of the record before it, with a default. */
 static struct avro *new_chain(int count, int fields, const char *first_default, struct err *err)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct schema_file file = {.name = "test"};
     struct avro *avro;
     char *quoted;
 
     for (int i = 0; i < count; i++) {
         text.size +=
-            (size_t)snprintf(json_room(&text, 100), 100,
+            (size_t)snprintf(buffer_room(&text, 100), 100,
                              "%c{'type':'record','name':'R%d','fields':", i == 0 ? '[' : ',', i);
         for (int f = 0; f < fields; f++) {
             char *type = i == 0 ? mem_print("'string','default':'%s'", first_default)
                                 : mem_print("'R%d','default':{}", i - 1);
             char *field = mem_print("%c{'name':'f%d','type':%s}", f == 0 ? '[' : ',', f, type);
 
-            json_put(&text, field, strlen(field));
+            buffer_put(&text, field, strlen(field));
             free(field);
             free(type);
         }
-        json_put(&text, "]}", 2);
+        buffer_put(&text, "]}", 2);
     }
-    json_put(&text, "]", 2);
+    buffer_put(&text, "]", 2);
     file.at = quoted = avro_case_quoted(text.at);
     file.size = strlen(quoted);
     avro = avro_new(&file, 1, err);
     free(quoted);
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     return avro;
 }
 

@@ -15,13 +15,13 @@ static uint32_t draw(struct random *random, uint32_t below)
     return (uint32_t)(random->state >> 33) % below;
 }
 
-static void put(struct json_writer *text, const char *words)
+static void put(struct buffer *text, const char *words)
 {
-    json_put(text, words, strlen(words));
+    buffer_put(text, words, strlen(words));
 }
 
 /* A single value as the decoder writes it. */
-static void add_scalar(struct random *random, struct json_writer *schema, struct json_writer *json)
+static void add_scalar(struct random *random, struct buffer *schema, struct buffer *json)
 {
     static const struct {
         const char *type, *values[4];
@@ -48,11 +48,9 @@ static void add_scalar(struct random *random, struct json_writer *schema, struct
     put(json, SCALARS[i].values[draw(random, 4)]);
 }
 
-static void add_value(struct random *random, struct json_writer *schema, struct json_writer *json,
-                      int depth);
+static void add_value(struct random *random, struct buffer *schema, struct buffer *json, int depth);
 
-static void add_record(struct random *random, struct json_writer *schema, struct json_writer *json,
-                       int depth)
+static void add_record(struct random *random, struct buffer *schema, struct buffer *json, int depth)
 {
     char *head = mem_print("{'type':'record','name':'R%d','fields':[", random->names++);
     uint32_t count = draw(random, 5);
@@ -76,11 +74,11 @@ static void add_record(struct random *random, struct json_writer *schema, struct
 }
 
 /* The first item says what the others are; each is the same value. */
-static void add_items(struct random *random, struct json_writer *schema, struct json_writer *json,
-                      int depth, bool is_map)
+static void add_items(struct random *random, struct buffer *schema, struct buffer *json, int depth,
+                      bool is_map)
 {
     uint32_t count = draw(random, 4);
-    struct json_writer item = {0};
+    struct buffer item = {0};
 
     put(schema, is_map ? "{'type':'map','values':" : "{'type':'array','items':");
     add_value(random, schema, &item, depth);
@@ -90,15 +88,14 @@ static void add_items(struct random *random, struct json_writer *schema, struct 
         char *key = mem_print("%s'%u':", i > 0 ? "," : "", i);
 
         put(json, is_map ? key : i > 0 ? "," : "");
-        json_put(json, item.at, item.size);
+        buffer_put(json, item.at, item.size);
         free(key);
     }
     put(json, is_map ? "}" : "]");
-    json_writer_deinit(&item);
+    buffer_deinit(&item);
 }
 
-static void add_value(struct random *random, struct json_writer *schema, struct json_writer *json,
-                      int depth)
+static void add_value(struct random *random, struct buffer *schema, struct buffer *json, int depth)
 {
     uint32_t kind = depth == DEPTH ? 0 : draw(random, 6);
 
@@ -122,13 +119,13 @@ static void what_was_written_is_read_as_it_was(void **state)
 
     (void)state;
     for (int i = 0; i < ROUNDS; i++) {
-        struct json_writer schema = {0};
-        struct json_writer json = {0};
+        struct buffer schema = {0};
+        struct buffer json = {0};
         char *bytes;
 
         add_value(&random, &schema, &json, 0);
-        json_put(&schema, "", 1);
-        json_put(&json, "", 1);
+        buffer_put(&schema, "", 1);
+        buffer_put(&json, "", 1);
         longest = json.size > longest ? json.size : longest;
         bytes = avro_case_encode(schema.at, json.at);
         if (bytes[0] == '!') {
@@ -136,8 +133,8 @@ static void what_was_written_is_read_as_it_was(void **state)
         }
         avro_case_expect(avro_case_decode(schema.at, bytes), json.at);
         free(bytes);
-        json_writer_deinit(&schema);
-        json_writer_deinit(&json);
+        buffer_deinit(&schema);
+        buffer_deinit(&json);
     }
     assert_true(longest > 900); /* else the values are too simple */
 }

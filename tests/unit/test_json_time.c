@@ -1,5 +1,6 @@
 /* Times as text: the calendar, fractions, zones, and what is no time. */
 #include "formats/json_time.h"
+#include "formats/json_writer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,49 +30,49 @@ static void a_time_is_written_and_read_again(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
-        struct json_writer json = {0};
+        struct buffer json = {0};
         int64_t seconds;
         uint32_t nanos;
 
         json_put_time(&json, CASES[i].seconds, CASES[i].nanos);
-        json_put(&json, "", 1);
+        buffer_put(&json, "", 1);
         assert_string_equal(json.at, CASES[i].text);
         assert_true(json_read_time(json.at + 1, json.size - 3, &seconds, &nanos));
         assert_int_equal(seconds, CASES[i].seconds);
         assert_int_equal(nanos, CASES[i].nanos);
-        json_writer_deinit(&json);
+        buffer_deinit(&json);
     }
 }
 
 static void every_day_of_five_centuries_comes_back(void **state)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
 
     (void)state;
     for (int64_t day = -100000; day < 100000; day++) {
         int64_t seconds;
         uint32_t nanos;
 
-        json_writer_reset(&json);
+        buffer_reset(&json);
         json_put_time(&json, day * 86400, 0);
         assert_true(json_read_time(json.at + 1, json.size - 2, &seconds, &nanos));
         assert_int_equal(seconds, day * 86400);
     }
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
 }
 
 static void years_beyond_9999_have_more_digits(void **state)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
 
     (void)state;
     json_put_time(&json, 253402300800, 0);
     json_put_time(&json, INT64_MAX, 0);
     json_put_time(&json, INT64_MIN, 0);
-    json_put(&json, "", 1);
+    buffer_put(&json, "", 1);
     assert_string_equal(json.at, "\"10000-01-01T00:00:00Z\"\"292277026596-12-04T15:30:07Z\""
                                  "\"-292277022657-01-27T08:29:52Z\"");
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
 }
 
 static void what_people_write_is_read(void **state)

@@ -13,11 +13,11 @@
 #include <cmocka.h>
 #include <yyjson.h>
 
-static void assert_text(struct json_writer *writer, const char *expected)
+static void assert_text(struct buffer *writer, const char *expected)
 {
-    json_put(writer, "", 1);
+    buffer_put(writer, "", 1);
     assert_string_equal(writer->at, expected);
-    json_writer_reset(writer);
+    buffer_reset(writer);
 }
 
 static void texts_are_quoted_and_escaped(void **state)
@@ -32,7 +32,7 @@ static void texts_are_quoted_and_escaped(void **state)
         {"Köln, São Paulo, 東京, 🙂", "\"Köln, São Paulo, 東京, 🙂\""},
         {"1234567\"", "\"1234567\\\"\""},
     };
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
@@ -41,12 +41,12 @@ static void texts_are_quoted_and_escaped(void **state)
     }
     json_put_string(&writer, "a\0b", 3);
     assert_text(&writer, "\"a\\u0000b\"");
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 static void what_is_not_utf_8_becomes_a_letter_that_says_so(void **state)
 {
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     json_put_string(&writer, "K\xf6ln", 4);
@@ -55,14 +55,14 @@ static void what_is_not_utf_8_becomes_a_letter_that_says_so(void **state)
     assert_text(&writer, "\"cut \xEF\xBF\xBD\"");
     json_put_string(&writer, "ö\xffö", 5);
     assert_text(&writer, "\"ö\xEF\xBF\xBDö\"");
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 /* One byte of each value at each place of a text: what looks at eight bytes at a time must not miss
  * one. */
 static void every_byte_is_escaped_wherever_it_stands(void **state)
 {
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     for (size_t place = 0; place < 20; place++) {
@@ -78,15 +78,15 @@ static void every_byte_is_escaped_wherever_it_stands(void **state)
             assert_int_equal(yyjson_get_len(yyjson_doc_get_root(doc)), sizeof(text));
             assert_memory_equal(yyjson_get_str(yyjson_doc_get_root(doc)), text, sizeof(text));
             yyjson_doc_free(doc);
-            json_writer_reset(&writer);
+            buffer_reset(&writer);
         }
     }
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 static void whole_numbers_have_all_their_digits(void **state)
 {
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     json_put_int(&writer, INT64_MIN);
@@ -97,7 +97,7 @@ static void whole_numbers_have_all_their_digits(void **state)
     assert_text(&writer, "0");
     json_put_uint(&writer, UINT64_MAX);
     assert_text(&writer, "18446744073709551615");
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 static void real_numbers_are_short_and_read_back_the_same(void **state)
@@ -123,7 +123,7 @@ static void real_numbers_are_short_and_read_back_the_same(void **state)
         {0, "0.0"},          {16777216, "16777216.0"},
         {NAN, "\"NaN\""},    {-INFINITY, "\"-Infinity\""},
     };
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     for (size_t i = 0; i < sizeof(DOUBLES) / sizeof(DOUBLES[0]); i++) {
@@ -139,11 +139,11 @@ static void real_numbers_are_short_and_read_back_the_same(void **state)
 
         memcpy(&number, &bits, sizeof(number));
         json_put_float(&writer, number);
-        json_put(&writer, "", 1);
+        buffer_put(&writer, "", 1);
         assert_true(strtof(writer.at, NULL) == number);
-        json_writer_reset(&writer);
+        buffer_reset(&writer);
     }
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 static void bytes_become_base64(void **state)
@@ -153,7 +153,7 @@ static void bytes_become_base64(void **state)
         {"foo", "\"Zm9v\""}, {"foobar", "\"Zm9vYmFy\""}, {"\xff\xfe\xfb", "\"//77\""},
     };
     static const char *const WRONG[] = {"A", "AAAAA", "A===", "A=AA", "Zg=", "Z g=", "Zm_v"};
-    struct json_writer writer = {0};
+    struct buffer writer = {0};
 
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
@@ -166,7 +166,7 @@ static void bytes_become_base64(void **state)
         assert_false(json_read_base64(&writer, WRONG[i], strlen(WRONG[i]), true));
         assert_int_equal(writer.size, 0);
     }
-    json_writer_deinit(&writer);
+    buffer_deinit(&writer);
 }
 
 int main(void)

@@ -29,7 +29,7 @@ static char *lay_out(const char *changes)
         [LINES] = {.index = LINES, .name = (char *)"lines", .def = def, .rank = 1},
         [ORDERS] = {.index = ORDERS, .name = (char *)"orders", .def = def, .is_parent = true}};
     const struct config config = {0};
-    struct json_writer found = {0};
+    struct buffer found = {0};
     struct rows rows = {0};
     struct layout layout;
     char *all = strdup(changes);
@@ -126,7 +126,7 @@ static void changes_that_a_foreign_key_took_one_by_one_pass_in_their_layout(void
     (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct shop expected = {0}, found = {0};
-        struct json_writer changes = {0};
+        struct buffer changes = {0};
         uint64_t random = seed;
         char *all;
 
@@ -149,7 +149,7 @@ static void changes_that_a_foreign_key_took_one_by_one_pass_in_their_layout(void
             }
         }
         assert_memory_equal(&found, &expected, sizeof(found));
-        json_writer_deinit(&changes);
+        buffer_deinit(&changes);
         free(all);
     }
 }

@@ -43,17 +43,17 @@ static yyjson_doc *must_read(const char *json)
 }
 
 /* Frees `out`. `fault`: NULL = there is none. */
-static void assert_means(const char *json, struct json_writer *out, const char *fault,
+static void assert_means(const char *json, struct buffer *out, const char *fault,
                          const char *expected)
 {
     char *wanted = with_quotes(expected);
 
-    json_put(out, "", 1);
+    buffer_put(out, "", 1);
     if (fault != NULL ? wanted[0] != '!' || strstr(fault, wanted + 1) == NULL
                       : strcmp(out->at, wanted) != 0) {
         fail_msg("%s means %s, and not %s", json, fault != NULL ? fault : out->at, wanted);
     }
-    json_writer_deinit(out);
+    buffer_deinit(out);
     free(wanted);
 }
 
@@ -63,21 +63,21 @@ static void assert_examples(const struct example *examples, size_t count)
         const struct field_type type = {.kind = example->type, .digits = example->digits};
         struct conversion conversion = {.kind = example->column};
         yyjson_doc *doc = must_read(example->json);
-        struct json_writer out = {0};
+        struct buffer out = {0};
         enum meaning meaning = meaning_put(&conversion, &type, yyjson_doc_get_root(doc), &out);
 
         if (meaning == MEANING_SAME) {
-            json_put(&out, SAME, strlen(SAME));
+            buffer_put(&out, SAME, strlen(SAME));
         } else if (meaning == MEANING_BYTES) {
-            struct json_writer bytes = out;
+            struct buffer bytes = out;
             char hex[3];
 
-            out = (struct json_writer){0};
+            out = (struct buffer){0};
             for (size_t i = 0; i < bytes.size; i++) {
                 snprintf(hex, sizeof(hex), "%02x", (unsigned char)bytes.at[i]);
-                json_put(&out, hex, 2);
+                buffer_put(&out, hex, 2);
             }
-            json_writer_deinit(&bytes);
+            buffer_deinit(&bytes);
         }
         assert_int_equal(meaning == MEANING_NONE, conversion.fault != NULL);
         assert_means(example->json, &out, conversion.fault, example->meaning);
@@ -234,7 +234,7 @@ static void a_value_means_the_same_wherever_it_stands(void **state)
         yyjson_doc *schema = must_read(CASES[i].schema);
         yyjson_doc *doc = must_read(CASES[i].json);
         struct field_type type = {0};
-        struct json_writer out = {0};
+        struct buffer out = {0};
         bool ok;
 
         field_type_read_connect(&type, yyjson_doc_get_root(schema));

@@ -14,7 +14,7 @@ static void assert_converts(const char *type, const char *value, bool is_text, c
                            "\"columns\":[{\"name\":\"c\",\"type\":\"%s\"}]}",
                            type);
     struct table_def *def = table_def_new(json);
-    struct json_writer room = {0};
+    struct buffer room = {0};
     struct bytes found = {.at = value, .size = (int64_t)strlen(value)};
     char *text;
 
@@ -25,7 +25,7 @@ static void assert_converts(const char *type, const char *value, bool is_text, c
         assert_string_equal(value, expected);
     }
     free(text);
-    json_writer_deinit(&room);
+    buffer_deinit(&room);
     table_def_free(def);
     free(json);
 }

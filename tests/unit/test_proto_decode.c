@@ -166,18 +166,18 @@ static void the_last_value_counts_and_messages_add_up(void **state)
 static void assert_refused(const struct proto_message *message, const char *bytes, size_t size,
                            const char *reason)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err = {0};
     char *copy = malloc(size > 0 ? size : 1);
 
     memcpy(copy, bytes, size);
-    json_put(&json, "[", 1);
+    buffer_put(&json, "[", 1);
     assert_false(proto_decode(message, copy, size, &json, &err));
     assert_int_equal(err.kind, ERR_CONTENT);
     assert_string_equal(err.text, reason);
     assert_written(&json, "[", 1);
     free(copy);
-    json_writer_deinit(&json);
+    buffer_deinit(&json);
 }
 
 static void damaged_bytes_are_refused(void **state)

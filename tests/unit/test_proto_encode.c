@@ -1,6 +1,7 @@
 /* JSON becomes Protobuf, or the message names the field that doesn't fit. */
 #include "formats/proto_types.h"
 #include "proto_case.h"
+#include "formats/json_writer.h"
 
 #include <inttypes.h>
 
@@ -121,10 +122,10 @@ static void what_does_not_fit_is_named(void **state)
          "a shop.Order is made of JSON, and this is none: unexpected end of data at byte 14"},
     };
     struct proto *proto = schema(ORDER);
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
 
     (void)state;
-    json_put(&datum, "before", 6);
+    buffer_put(&datum, "before", 6);
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         char reason[ERR_TEXT_MAX];
         struct err err = {0};
@@ -137,21 +138,21 @@ static void what_does_not_fit_is_named(void **state)
         assert_string_equal(err.text, CASES[i].field == NULL ? CASES[i].reason : reason);
         assert_written(&datum, BYTES("before"));
     }
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     proto_free(proto);
 }
 
 static void a_required_field_must_be_there(void **state)
 {
     struct proto *proto = schema("message Old { required int32 id = 1; }");
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     struct err err = {0};
 
     (void)state;
     assert_false(proto_encode(named(proto, "Old"), "{}", 2, &datum, &err));
     assert_string_equal(err.text, "the field 'id' of Old is required");
     assert_encoded(named(proto, "Old"), "{\"id\":0}", BYTES("\x08\x00"));
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     proto_free(proto);
 }
 
@@ -175,10 +176,10 @@ static uint64_t any_bits(void)
     return bits >> any_number(64);
 }
 
-static void put_any_message(struct json_writer *json, const struct proto_message *message,
+static void put_any_message(struct buffer *json, const struct proto_message *message,
                             unsigned depth);
 
-static void put_any_value(struct json_writer *json, const struct proto_field *field, unsigned depth)
+static void put_any_value(struct buffer *json, const struct proto_field *field, unsigned depth)
 {
     static const char *const TEXTS[] = {"", "a", "Köln", "\"\\\n\t",
                                         "a text that is somewhat longer"};
@@ -206,7 +207,7 @@ static void put_any_value(struct json_writer *json, const struct proto_field *fi
         json_put_uint(json, (uint32_t)bits);
         break;
     case PROTO_BOOL:
-        json_put(json, bits % 2 == 0 ? "true" : "false", bits % 2 == 0 ? 4 : 5);
+        buffer_put(json, bits % 2 == 0 ? "true" : "false", bits % 2 == 0 ? 4 : 5);
         break;
     case PROTO_STRING:
         json_put_string(json, text, strlen(text));
@@ -233,27 +234,27 @@ static void put_any_value(struct json_writer *json, const struct proto_field *fi
     }
 }
 
-static void put_any_list(struct json_writer *json, const struct proto_field *field, unsigned depth)
+static void put_any_list(struct buffer *json, const struct proto_field *field, unsigned depth)
 {
     uint32_t count = depth > 3 ? 0 : any_number(4);
 
-    json_put(json, field->map ? "{" : "[", 1);
+    buffer_put(json, field->map ? "{" : "[", 1);
     for (uint32_t i = 0; i < count; i++) {
-        json_put(json, ",", i > 0);
+        buffer_put(json, ",", i > 0);
         if (field->map) {
-            json_put(json, "\"", 1);
+            buffer_put(json, "\"", 1);
             json_put_uint(json, i); /* fits every key but bool */
-            json_put(json, "\":", 2);
+            buffer_put(json, "\":", 2);
             put_any_value(json, &field->message->fields[1], depth + 1);
         } else {
             put_any_value(json, field, depth + 1);
         }
     }
-    json_put(json, field->map ? "}" : "]", 1);
+    buffer_put(json, field->map ? "}" : "]", 1);
 }
 
 /* As proto_decode writes it. */
-static void put_any_message(struct json_writer *json, const struct proto_message *message,
+static void put_any_message(struct buffer *json, const struct proto_message *message,
                             unsigned depth)
 {
     size_t start = json->size;
@@ -268,7 +269,7 @@ static void put_any_message(struct json_writer *json, const struct proto_message
             continue;
         }
         oneof = field->oneof == PROTO_NONE ? oneof : field->oneof;
-        json_put(json, field->key.at, field->key.size);
+        buffer_put(json, field->key.at, field->key.size);
         if (field->repeated) {
             put_any_list(json, field, depth);
         } else {
@@ -276,11 +277,11 @@ static void put_any_message(struct json_writer *json, const struct proto_message
         }
     }
     if (json->size == start) {
-        json_put(json, "{", 1);
+        buffer_put(json, "{", 1);
     } else {
         json->at[start] = '{';
     }
-    json_put(json, "}", 1);
+    buffer_put(json, "}", 1);
 }
 
 static void any_message_comes_back(void **state)
@@ -298,30 +299,30 @@ static void any_message_comes_back(void **state)
                "  map<string, All> ba = 41; map<sint64, string> bb = 42; map<fixed32, E> bc = 43;"
                "  enum E { ZERO = 0; ONE = 1; FAR = 100000; BELOW = -1; } }");
     const struct proto_message *message = named(proto, NULL);
-    struct json_writer json = {0};
-    struct json_writer datum = {0};
-    struct json_writer back = {0};
+    struct buffer json = {0};
+    struct buffer datum = {0};
+    struct buffer back = {0};
 
     (void)state;
     for (uint32_t i = 0; i < 500; i++) {
         struct err err = {0};
 
         seed = i;
-        json_writer_reset(&json);
-        json_writer_reset(&datum);
-        json_writer_reset(&back);
+        buffer_reset(&json);
+        buffer_reset(&datum);
+        buffer_reset(&back);
         put_any_message(&json, message, 0);
         if (!proto_encode(message, json.at, json.size, &datum, &err) ||
             !proto_decode(message, datum.at, datum.size, &back, &err)) {
             fail_msg("seed %" PRIu32 ": %s", i, err.text);
         }
-        json_put(&json, "", 1);
-        json_put(&back, "", 1);
+        buffer_put(&json, "", 1);
+        buffer_put(&back, "", 1);
         assert_string_equal(back.at, json.at);
     }
-    json_writer_deinit(&json);
-    json_writer_deinit(&datum);
-    json_writer_deinit(&back);
+    buffer_deinit(&json);
+    buffer_deinit(&datum);
+    buffer_deinit(&back);
     proto_free(proto);
 }
 
@@ -332,7 +333,7 @@ static void nothing_that_was_chosen_gets_lost(void **state)
     struct proto *proto = schema("import 'google/protobuf/any.proto'; message A {"
                                  "  oneof x { int32 a = 1; int32 c = 3; } oneof y { int32 b = 2; }"
                                  "  optional google.protobuf.Any d = 4; }");
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     struct err err = {0};
 
     (void)state;
@@ -340,7 +341,7 @@ static void nothing_that_was_chosen_gets_lost(void **state)
     assert_string_equal(err.text, "only one of the fields 'a' and 'c' of A can be set");
     assert_false(proto_encode(named(proto, NULL), BYTES(ANY), &datum, &err));
     assert_non_null(strstr(err.text, "wants only \"@type\" and \"value\""));
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     proto_free(proto);
 }
 

@@ -1,21 +1,22 @@
 /* Large schemas and records of Protobuf: they cost what their size says, or a limit is named. */
 #include "formats/proto_wire.h"
 #include "proto_case.h"
+#include "formats/json_writer.h"
 
-static void put(struct json_writer *text, const char *piece)
+static void put(struct buffer *text, const char *piece)
 {
-    json_put(text, piece, strlen(piece));
+    buffer_put(text, piece, strlen(piece));
 }
 
 /* The piece so many times, with 1, 2, 3 … for each '#'. */
-static void put_many(struct json_writer *text, const char *piece, uint32_t count)
+static void put_many(struct buffer *text, const char *piece, uint32_t count)
 {
     for (uint32_t i = 1; i <= count; i++) {
         for (const char *at = piece; *at != '\0'; at++) {
             if (*at == '#') {
                 json_put_uint(text, i);
             } else {
-                json_put(text, at, 1);
+                buffer_put(text, at, 1);
             }
         }
     }
@@ -24,21 +25,21 @@ static void put_many(struct json_writer *text, const char *piece, uint32_t count
 static struct proto *schema_of_many(const char *before, const char *piece, uint32_t count,
                                     const char *behind, struct err *err)
 {
-    struct json_writer text = {0};
+    struct buffer text = {0};
     struct proto *proto;
 
     put(&text, before);
     put_many(&text, piece, count);
     put(&text, behind);
     proto = proto_new(&(struct schema_file){"f", text.at, text.size}, 1, err);
-    json_writer_deinit(&text);
+    buffer_deinit(&text);
     return proto;
 }
 
 /* Frees the schema and the record. */
-static void assert_past_limit(struct proto *proto, struct json_writer *record, const char *limit)
+static void assert_past_limit(struct proto *proto, struct buffer *record, const char *limit)
 {
-    struct json_writer json = {0};
+    struct buffer json = {0};
     struct err err = {0};
 
     assert_non_null(proto);
@@ -46,19 +47,19 @@ static void assert_past_limit(struct proto *proto, struct json_writer *record, c
     assert_int_equal(err.kind, ERR_CONTENT);
     assert_non_null(strstr(err.text, limit));
     assert_true(json.room < 2 * decoded_bytes_max(record->size));
-    json_writer_deinit(&json);
-    json_writer_deinit(record);
+    buffer_deinit(&json);
+    buffer_deinit(record);
     proto_free(proto);
 }
 
 static void a_record_that_grows_too_much_is_refused(void **state)
 {
-    struct json_writer record = {0};
+    struct buffer record = {0};
     struct err err = {0};
 
     (void)state;
     for (int i = 0; i < 50000; i++) {
-        json_put(&record, BYTES("\x0a\x00"));
+        buffer_put(&record, BYTES("\x0a\x00"));
     }
     assert_past_limit(
         schema_of_many("syntax = 'proto3'; message A { repeated B b = 1; } message B {",
@@ -66,7 +67,7 @@ static void a_record_that_grows_too_much_is_refused(void **state)
         &record, "the limit is 32 MiB");
 
     /* Each byte is a long name. */
-    record = (struct json_writer){0};
+    record = (struct buffer){0};
     put(&record, "\x0a");
     proto_put_varint(&record, 500000);
     put_many(&record, "\x01", 500000);
@@ -78,12 +79,12 @@ static void a_record_that_grows_too_much_is_refused(void **state)
 static void copies_of_messages_in_parts_count_for_the_limit(void **state)
 {
     enum { DEPTH = 90, TEXT_SIZE = 2500000, TAGS_SIZE = 7 };
-    struct json_writer record = {0};
+    struct buffer record = {0};
 
     (void)state;
     /* Each depth has an empty part, and one with all the rest, whose size takes four bytes. */
     for (size_t depth = DEPTH; depth > 0; depth--) {
-        json_put(&record, BYTES("\x0a\x00\x0a"));
+        buffer_put(&record, BYTES("\x0a\x00\x0a"));
         proto_put_varint(&record, (depth - 1) * TAGS_SIZE + 5 + TEXT_SIZE);
     }
     put(&record, "\x12");
@@ -95,12 +96,12 @@ static void copies_of_messages_in_parts_count_for_the_limit(void **state)
 
 static void fields_that_leave_no_trace_have_a_limit_too(void **state)
 {
-    struct json_writer record = {0};
+    struct buffer record = {0};
     struct err err = {0};
 
     (void)state;
     for (int i = 0; i < 50000; i++) {
-        json_put(&record, BYTES("\x0a\x00"));
+        buffer_put(&record, BYTES("\x0a\x00"));
     }
     assert_past_limit(schema_of_many("message A { repeated B b = 1; } message B {",
                                      "optional int32 f# = #;", 10000, "}", &err),
@@ -111,8 +112,8 @@ static void fields_that_leave_no_trace_have_a_limit_too(void **state)
 static void many_oneofs_cost_what_as_many_fields_do(void **state)
 {
     enum { COUNT = 100000, RECORDS = 10 };
-    struct json_writer record = {0};
-    struct json_writer json = {0};
+    struct buffer record = {0};
+    struct buffer json = {0};
     struct err err = {0};
     struct proto *proto =
         schema_of_many("message A {", "oneof o# { bool f# = #; }", COUNT, "}", &err);
@@ -123,13 +124,13 @@ static void many_oneofs_cost_what_as_many_fields_do(void **state)
         put(&record, "\x01");
     }
     for (int i = 0; i < RECORDS; i++) {
-        json_writer_reset(&json);
+        buffer_reset(&json);
         assert_true(proto_decode(named(proto, NULL), record.at, record.size, &json, &err));
     }
-    json_put(&json, "", 1);
+    buffer_put(&json, "", 1);
     assert_encoded(named(proto, NULL), json.at, record.at, record.size);
-    json_writer_deinit(&json);
-    json_writer_deinit(&record);
+    buffer_deinit(&json);
+    buffer_deinit(&record);
     proto_free(proto);
 }
 

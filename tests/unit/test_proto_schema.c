@@ -229,7 +229,7 @@ static void a_damaged_compiled_schema_is_refused(void **state)
 static void assert_index(const struct proto *proto, const char *name, const char *bytes,
                          size_t size)
 {
-    struct json_writer written = {0};
+    struct buffer written = {0};
     const uint8_t *at = (const uint8_t *)bytes;
     size_t left = size + 2; /* the message behind it */
 
@@ -238,7 +238,7 @@ static void assert_index(const struct proto *proto, const char *name, const char
     assert_ptr_equal(at, bytes + size);
     proto_put_index(named(proto, name), &written);
     assert_written(&written, bytes, size);
-    json_writer_deinit(&written);
+    buffer_deinit(&written);
 }
 
 static void indexes_say_which_message_follows(void **state)
@@ -314,8 +314,8 @@ static void every_form_of_the_language_is_read(void **state)
 
 static void note_import(void *names, const char *name)
 {
-    json_put(names, name, strlen(name));
-    json_put(names, " ", 1);
+    buffer_put(names, name, strlen(name));
+    buffer_put(names, " ", 1);
 }
 
 static void the_imports_that_need_a_file_are_listed(void **state)
@@ -323,20 +323,20 @@ static void the_imports_that_need_a_file_are_listed(void **state)
     static const char TEXT[] = "syntax = 'proto3'; import 'a.proto'; // import 'no.proto';\n"
                                "import 'google/protobuf/type.proto'; message A { B import = 1; }"
                                "import public 'b/' 'c.proto';";
-    struct json_writer names = {0};
+    struct buffer names = {0};
 
     (void)state;
     proto_imports(&(struct schema_file){"shop.proto", BYTES(TEXT)}, note_import, &names);
     proto_imports(&(struct schema_file){"old.desc", BYTES(COMPILED)}, note_import, &names);
     assert_written(&names, BYTES("a.proto b/c.proto "));
-    json_writer_deinit(&names);
+    buffer_deinit(&names);
 }
 
 /* Compiles a FileDescriptorProto from its JSON, with the descriptor.proto that is built in. */
 static struct proto *compiled(const char *json, struct err *err)
 {
     struct proto *own = schema("import 'google/protobuf/descriptor.proto';");
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     struct proto *proto;
 
     if (!proto_encode(named(own, "google.protobuf.FileDescriptorProto"), json, strlen(json), &bytes,
@@ -344,7 +344,7 @@ static struct proto *compiled(const char *json, struct err *err)
         fail_msg("%s", err->text);
     }
     proto = proto_new(&(struct schema_file){"f", bytes.at, bytes.size}, 1, err);
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     proto_free(own);
     return proto;
 }

@@ -71,8 +71,8 @@ static void assert_escaped_as_byte_by_byte(size_t size)
 {
     for (unsigned both = 0; both < 256 * size; both++) {
         char *text = mem_zero(size);
-        struct json_writer whole = {0};
-        struct json_writer single = {0};
+        struct buffer whole = {0};
+        struct buffer single = {0};
 
         memset(text, 'a', size);
         text[both / 256] = (char)(both % 256);
@@ -82,8 +82,8 @@ static void assert_escaped_as_byte_by_byte(size_t size)
         }
         assert_int_equal(whole.size, single.size);
         assert_memory_equal(whole.at, single.at, whole.size);
-        json_writer_deinit(&whole);
-        json_writer_deinit(&single);
+        buffer_deinit(&whole);
+        buffer_deinit(&single);
         free(text);
     }
 }

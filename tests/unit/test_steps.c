@@ -32,7 +32,7 @@ static void assert_plan(const char *rows, enum table_order order, const char *ex
 {
     struct step steps[STEPS_MAX];
     const char *words[STEPS_MAX];
-    struct json_writer found = {0};
+    struct buffer found = {0};
     char *all = strdup(rows);
     size_t count = 0;
     struct step **plan;
@@ -52,7 +52,7 @@ static void assert_plan(const char *rows, enum table_order order, const char *ex
         }
     }
     assert_string_equal(script_text(&found), expected);
-    json_writer_deinit(&found);
+    buffer_deinit(&found);
     free(plan);
     free(all);
 }

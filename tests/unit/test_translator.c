@@ -136,7 +136,7 @@ static struct schema *schema_of(enum schema_kind kind, const char *text, const c
 /* The result has no text. */
 static struct translated decoded(struct schema *schema, struct bytes data, const char *wanted)
 {
-    struct json_writer room = {0};
+    struct buffer room = {0};
     struct translated made;
     struct err err;
 
@@ -146,7 +146,7 @@ static struct translated decoded(struct schema *schema, struct bytes data, const
     } else {
         assert_text(made.text, wanted);
     }
-    json_writer_deinit(&room);
+    buffer_deinit(&room);
     made.text = (struct bytes){.size = -1};
     return made;
 }
@@ -188,7 +188,7 @@ static void assert_written(enum schema_kind kind, const char *text, struct bytes
                            struct bytes wanted)
 {
     struct schema *schema = schema_of(kind, text, NULL);
-    struct json_writer data = {0};
+    struct buffer data = {0};
     struct err err;
 
     if (!schema_encode(schema, &sent, NULL, &data, &err)) {
@@ -196,7 +196,7 @@ static void assert_written(enum schema_kind kind, const char *text, struct bytes
     }
     assert_int_equal(data.size, wanted.size);
     assert_memory_equal(data.at, wanted.at, data.size);
-    json_writer_deinit(&data);
+    buffer_deinit(&data);
     schema_free(schema);
 }
 

@@ -13,11 +13,11 @@
 #include "recover/moved_inputs.h"
 
 #include "core/topics_inputs.h"
-#include "sql/filled_tables.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_repair.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/sql/pipeline.h"
+#include "sql/filled_tables.h"
 
 #include <errno.h>
 #include <inttypes.h>

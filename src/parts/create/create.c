@@ -5,8 +5,8 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
-#include "parts/lost/lost.h"
 #include "kafka/create_topic.h"
+#include "parts/lost/lost.h"
 #include "parts/topic_pause/topic_pause.h"
 
 #include <assert.h>

@@ -15,8 +15,8 @@
 #include "core/delivery_producer.h"
 #include "ledger/ledger_database.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_standing.h"
 #include "parts/database/database_refused.h"
+#include "parts/database/database_standing.h"
 #include "parts/sql/staging.h"
 #include "postgres/postgres_write.h"
 

@@ -101,13 +101,13 @@ static void *refused_pack(const struct rows_table *table, struct bytes line, siz
     struct rows_table one = *table;
     void *packed;
 
-    one.lines = (struct json_writer){0};
+    one.lines = (struct buffer){0};
     one.count = 0;
-    json_writer_grow(&one.lines, (size_t)line.size + 1);
-    json_put(&one.lines, line.at, (size_t)line.size);
+    buffer_grow(&one.lines, (size_t)line.size + 1);
+    buffer_put(&one.lines, line.at, (size_t)line.size);
     rows_close(&one);
     packed = rows_pack(&(struct rows){.tables = &one, .table_count = 1}, size_out);
-    json_writer_deinit(&one.lines);
+    buffer_deinit(&one.lines);
     return packed;
 }
 

@@ -13,9 +13,9 @@
 #include "core/reader.h"
 #include "core/source_partition.h"
 #include "core/topics.h"
-#include "parts/topic_pause/topic_pause.h"
 #include "parts/slow_fetch/slow_fetch_rules.h"
 #include "parts/slow_fetch/slow_fetch_second.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "formats/json_writer.h"
 #include "formats/proto.h"
 
 #include <ctype.h>
@@ -89,7 +90,7 @@ static struct bytes answer_text(yyjson_doc *answer)
 
 /* Serializers register a Protobuf descriptor in base64, and some registries answer with it. No
  * .proto text is base64, as each has blanks or semicolons. False: it is a text. */
-static bool answer_read_descriptor(yyjson_doc *answer, struct json_writer *descriptor)
+static bool answer_read_descriptor(yyjson_doc *answer, struct buffer *descriptor)
 {
     struct bytes text = answer_text(answer);
 
@@ -125,7 +126,7 @@ static yyjson_doc *file_answer(const struct registered *registered, size_t index
 /* The files as a compiler takes them. They borrow from the answers. */
 struct sources {
     struct schema_file *files;
-    struct json_writer *descriptors; /* for each file; empty if it is a text */
+    struct buffer *descriptors; /* for each file; empty if it is a text */
     size_t count;
 };
 
@@ -139,7 +140,7 @@ static struct sources sources_make(const struct registered *registered)
     for (size_t i = 0; i < sources.count; i++) {
         size_t index = registered->order[i];
         yyjson_doc *answer = file_answer(registered, index);
-        struct json_writer *descriptor = &sources.descriptors[i];
+        struct buffer *descriptor = &sources.descriptors[i];
         struct bytes bytes = answer_text(answer);
 
         if (registered->kind == SCHEMA_PROTOBUF && answer_read_descriptor(answer, descriptor)) {
@@ -154,7 +155,7 @@ static struct sources sources_make(const struct registered *registered)
 static void sources_deinit(struct sources *sources)
 {
     for (size_t i = 0; i < sources->count; i++) {
-        json_writer_deinit(&sources->descriptors[i]);
+        buffer_deinit(&sources->descriptors[i]);
     }
     free(sources->descriptors);
     free(sources->files);
@@ -347,7 +348,7 @@ static bool registered_needs_descriptor(const struct registered *registered)
 bool registered_ask_descriptor(struct registered *registered, const char *path,
                                const struct patience *patience, struct err *err)
 {
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     yyjson_doc *answer = NULL;
     char *question;
     bool ok;
@@ -368,7 +369,7 @@ bool registered_ask_descriptor(struct registered *registered, const char *path,
                     "message as a record, it may be read as its neighbour",
                     path);
     }
-    json_writer_deinit(&bytes);
+    buffer_deinit(&bytes);
     free(question);
     return ok;
 }
@@ -443,7 +444,7 @@ struct schema *registered_compile(const struct registered *registered, struct er
     return schema;
 }
 
-void registered_put_content(const struct registered *registered, struct json_writer *content)
+void registered_put_content(const struct registered *registered, struct buffer *content)
 {
     json_put_int(content, registered->kind);
     for (size_t i = 0; i < registered->count; i++) {

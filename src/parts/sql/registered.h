@@ -48,7 +48,7 @@ struct schema *registered_compile(const struct registered *registered, struct er
 bool registered_is_same(const struct registered *a, const struct registered *b);
 
 /* Appends all that registered_compile reads: equal bytes give equal schemas. */
-void registered_put_content(const struct registered *registered, struct json_writer *content);
+void registered_put_content(const struct registered *registered, struct buffer *content);
 
 /* The answer for the schema itself. Borrowed. */
 yyjson_val *registered_answer(const struct registered *registered);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "formats/avro.h"
 #include "formats/json_schema.h"
+#include "formats/json_writer.h"
 #include "formats/number.h"
 #include "formats/proto.h"
 
@@ -150,7 +151,7 @@ static struct avro_choice message_choice(const char *name)
 }
 
 static bool decode_proto(struct schema *schema, struct bytes data, const struct bytes *index,
-                         struct avro_choices *choices, struct json_writer *room,
+                         struct avro_choices *choices, struct buffer *room,
                          const struct field_type **type_out, struct err *err)
 {
     const struct proto_message *message = schema->message;
@@ -176,29 +177,29 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
 }
 
 static bool decode_avro(const struct schema *schema, struct bytes data,
-                        struct avro_choices *choices, struct json_writer *room, struct err *err)
+                        struct avro_choices *choices, struct buffer *room, struct err *err)
 {
-    struct json_writer datum = {0};
+    struct buffer datum = {0};
     bool ok;
 
     if (!schema->lacks_length) {
         return avro_decode(schema->avro, data.at, (size_t)data.size, choices, room, err);
     }
     avro_put_long_number(&datum, data.size);
-    json_put(&datum, data.at, (size_t)data.size);
+    buffer_put(&datum, data.at, (size_t)data.size);
     ok = avro_decode(schema->avro, datum.at, datum.size, choices, room, err);
-    json_writer_deinit(&datum);
+    buffer_deinit(&datum);
     return ok;
 }
 
 bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                   struct avro_choices *choices, struct json_writer *room,
-                   struct translated *made_out, struct err *err)
+                   struct avro_choices *choices, struct buffer *room, struct translated *made_out,
+                   struct err *err)
 {
     struct bytes *text = &made_out->text;
     bool ok = false;
 
-    json_writer_reset(room);
+    buffer_reset(room);
     *made_out = (struct translated){.text = data, .type = &schema->type};
     switch (schema->kind) {
     case SCHEMA_JSON:
@@ -227,7 +228,7 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     if (text->at[0] != '"') {
         return true;
     }
-    return unquote(made_out, room->size > 0 ? room->at : json_room(room, (size_t)data.size), err);
+    return unquote(made_out, room->size > 0 ? room->at : buffer_room(room, (size_t)data.size), err);
 }
 
 struct translated schema_describe(struct schema *schema, struct bytes text)
@@ -253,8 +254,8 @@ struct translated schema_describe(struct schema *schema, struct bytes text)
 /* ---- writing ---- */
 
 /* Appends the JSON if it fits. */
-static bool put_checked(struct schema *schema, const char *json, size_t size,
-                        struct json_writer *data, struct err *err)
+static bool put_checked(struct schema *schema, const char *json, size_t size, struct buffer *data,
+                        struct err *err)
 {
     const char *unchecked;
 
@@ -267,24 +268,24 @@ static bool put_checked(struct schema *schema, const char *json, size_t size,
                     unchecked);
         schema->is_warned = true;
     }
-    json_put(data, json, size);
+    buffer_put(data, json, size);
     return true;
 }
 
-static bool put_quoted(struct schema *schema, const struct bytes *text, struct json_writer *data,
+static bool put_quoted(struct schema *schema, const struct bytes *text, struct buffer *data,
                        struct err *err)
 {
-    struct json_writer quoted = {0};
+    struct buffer quoted = {0};
     bool ok;
 
     json_put_string(&quoted, text->at, (size_t)text->size);
     ok = put_checked(schema, quoted.at, quoted.size, data, err);
-    json_writer_deinit(&quoted);
+    buffer_deinit(&quoted);
     return ok;
 }
 
 /* 123 is both JSON and a text: the schema decides. */
-static bool encode_json(struct schema *schema, const struct bytes *text, struct json_writer *data,
+static bool encode_json(struct schema *schema, const struct bytes *text, struct buffer *data,
                         struct err *err)
 {
     int64_t first = 0;
@@ -316,8 +317,7 @@ static bool encode_json(struct schema *schema, const struct bytes *text, struct 
 }
 
 static bool encode_avro(const struct schema *schema, const struct bytes *text,
-                        const struct avro_choices *choices, struct json_writer *data,
-                        struct err *err)
+                        const struct avro_choices *choices, struct buffer *data, struct err *err)
 {
     size_t start = data->size;
     size_t length = 1; /* so many bytes the number of the bytes has */
@@ -341,7 +341,7 @@ static bool message_was_read(const void *choices, const char *name)
 }
 
 bool schema_encode(struct schema *schema, const struct bytes *text,
-                   const struct avro_choices *choices, struct json_writer *data, struct err *err)
+                   const struct avro_choices *choices, struct buffer *data, struct err *err)
 {
     const struct proto_message *message = schema->message;
 

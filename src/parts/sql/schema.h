@@ -2,8 +2,8 @@
 #ifndef SCHEMA_H
 #define SCHEMA_H
 
+#include "base/buffer.h"
 #include "base/err.h"
-#include "formats/json_writer.h"
 #include "formats/schema_file.h"
 #include "protocol/records.h"
 
@@ -29,7 +29,7 @@ void schema_free(struct schema *schema); /* accepts NULL */
  * is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT: the data
  * don't fit the schema. */
 MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                              struct avro_choices *choices, struct json_writer *room,
+                              struct avro_choices *choices, struct buffer *room,
                               struct translated *made_out, struct err *err);
 
 /* `text` is what SQL sees already: gives it the type that schema_decode would. With Protobuf, the
@@ -39,7 +39,7 @@ struct translated schema_describe(struct schema *schema, struct bytes text);
 /* Appends the record's data, behind the bytes that name the schema: with Protobuf there is also the
  * message. ERR_CONTENT names the field that doesn't fit. */
 MUST_CHECK bool schema_encode(struct schema *schema, const struct bytes *text,
-                              const struct avro_choices *choices, struct json_writer *data,
+                              const struct avro_choices *choices, struct buffer *data,
                               struct err *err);
 
 #endif

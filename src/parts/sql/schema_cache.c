@@ -27,7 +27,7 @@ enum {
 
 /* Many topics may have the same schema. */
 struct compiled_schema {
-    struct json_writer content;
+    struct buffer content;
     struct schema *schema;
     struct compiled_schema *next;
 };
@@ -50,7 +50,7 @@ void schema_cache_deinit(struct schema_cache *schemas)
     }
     for (struct compiled_schema *item = schemas->compiled, *next; item != NULL; item = next) {
         next = item->next;
-        json_writer_deinit(&item->content);
+        buffer_deinit(&item->content);
         schema_free(item->schema);
         free(item);
     }
@@ -68,13 +68,13 @@ static struct schema *schema_cache_compile(struct schema_cache *schemas,
     for (const struct compiled_schema *item = made.next; item != NULL; item = item->next) {
         if (item->content.size == made.content.size &&
             memcmp(item->content.at, made.content.at, made.content.size) == 0) {
-            json_writer_deinit(&made.content);
+            buffer_deinit(&made.content);
             return item->schema;
         }
     }
     made.schema = registered_compile(registered, err);
     if (made.schema == NULL) {
-        json_writer_deinit(&made.content);
+        buffer_deinit(&made.content);
         return NULL;
     }
     schemas->compiled = mem_zero(sizeof(made));

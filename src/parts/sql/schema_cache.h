@@ -20,8 +20,8 @@ struct schema_cache {
 void schema_cache_deinit(struct schema_cache *schemas);
 
 /* The schema that the key or the value of a record of `topic` names. `patience` NULL: without
- * asking the registry. Valid until schema_cache_deinit: records borrow its types, so no schema is ever
- * dropped.
+ * asking the registry. Valid until schema_cache_deinit: records borrow its types, so no schema
+ * is ever dropped.
  *
  * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
  * ERR_DECISION: the ledger has kept another schema for this id. Others are registry_ask's. */

@@ -47,7 +47,7 @@ static bool loading_read(struct loading *loading, const char *path, struct schem
 {
     const size_t size_max = (size_t)FILES_MIB_MAX << 20;
     FILE *stream = fopen(path, "re");
-    struct json_writer bytes = {0};
+    struct buffer bytes = {0};
     size_t size = READ_BYTES;
     const char *fault;
     size_t at;
@@ -57,7 +57,7 @@ static bool loading_read(struct loading *loading, const char *path, struct schem
         return refuse_reading(path, loading->err);
     }
     while (size == READ_BYTES && loading->size <= size_max) {
-        size = fread(json_room(&bytes, READ_BYTES), 1, READ_BYTES, stream);
+        size = fread(buffer_room(&bytes, READ_BYTES), 1, READ_BYTES, stream);
         bytes.size += size;
         loading->size += size;
     }
@@ -73,7 +73,7 @@ static bool loading_read(struct loading *loading, const char *path, struct schem
         ok = err_set(loading->err, ERR_SETTINGS, 0, "%s: %s", path, fault);
     }
     if (!ok) {
-        json_writer_deinit(&bytes);
+        buffer_deinit(&bytes);
     }
     file->at = bytes.at;
     file->size = bytes.size;

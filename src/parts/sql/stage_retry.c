@@ -16,8 +16,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "parts/sql/batch_load.h"
 #include "ledger/ledger_refused.h"
+#include "parts/sql/batch_load.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -154,7 +154,7 @@ static bool loading_take_row(void *arg, int64_t id, struct rows *one)
     struct rows_table *last = rows->table_count == 0 ? NULL : &rows->tables[rows->table_count - 1];
 
     if (last != NULL && table_takes_lines(last, one)) {
-        json_put(&last->lines, one->tables[0].lines.at, one->tables[0].lines.size);
+        buffer_put(&last->lines, one->tables[0].lines.at, one->tables[0].lines.size);
         last->count++;
     } else {
         rows->tables = mem_grow(rows->tables, rows->table_count + 1, sizeof(*rows->tables));

@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_format.h"
-#include "parts/sql/schema_load.h"
 #include "parts/sql/schema_cache.h"
+#include "parts/sql/schema_load.h"
 #include "protocol/packed_headers.h"
 
 #include <stdlib.h>
@@ -40,7 +40,7 @@ struct translator {
     struct config_format in[PARTS];
     enum config_output_format out[PARTS];
     struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
-    struct json_writer rooms[PARTS];
+    struct buffer rooms[PARTS];
     struct avro_choices *noted; /* of the records that are being read; NULL = no row is encoded */
     const struct user_sql_run *run; /* that was joined last */
     struct subject *subjects;
@@ -112,7 +112,7 @@ void translator_close(struct translator *translator)
     }
     for (enum part part = KEY; part < PARTS; part++) {
         schema_free(translator->fixed[part]);
-        json_writer_deinit(&translator->rooms[part]);
+        buffer_deinit(&translator->rooms[part]);
     }
     free(translator->subjects);
     schema_cache_deinit(&translator->schemas);
@@ -291,12 +291,12 @@ static bool encode_part(struct translator *translator, const struct subject *sub
                         const struct bytes *text, const struct avro_choices *choices,
                         struct err *err)
 {
-    struct json_writer *room = &translator->rooms[subject->part];
+    struct buffer *room = &translator->rooms[subject->part];
     uint8_t framing[FRAMING_ID_SIZE];
 
-    json_writer_reset(room);
+    buffer_reset(room);
     framing_write(subject->id, framing);
-    json_put(room, framing, sizeof(framing));
+    buffer_put(room, framing, sizeof(framing));
     return schema_encode(subject->schema, text, choices, room, err);
 }
 
@@ -327,7 +327,7 @@ static bool write_part(struct translator *translator, const char *topic, enum pa
                        const struct input_record *input, struct bytes *bytes, struct err *err)
 {
     struct subject *subject = subject_of(translator, topic, part);
-    const struct json_writer *room = &translator->rooms[part];
+    const struct buffer *room = &translator->rooms[part];
     const struct user_sql_run *run = translator->run;
 
     if (subject->schema == NULL) {

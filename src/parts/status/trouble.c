@@ -10,8 +10,8 @@
 #include "core/topics.h"
 #include "kafka/client.h"
 #include "kafka/client_quota.h"
-#include "parts/topic_pause/topic_pause.h"
 #include "parts/members/members.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -56,7 +56,7 @@ MUST_CHECK bool topic_pause_check_leader(const struct topics *topics, const char
  * one now. */
 void topic_pause_look(struct topics *topics);
 
-/* ── topic_pause_ranges.c: the batch under way goes on without them ─────────────────────────────────── */
+/* ── topic_pause_ranges.c: the batch under way goes on without them ──────────────────────────── */
 
 /* Phase READ_BACK: ranges of such a topic end where they are delivered to, in memory and in the
  * ledger. The next batch that has the topic begins there. When no range has anything left or
