@@ -210,7 +210,8 @@ static void close_job(struct job *job)
 /* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
 static bool hold_topic(struct job *job, const struct err *err)
 {
-    return !definition_is_sql(&job->active.plan.definition) && topic_pause_add(&job->topics, err);
+    return !job_kind_of(&job->active.plan.definition)->stages_batches &&
+           topic_pause_add(&job->topics, err);
 }
 
 /* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
@@ -251,7 +252,7 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
 /* Other processes have the batch's partitions now, or its topics stand still. */
 static bool has_lost_all(const struct job *job)
 {
-    return !definition_is_sql(&job->active.plan.definition) &&
+    return !job_kind_of(&job->active.plan.definition)->stages_batches &&
            batch_planned(&job->active.plan) == 0;
 }
 

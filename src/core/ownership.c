@@ -51,7 +51,7 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
 
 const char *ownership_use_that(const struct config *config)
 {
-    return config_is_sql(config) && config->database == NULL
+    return config_kind(config)->keeps_state && config->database == NULL
                ? USE_THAT "replace this one with a backup of it and reconcile that; without one, "
                           "start over, with empty tables: oncesink-recover restart-from-beginning"
                : USE_THAT "move this one away and recreate it: oncesink-recover rebuild";

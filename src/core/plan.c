@@ -46,7 +46,7 @@ static bool plan_is_idle_run(const struct planner *planner, int64_t now_ms)
 {
     int64_t idle_ms = planner->runtime->config->pipeline_idle_ms;
 
-    return idle_ms > 0 && definition_is_sql(&planner->topics->definition) &&
+    return idle_ms > 0 && job_kind_of(&planner->topics->definition)->stages_batches &&
            planner->quiet_ms >= 0 && now_ms - planner->quiet_ms >= idle_ms &&
            planner->found_nothing;
 }
@@ -248,7 +248,7 @@ void plan_stored(struct planner *planner)
 
 bool plan_is_stored_first(const struct planner *planner)
 {
-    return !definition_is_sql(&planner->topics->definition) &&
+    return !job_kind_of(&planner->topics->definition)->stages_batches &&
            planner->topics->keeper->stores_plans;
 }
 

@@ -45,7 +45,7 @@ struct config_list topics_outputs_of(const struct config *config, const char *in
 {
     struct config_list outputs = {0};
 
-    if (!config_is_sql(config)) {
+    if (config_kind(config)->pairs_topics) {
         config_list_add(&outputs, config_topic_name(config->output_topic, input));
     }
     if (config->on_bad_record == ON_BAD_RECORD_SET_ASIDE) {

@@ -133,7 +133,8 @@ static bool definition_add_outputs(const struct topics *topics, struct definitio
     const struct config *config = topics->config;
     bool ok = true;
 
-    for (size_t i = 0; ok && !config_is_sql(config) && i < definition->input_count; i++) {
+    for (size_t i = 0; ok && config_kind(config)->pairs_topics && i < definition->input_count;
+         i++) {
         char *output = config_topic_name(config->output_topic, definition->inputs[i].topic);
 
         ok = definition_add_output(topics, output, definition, err);
@@ -194,9 +195,9 @@ bool topics_definition_make(const struct topics *topics, struct definition *defi
     for (size_t i = 0; i < definition.input_count; i++) {
         char *output = config_topic_name(config->output_topic, definition.inputs[i].topic);
 
-        definition.inputs[i].output = config_is_sql(config)
-                                          ? DEFINITION_SQL
-                                          : (uint32_t)definition_find_output(&definition, output);
+        definition.inputs[i].output = config_kind(config)->pairs_topics
+                                          ? (uint32_t)definition_find_output(&definition, output)
+                                          : DEFINITION_SQL;
         free(output);
     }
     *definition_out = definition;

@@ -101,7 +101,8 @@ static bool acls_judge(const struct topics *topics, size_t first, size_t count, 
             err_about(err, input->topic);
         }
     }
-    bool needs_all_outputs = definition_is_sql(definition) && count == definition->input_count;
+    bool needs_all_outputs =
+        !job_kind_of(definition)->pairs_topics && count == definition->input_count;
     for (size_t i = 0; needs_all_outputs && i < definition->output_count; i++) {
         acls_look(topics, SIDE_OUTPUTS, definition->outputs[i].topic, &lacking);
     }

@@ -66,12 +66,12 @@ static struct origin create_origin(const struct config *config, const struct top
             origin.is_for_errors |= create_is_named(config->error_topic, input, topic);
             count++;
         }
-        if ((feeds || config_is_sql(config)) && info != NULL &&
+        if ((feeds || !config_kind(config)->pairs_topics) && info != NULL &&
             info->partitions > origin.partitions) {
             origin.partitions = info->partitions;
         }
     }
-    if (count != 1 || (config_is_sql(config) && !origin.is_for_errors)) {
+    if (count != 1 || (!config_kind(config)->pairs_topics && !origin.is_for_errors)) {
         origin.input = NULL;
     }
     return origin;
@@ -290,7 +290,7 @@ void create_partitions(struct topics *topics)
     struct patience patience = loop_patience(&topics->runtime->loop, TOPIC_MISSING_MS);
     struct err err;
 
-    if (topics->active->phase != PHASE_IDLE || config_is_sql(config) ||
+    if (topics->active->phase != PHASE_IDLE || !config_kind(config)->pairs_topics ||
         config->partitioner != PARTITIONER_SAME) {
         return;
     }

@@ -26,7 +26,7 @@ void lost_warn(const struct topics *topics)
 {
     const struct definition *definition = &topics->definition;
 
-    for (size_t i = 0; !definition_is_sql(definition) && i < definition->input_count; i++) {
+    for (size_t i = 0; job_kind_of(definition)->pairs_topics && i < definition->input_count; i++) {
         const struct definition_input *input = &definition->inputs[i];
         const struct topic_info *from =
             topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
@@ -57,7 +57,7 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
 {
     const struct config *config = topics->runtime->config;
     const char *path = config_path(config);
-    bool is_sql = config_is_sql(config);
+    bool can_replay = !config_kind(config)->keeps_state;
     char goes_on[64] = "was emptied";
 
     if (loss->found_offset > 0) {
@@ -69,8 +69,8 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
                    "again). To go on "
                    "without them: oncesink-recover accept-loss %s%s%s",
                    loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on, path,
-                   is_sql ? "" : "; to send them again: oncesink-recover replay ",
-                   is_sql ? "" : path);
+                   can_replay ? "; to send them again: oncesink-recover replay " : "",
+                   can_replay ? path : "");
 }
 
 bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,

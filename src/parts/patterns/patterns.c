@@ -66,7 +66,7 @@ static bool patterns_check_count(const struct config *config, const struct confi
                                  struct err *err)
 {
     size_t inputs = config->input_named + found->count;
-    size_t outputs = config_is_sql(config)                             ? 0
+    size_t outputs = !config_kind(config)->pairs_topics                ? 0
                      : strstr(config->output_topic, "{topic}") == NULL ? 1
                                                                        : inputs;
 

@@ -77,7 +77,7 @@ static bool reconfigure_copies_alike(const struct batch *batch, const struct top
     const struct definition *old = &batch->definition;
     bool alike = old->delivery == today->delivery && old->provenance == today->provenance &&
                  old->partitioner == today->partitioner && old->isolation == today->isolation &&
-                 !definition_is_sql(today);
+                 !job_kind_of(today)->stages_batches;
 
     for (size_t r = 0; alike && r < batch->range_count; r++) {
         const struct definition_input *input = &old->inputs[batch->ranges[r].input];

@@ -50,7 +50,7 @@ bool sql_open(struct job *job, struct err *err)
     struct patience patience = staging_patience(job);
     bool ran_idle = false;
 
-    if (!config_is_sql(runtime->config)) {
+    if (!config_kind(runtime->config)->stages_batches) {
         return true;
     }
     if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock), &job->sql,

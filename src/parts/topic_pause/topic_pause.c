@@ -103,7 +103,7 @@ bool topic_pause_may_add(const struct topics *topics)
     const struct definition *definition = topics_definition_in_force(topics);
 
     return !topics->needs_all && !topics->keeper->shares_inputs && definition->input_count > 1 &&
-           !definition_is_sql(definition);
+           !job_kind_of(definition)->stages_batches;
 }
 
 bool topic_pause_add_one(struct topics *topics, const struct err *why)

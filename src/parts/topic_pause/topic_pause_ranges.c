@@ -68,7 +68,7 @@ bool topic_pause_shorten(struct delivery *delivery, struct err *err)
     bool is_cut = false;
     bool ok = true;
 
-    if (definition_is_sql(&batch->definition)) {
+    if (job_kind_of(&batch->definition)->stages_batches) {
         return true;
     }
     missing_from = copying_missing_from(delivery);
