@@ -1,0 +1,26 @@
+# NAME.SECTION.md, which GitHub shows as it is, becomes the page man/NAME.SECTION.
+
+find_program(LOWDOWN lowdown)
+if(NOT LOWDOWN)
+  message(FATAL_ERROR "lowdown is missing, which makes the manual pages: run tools/setup build, "
+                      "or install the Debian package lowdown")
+endif()
+file(GLOB manuals RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.md)
+set(manual_pages "")
+foreach(manual IN LISTS manuals)
+  string(REGEX MATCH "^(.+)\\.([1-9])\\.md$" matched ${manual})
+  set(name ${CMAKE_MATCH_1})
+  set(section ${CMAKE_MATCH_2})
+  set(page ${CMAKE_CURRENT_BINARY_DIR}/${name}.${section})
+  string(TOUPPER ${name} title)
+  add_custom_command(
+    OUTPUT ${page}
+    COMMAND ${LOWDOWN} -s -Tman --out-no-smarty --nroff-nolinks -m title=${title}
+            -m section=${section} -m "source=Oncesink ${PROJECT_VERSION}" -o ${page}
+            ${CMAKE_CURRENT_SOURCE_DIR}/${manual}
+    COMMAND sed -i -f ${CMAKE_CURRENT_SOURCE_DIR}/page.sed ${page}
+    DEPENDS ${manual} page.sed VERBATIM)
+  list(APPEND manual_pages ${page})
+  install(FILES ${page} DESTINATION share/man/man${section})
+endforeach()
+add_custom_target(manuals ALL DEPENDS ${manual_pages})
