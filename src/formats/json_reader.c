@@ -1,15 +1,9 @@
-/* A text is read by the shape of an earlier one if it can be; else yyjson parses it.
- *
- * An odd record now and then leaves the shape as it is. Records that all differ pay little for the
- * attempt, as the reader mostly rests from it. By the misses in a row:
- *
- *     0 ─ the shape is tried ─► 4: a new shape ─ it is tried ─► 8 ─ none is tried ─► 128 = 0 */
+/* yyjson parses the texts. This keeps the last one, since a statement mostly asks several things
+ * of one record. */
 #include "formats/json_reader.h"
 
 #include "base/mem.h"
-#include "formats/json_shape.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
@@ -17,12 +11,7 @@
 enum {
     DEPTH_MAX = 900, /* every SQLite since 3.40 reads so many levels; some read no 1001 */
     POOL_BYTES = 32 * 1024,
-    LEARN_MISSES = 4,
-    REST_MISSES = 8,
-    AGAIN_MISSES = 128,
 };
-
-static_assert((int)JSON_SHAPE_VALUES_MAX <= (int)DEPTH_MAX, "no shape is too deep");
 
 /* In valid JSON a backslash is in a string, and the next character belongs to it. */
 static bool is_deeper(const char *text, size_t size, int64_t depth_max)
@@ -60,20 +49,12 @@ static yyjson_val *text_parse(struct json_reader *reader)
     fits = fits && yyjson_alc_pool_init(&pool, reader->pool, POOL_BYTES);
     reader->doc = yyjson_read_opts(reader->text, reader->size, YYJSON_READ_NUMBER_AS_RAW,
                                    fits ? &pool : NULL, NULL);
-    return yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX &&
-                   is_deeper(reader->text, reader->size, DEPTH_MAX)
-               ? NULL
-               : yyjson_doc_get_root(reader->doc);
-}
-
-static void shape_missed(struct json_reader *reader)
-{
-    reader->misses = (reader->misses + 1) % AGAIN_MISSES;
-    if (reader->misses == LEARN_MISSES) {
-        json_shape_free(reader->shape);
-        reader->shape = json_shape_new(reader->text, reader->size);
-        reader->shapes++;
+    /* A text with few values can't be deep, and most are spared the look. */
+    if (yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX &&
+        is_deeper(reader->text, reader->size, DEPTH_MAX)) {
+        return NULL;
     }
+    return yyjson_doc_get_root(reader->doc);
 }
 
 yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_t size)
@@ -87,25 +68,14 @@ yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_
     }
     memcpy(reader->text, text, size);
     reader->size = size;
-    reader->root = reader->shape != NULL && reader->misses < REST_MISSES
-                       ? json_shape_read(reader->shape, text, size)
-                       : NULL;
-    if (reader->root != NULL) {
-        reader->shape_number = reader->shapes;
-        reader->misses = 0;
-    } else {
-        reader->shape_number = 0;
-        reader->root = text_parse(reader);
-        shape_missed(reader);
-    }
+    reader->root = text_parse(reader);
     return reader->root;
 }
 
 void json_reader_reset(struct json_reader *reader)
 {
     yyjson_doc_free(reader->doc);
-    json_shape_free(reader->shape);
     free(reader->pool);
     free(reader->text);
-    *reader = (struct json_reader){.shapes = reader->shapes};
+    *reader = (struct json_reader){0};
 }

@@ -4,7 +4,6 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
 /* Zero at first. */
 struct json_reader {
@@ -12,17 +11,11 @@ struct json_reader {
     char *text;
     size_t size;
     struct yyjson_val *root;
-    /* While this stays the same, a path leads to the same address (json_shape.h), and no text has a
-     * backslash. 0: the tree is this text's alone. */
-    uint64_t shape_number;
 
     /* The reader's own. */
     size_t room;            /* of `text` */
-    struct yyjson_doc *doc; /* of the last text that had to be parsed */
+    struct yyjson_doc *doc; /* holds `root` */
     char *pool;             /* `doc` lies here if it surely fits, which saves allocations */
-    struct json_shape *shape;
-    uint64_t shapes; /* so many there were */
-    unsigned misses; /* texts in a row that had to be parsed */
 };
 
 /* The tree holds until the next call; its numbers are YYJSON_TYPE_RAW. The same text again costs

@@ -3,7 +3,7 @@
  *
  * A statement mostly asks several things of one record. SQLite's own functions copy the record,
  * parse it and look for that parse again at each call. These keep what they read last
- * (formats/json_reader.h), and where their paths have led.
+ * (formats/json_reader.h).
  *
  * They answer what is plain: valid JSON, and a path. All else SQLite's own functions answer, on a
  * connection that has them: broken texts and paths, and where SQLite's versions differ. So every
@@ -232,38 +232,6 @@ static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
     json->warns_of_names = false;
 }
 
-/* Where a path leads in the texts of a shape. SQLite keeps it while the path stays the same. */
-struct path_end {
-    uint64_t shape_number;
-    yyjson_val *value;
-};
-
-/* The same for a call's second argument, which is followed only once for each shape. */
-static bool json_find_again(sqlite3_context *context, const struct json_function *function,
-                            sqlite3_value *path, yyjson_val **found_out)
-{
-    const struct json_reader *reader = &function->json->reader;
-    struct path_end *end = reader->shape_number == 0 ? NULL : sqlite3_get_auxdata(context, 1);
-
-    function->json->found_by_escapes = false;
-    if (end != NULL && end->shape_number == reader->shape_number) {
-        *found_out = end->value;
-        return true;
-    }
-    if (!json_find(function, reader->root, path, found_out)) {
-        return false;
-    }
-    if (*found_out == NULL) {
-        json_warn_of_name(function->json, path);
-    }
-    if (reader->shape_number != 0) {
-        end = mem_grow(NULL, 1, sizeof(*end));
-        *end = (struct path_end){.shape_number = reader->shape_number, .value = *found_out};
-        sqlite3_set_auxdata(context, 1, end, free);
-    }
-    return true;
-}
-
 /* ---- results ---- */
 
 static bool number_is_whole(yyjson_val *number)
@@ -472,16 +440,22 @@ static void ask_sqlite(sqlite3_context *context, int argc, sqlite3_value **argv)
     }
 }
 
+/* False: SQLite's own function has to answer. */
 static bool json_answer(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     const struct json_function *function = sqlite3_user_data(context);
     yyjson_val *value = user_sql_json_root(function->json, argv[0]);
 
-    if (value == NULL || (argc == 2 && !json_find_again(context, function, argv[1], &value))) {
+    if (value == NULL) {
         return false;
     }
-    if (value == NULL) {
-        return true; /* nothing is there */
+    function->json->found_by_escapes = false;
+    if (argc == 2 && !json_find(function, value, argv[1], &value)) {
+        return false;
+    }
+    if (value == NULL) { /* the path leads nowhere: the result is NULL */
+        json_warn_of_name(function->json, argv[1]);
+        return true;
     }
     switch (function->which) {
     case JSON:
