@@ -183,11 +183,6 @@ static int authorize(void *arg, int action, const char *first, const char *secon
     if (action == SQLITE_CREATE_TABLE && strcasecmp(schema, "temp") == 0) {
         return forbid(sql, "a temporary table is empty after each start: leave out temp");
     }
-    /* SQLite may compile a filter again while it runs. */
-    if (action == SQLITE_READ && sql->passed == 0 && strcmp(first, "batch") == 0 &&
-        strcmp(second, USER_SQL_PASS) == 0) {
-        return forbid(sql, "no such column: %s", second);
-    }
     switch (action) {
     case SQLITE_READ:
     case SQLITE_INSERT:
@@ -270,7 +265,6 @@ static bool check_kind(const struct user_sql *sql, struct sql_piece statement, s
 
 static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, struct err *err)
 {
-    struct user_statement *added;
     sqlite3_stmt *prepared = NULL;
     int code;
 
@@ -299,10 +293,8 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
                                "parameters (?, :name, $name) have no values here");
     }
     sql->statements = mem_grow(sql->statements, sql->count + 1, sizeof(*sql->statements));
-    added = &sql->statements[sql->count++];
-    *added = (struct user_statement){
+    sql->statements[sql->count++] = (struct user_statement){
         .prepared = prepared, .text = statement, .changes_tables = sql->changes_tables};
-    user_sql_filter_prepare(sql, added);
     return true;
 }
 
@@ -334,7 +326,6 @@ static bool compile_text(struct user_sql *sql, int64_t wall_ms, struct err *err)
     struct sql_piece statement;
     bool ok = check_encoding(sql, err) && user_sql_json_watch(sql, err);
 
-    sql->needs_inserts = ok && user_sql_filter_needs_inserts(sql);
     while (ok && (statement = sql_statement(&at), statement.at < statement.end)) {
         ok = sql_begins(statement, "CREATE") ? user_sql_create(sql, &names, statement, wall_ms, err)
                                              : prepare_statement(sql, statement, err);
@@ -545,11 +536,9 @@ bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,
     int code;
 
     sql->refusal[0] = '\0';
-    sql->passed = statement->passed;
     do {
         code = sqlite3_step(statement->prepared);
-    } while (code == SQLITE_ROW); /* of RETURNING, or a filter's count */
-    sql->passed = 0;
+    } while (code == SQLITE_ROW); /* of RETURNING */
     if (code != SQLITE_DONE) {
         user_sql_step_fail(sql, statement, code, err);
         sqlite3_reset(statement->prepared);

@@ -10,7 +10,6 @@ struct user_statement {
     sqlite3_stmt *prepared;
     struct sql_piece text; /* in the user's text; zero = it is one of output.table */
     bool changes_tables;   /* of the user's: its changes are counted */
-    unsigned passed; /* a filter's columns, a bit for each batch_column; 0 = it is no filter */
 };
 
 enum user_sql_phase {
@@ -32,9 +31,8 @@ struct user_sql {
     const char *settings; /* their path, for commands in messages; may be NULL */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
-    struct fill *fill;  /* of output.table, in place of statements; NULL = none */
-    bool only_creates;  /* the text does, since it will have that */
-    bool needs_inserts; /* filters must run as they are written */
+    struct fill *fill; /* of output.table, in place of statements; NULL = none */
+    bool only_creates; /* the text does, since it will have that */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */
@@ -44,7 +42,6 @@ struct user_sql {
     struct config_list read;   /* the names that some statement reads from */
     struct user_sql_run *run;  /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
-    unsigned passed;           /* that of the statement that runs; else 0 */
     bool was_default_topic;    /* the last row of this run for `output` named no topic */
     int64_t until_ms;          /* CLOCK_MONOTONIC: when the run has taken too long */
     bool is_stopped;           /* else a statement that was interrupted took too long */
@@ -80,18 +77,6 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
 
 /* Why the job can't write to that topic; NULL = it can. */
 const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic);
-
-/* ---- user_sql_filter.c ---- */
-
-/* A hidden column of `batch`, behind the others. Only filters may read it. */
-#define USER_SQL_PASS "oncesink_pass"
-
-/* Could anybody miss the INSERT of a filter? It reads the whole text and the ledger's schema. */
-bool user_sql_filter_needs_inserts(const struct user_sql *sql);
-
-/* The statement has compiled, and is allowed. If it is a filter, a faster statement with the same
- * effect takes its place. */
-void user_sql_filter_prepare(struct user_sql *sql, struct user_statement *statement);
 
 /* ---- user_sql_changes.c ---- */
 

@@ -15,7 +15,7 @@ static bool is_unchanged(const struct bytes *bytes, const struct bytes *of_input
 
 static bool is_read(const struct user_sql *sql, enum batch_column column)
 {
-    return ((sql->run->records->scan.columns | sql->passed) & 1U << column) != 0;
+    return (sql->run->records->scan.columns & 1U << column) != 0;
 }
 
 /* A translated record with the row's value, or else with its key; NULL = none. */

@@ -2,8 +2,7 @@
  *
  * They are SQLite's virtual tables: a module's functions answer as if there were a table. `batch`
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
- * user_sql_same.c finds their record. A filter's rows come to `output` on a shorter way
- * (user_sql_filter.c). */
+ * user_sql_same.c finds their record. */
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
@@ -61,9 +60,8 @@ int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv
                        sqlite3_vtab **table_out, char **error_out)
 {
     static const char *const TABLES[][2] = {
-        {"batch",
-         "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
-         "timestamp INTEGER, key TEXT, value TEXT, headers BLOB, " USER_SQL_PASS " HIDDEN)"},
+        {"batch", "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
+                  "timestamp INTEGER, key TEXT, value TEXT, headers BLOB)"},
         {"batch_changes", "CREATE TABLE batch_changes (topic TEXT, partition INTEGER, "
                           "offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, "
                           "kafka_key TEXT, kafka_value TEXT, is_last INTEGER, "
@@ -235,16 +233,11 @@ static int batch_eof(sqlite3_vtab_cursor *base)
     return true;
 }
 
-static int output_pass(sqlite3_vtab *table, struct input_record *input);
-
 static int batch_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     const struct batch_cursor *cursor = (struct batch_cursor *)base;
     struct input_record *record = &cursor->sql->run->records->items[cursor->at];
 
-    if (column > BATCH_HEADERS) { /* USER_SQL_PASS */
-        return output_pass(base->pVtab, record);
-    }
     user_table_give(context, cursor->sql, record, (enum batch_column)column);
     return SQLITE_OK;
 }
@@ -300,12 +293,12 @@ static bool output_write_row(const struct user_sql_run *run, const struct input_
                           made, err);
 }
 
-/* The index of a row's topic in the outbox; `given` may be NULL. False: the row is refused. */
+/* The index of a row's topic in the outbox. False: the row is refused. */
 static bool output_find_topic(sqlite3_vtab *table, sqlite3_value *given, uint32_t *topic_out)
 {
     struct user_sql *sql = user_table_sql(table);
     struct outbox *outbox = sql->run->outbox;
-    bool is_default = given == NULL || sqlite3_value_type(given) == SQLITE_NULL;
+    bool is_default = sqlite3_value_type(given) == SQLITE_NULL;
     const char *topic = is_default ? sql->run->default_topic : value_text(given);
 
     if (topic == NULL) {
@@ -389,39 +382,6 @@ static int output_add(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlit
         .partition = (int32_t)partition,
     };
     *row_out = (sqlite3_int64)user_table_sql(table)->run->outbox->count + 1;
-    return output_put(table, &record);
-}
-
-static bool is_passed(const struct user_sql *sql, enum batch_column column)
-{
-    return (sql->passed & 1U << column) != 0;
-}
-
-/* As output_add, for a row with the filter's columns of that record. */
-static int output_pass(sqlite3_vtab *table, struct input_record *input)
-{
-    const struct bytes null = {.size = -1};
-    struct user_sql *sql = user_table_sql(table);
-    const struct user_sql_run *run = sql->run;
-    uint32_t topic = 0;
-    struct outbox_record record;
-
-    sql->last = input;
-    if (is_passed(sql, BATCH_TIMESTAMP) && input->timestamp_ms < NO_TIMESTAMP) {
-        return refuse(table, "output: '%lld' %s", (long long)input->timestamp_ms, BAD_TIMESTAMP);
-    }
-    if (!output_find_topic(table, NULL, &topic)) {
-        return SQLITE_ERROR;
-    }
-    record = (struct outbox_record){
-        .key = is_passed(sql, BATCH_KEY) ? input->key : null,
-        .value = is_passed(sql, BATCH_VALUE) ? input->value : null,
-        .headers = is_passed(sql, BATCH_HEADERS) ? input->headers : null,
-        .timestamp_ms = is_passed(sql, BATCH_TIMESTAMP) ? input->timestamp_ms : run->time_ms,
-        .topic = topic,
-        .partition = is_passed(sql, BATCH_PARTITION) ? run->batch->ranges[input->range].partition
-                                                     : OUTBOX_BY_KEY,
-    };
     return output_put(table, &record);
 }
 

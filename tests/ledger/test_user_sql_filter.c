@@ -1,6 +1,5 @@
-/* A filter runs as another statement (user_sql_filter.c), and nobody may notice. Each text runs
- * twice: as it is, and with [output] for output, which SQLite reads alike and we don't recognise.
- * Both must leave the same outbox, byte for byte, or the same complaint. */
+/* Statements that send records on as they are: which records pass, and what they say when they
+ * fail. */
 #include "sql/user_sql_internal.h"
 #include "support_ledger.h"
 #include "support_user_sql.h"
@@ -67,79 +66,30 @@ static int teardown(void **state)
     return place_teardown(state);
 }
 
-struct effect {
-    size_t filters;
-    void *blobs[2]; /* the outbox, without the inputs' bytes and with them */
-    size_t sizes[2];
-    size_t last;
-    struct err err; /* without the statement, which differs */
-};
-
-static struct effect effect_of(struct user_sql *sql)
+/* Fills passed_count and complaint. */
+static void run_text(const char *text)
 {
-    struct effect effect = {0};
+    struct user_sql *sql = NULL;
     struct outbox outbox = {0};
     struct user_sql_run run = usual;
     struct err err;
 
-    for (size_t i = 0; i < sql->count; i++) {
-        effect.filters += sql->statements[i].passed != 0;
-    }
+    must(user_sql_open(ledger, &(struct user_sql_text){.file = "p.sql", .text = text}, SQL_TIME_MS,
+                       &sql, &err));
     run.outbox = &outbox;
     must(ledger_begin(ledger, &err));
     if (meanwhile != NULL) {
         must(ledger_exec(ledger, meanwhile, &err));
     }
-    if (!user_sql_run(sql, &run, &effect.err)) {
-        assert_says(effect.err.text, " (INSERT");
-        *strstr(effect.err.text, " (INSERT") = '\0';
+    complaint = (struct err){0};
+    if (!user_sql_run(sql, &run, &complaint)) {
+        assert_says(complaint.text, " (INSERT");
     }
     ledger_rollback(ledger);
-    for (size_t i = 0; i < 2; i++) {
-        effect.blobs[i] = outbox_pack(&outbox, &BATCH, &(bool){i == 1}, &effect.sizes[i]);
-    }
-    effect.last = run.last;
     passed_count = outbox.count;
-    complaint = effect.err;
     user_sql_drop_asides(&run);
     outbox_deinit(&outbox);
-    return effect;
-}
-
-static struct effect run_text(const char *text)
-{
-    struct user_sql *sql = NULL;
-    struct effect effect;
-    struct err err;
-
-    must(user_sql_open(ledger, &(struct user_sql_text){.file = "p.sql", .text = text}, SQL_TIME_MS,
-                       &sql, &err));
-    effect = effect_of(sql);
     user_sql_close(sql);
-    return effect;
-}
-
-/* `is_filter`: the first statement for output is recognised as one. */
-static void assert_alike(const char *text, bool is_filter)
-{
-    const char *name = strcasestr(text, "output");
-    char *quoted = mem_print("%.*s[output]%s", (int)(name - text), text, name + strlen("output"));
-    struct effect plain = run_text(quoted);
-    struct effect fast = run_text(text);
-
-    if (fast.filters != plain.filters + is_filter) {
-        fail_msg("taken for %s filter: %s", is_filter ? "no" : "a", text);
-    }
-    assert_string_equal(fast.err.text, plain.err.text);
-    assert_int_equal(fast.err.kind, plain.err.kind);
-    assert_int_equal(fast.last, plain.last);
-    for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(fast.sizes[i], plain.sizes[i]);
-        assert_memory_equal(fast.blobs[i], plain.blobs[i], plain.sizes[i]);
-        free(fast.blobs[i]);
-        free(plain.blobs[i]);
-    }
-    free(quoted);
 }
 
 static void each_choice_of_columns_is_passed(void **state)
@@ -157,13 +107,13 @@ static void each_choice_of_columns_is_passed(void **state)
             }
         }
         text = mem_print("INSERT INTO output (%s) SELECT %s FROM batch", list + 1, list + 1);
-        assert_alike(text, true);
+        run_text(text);
         assert_int_equal(passed_count, RECORDS);
         free(text);
     }
 }
 
-static void any_condition_chooses_the_same_records(void **state)
+static void any_condition_chooses_some_records(void **state)
 {
     static const char *const TEXTS[] = {
         FILTER " WHERE offset % 2 = 0 OR key IS NULL;",
@@ -171,7 +121,7 @@ static void any_condition_chooses_the_same_records(void **state)
         FILTER " WHERE(key <> ')')AND batch.partition = 3",
         FILTER " WHERE offset IN (SELECT max(offset) FROM batch GROUP BY key ORDER BY 1 LIMIT 3)",
         FILTER " WHERE EXISTS (SELECT 1 FROM batch b WHERE b.offset > batch.offset + 9)",
-        "INSERT INTO output(key)SELECT key FROM batch WHERE offset", /* none is shorter */
+        "INSERT INTO output(key)SELECT key FROM batch WHERE offset",
         "insert/**/into OUTPUT(Key,VALUE)\n-- a; b\nselect KEY , value from Batch where rowid > 4",
         "INSERT INTO set_aside SELECT topic, partition, offset, 'odd' FROM batch WHERE offset % "
         "2;" FILTER,
@@ -179,59 +129,21 @@ static void any_condition_chooses_the_same_records(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
-        assert_alike(TEXTS[i], true);
+        run_text(TEXTS[i]);
         assert_string_equal(complaint.text, "");
         assert_in_range(passed_count, 1, RECORDS - 1);
     }
     usual.first = 5; /* as in the search for a bad record */
     usual.limit = 9;
-    assert_alike(FILTER, true);
+    run_text(FILTER);
     assert_int_equal(passed_count, 4);
 }
 
-static void what_only_begins_as_a_filter_runs_as_written(void **state)
-{
-    static const char *const TEXTS[] = {
-        FILTER " ORDER BY 2",
-        FILTER " WHERE true ORDER BY 1",
-        FILTER " WHERE (true) GROUP BY (1)",
-        FILTER " WHERE true LIMIT 1, 2",
-        FILTER " WHERE true UNION SELECT 1, 2",
-        FILTER " WHERE true /* without an end",
-        FILTER " b WHERE b.offset > 1",
-        FILTER ", (VALUES (1), (2))",
-        FILTER "_changes",
-        ("WITH batch (key, value) AS (VALUES (1, 2)) " FILTER),
-        "INSERT INTO output (key, value) SELECT value, key FROM batch",
-        "INSERT INTO output (key, value) SELECT DISTINCT key, value FROM batch",
-        "INSERT INTO output (key, value) SELECT key value, value key FROM batch",
-        "INSERT INTO output (key, value) SELECT key, value || 1 FROM batch",
-        "INSERT INTO output (key, topic) SELECT key, 'other' FROM batch",
-        "INSERT INTO output (key) VALUES (1)",
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
-        assert_alike(TEXTS[i], false);
-        assert_string_equal(complaint.text, "");
-    }
-}
-
-static void rows_of_filters_and_of_others_keep_their_order_and_topics(void **state)
+static void rows_of_several_statements_add_up(void **state)
 {
     (void)state;
-    assert_alike(FILTER " WHERE offset < 7; INSERT INTO output (topic) VALUES ('changes');" FILTER,
-                 true);
+    run_text(FILTER " WHERE offset < 7; INSERT INTO output (topic) VALUES ('changes');" FILTER);
     assert_int_equal(passed_count, 7 + 1 + RECORDS);
-}
-
-static void where_inserts_are_counted_a_filter_runs_as_written(void **state)
-{
-    (void)state;
-    assert_alike(FILTER "; INSERT INTO output (key) VALUES (changes())", false);
-    assert_alike(FILTER "; INSERT INTO output (key) VALUES ([Last_Insert_Rowid] ())", false);
-    tell(&place, "CREATE TABLE t (a DEFAULT (total_changes()))");
-    assert_alike(FILTER, false);
 }
 
 /* Tells what a writer of Avro or Protobuf would get. */
@@ -245,23 +157,23 @@ static bool refuse_row(void *arg, const char *topic, const struct input_record *
                    (int)input->offset, (int)own->key.size, record->same);
 }
 
-static void a_filter_fails_with_the_same_words(void **state)
+static void a_filter_that_fails_says_why(void **state)
 {
     (void)state;
-    assert_alike(FILTER " WHERE value ->> 'a' = 1", true);
+    run_text(FILTER " WHERE value ->> 'a' = 1");
     assert_says(complaint.text, "malformed JSON");
     records.items[2].timestamp_ms = -2;
-    assert_alike("INSERT INTO output (timestamp) SELECT timestamp FROM batch", true);
+    run_text("INSERT INTO output (timestamp) SELECT timestamp FROM batch");
     assert_says(complaint.text, "'-2' is no timestamp");
     usual.memory_max = 1;
-    assert_alike(FILTER, true);
+    run_text(FILTER);
     assert_says(complaint.text, "needs more memory");
     usual.memory_max = 0;
     usual.write_row = refuse_row;
-    assert_alike(FILTER " WHERE offset = 4", true);
+    run_text(FILTER " WHERE offset = 4");
     assert_says(complaint.text, "out: offset 4, key of 7 bytes, parts 1");
     usual.default_topic = NULL;
-    assert_alike(FILTER, true);
+    run_text(FILTER);
     assert_says(complaint.text, "each row must name its topic");
 }
 
@@ -273,10 +185,10 @@ static void a_filter_outlives_a_change_of_the_schema(void **state)
 
     (void)state;
     meanwhile = "ALTER TABLE t DROP COLUMN a";
-    assert_alike(TEXT, true);
+    run_text(TEXT);
     assert_int_equal(passed_count, RECORDS);
     meanwhile = "ALTER TABLE t DROP COLUMN b";
-    assert_alike(TEXT, true);
+    run_text(TEXT);
     assert_says(complaint.text, "no such column: b");
 }
 
@@ -284,19 +196,11 @@ static void a_table_that_hides_ours_is_used_as_written(void **state)
 {
     (void)state;
     tell(&place, "CREATE TABLE Batch (key, value); INSERT INTO batch VALUES ('k', 'v')");
-    assert_alike(FILTER, false);
+    run_text(FILTER);
     assert_int_equal(passed_count, 1);
     tell(&place, "ALTER TABLE batch RENAME TO Output");
-    assert_alike(FILTER, false);
+    run_text(FILTER);
     assert_int_equal(passed_count, 0);
-}
-
-static void the_user_cannot_read_the_column_of_filters(void **state)
-{
-    struct user_sql_text text = {.file = "p.sql", .text = FILTER " WHERE OnceSink_Pass"};
-
-    (void)state;
-    assert_says(run_sql(ledger, &text, NULL, 0), "no such column");
 }
 
 /* ---- the cost of compiling ---- */
@@ -349,14 +253,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(each_choice_of_columns_is_passed),
-        TEST(any_condition_chooses_the_same_records),
-        TEST(what_only_begins_as_a_filter_runs_as_written),
-        TEST(rows_of_filters_and_of_others_keep_their_order_and_topics),
-        TEST(where_inserts_are_counted_a_filter_runs_as_written),
-        TEST(a_filter_fails_with_the_same_words),
+        TEST(any_condition_chooses_some_records),
+        TEST(rows_of_several_statements_add_up),
+        TEST(a_filter_that_fails_says_why),
         TEST(a_filter_outlives_a_change_of_the_schema),
         TEST(a_table_that_hides_ours_is_used_as_written),
-        TEST(the_user_cannot_read_the_column_of_filters),
         TEST(ten_times_the_statements_take_no_more_than_ten_times_the_steps),
     };
 
