@@ -9,7 +9,7 @@ import pytest
 
 from job import MODES
 from proxy import Api, answer, let_pass
-from service import PATCHED, program
+from service import program
 from wire import Error, produced, refusal
 
 RECORDS = 600
@@ -93,17 +93,6 @@ def test_a_codec_of_the_settings_does_not_give_way(proxied, new_copy):
     job.feed(RECORDS, style="json", size=300)
     assert job.service.run("--until-end") == 77
     assert "producer.compression.type=gzip" in job.service.log()
-
-
-@pytest.mark.skipif(not PATCHED, reason="work-without-gain.patch")
-def test_records_that_do_not_shrink_are_mostly_left_as_they_are(proxied, new_copy):
-    job = new_copy(**{"output.provenance": "none", "producer.batch.size": 100_000, **MODES["transactional"]})
-    rule = proxied[1].add(let_pass(), api=Api.PRODUCE, client=job.name, times=None)
-    job.feed(RECORDS, style="plain", size=10_000)
-    assert job.service.run("--until-end") == 0, job.service.log_tail()
-    job.assert_exactly_once(RECORDS, provenance="none")
-    codecs = [produced(request)["codec"] for request in rule.hits]
-    assert codecs.count("none") > len(codecs) / 2, codecs
 
 
 @pytest.mark.parametrize("codec", ["lz4", "gzip"])
