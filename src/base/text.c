@@ -11,20 +11,29 @@ enum { MIB = 1 << 20, FIRST_ROOM = 4096 };
 
 static const char UNKNOWN[] = "\xef\xbf\xbd"; /* U+FFFD */
 
+size_t text_letter_size(unsigned char first)
+{
+    if (first < 0x80) {
+        return 1;
+    }
+    if (first < 0xC0) {
+        return 0;
+    }
+    if (first < 0xE0) {
+        return 2;
+    }
+    return first < 0xF0 ? 3 : 4;
+}
+
 /* The size of the letter at `text`, and its number in Unicode; 0 = the bytes are none. */
 static size_t text_letter(const char *text, size_t size, uint32_t *letter_out)
 {
     static const uint32_t LEAST[] = {0, 0, 0x80, 0x800, 0x10000};
     const unsigned char *bytes = (const unsigned char *)text;
-    size_t length = bytes[0] < 0x80   ? 1
-                    : bytes[0] < 0xC0 ? 0
-                    : bytes[0] < 0xE0 ? 2
-                    : bytes[0] < 0xF0 ? 3
-                    : bytes[0] < 0xF8 ? 4
-                                      : 0;
+    size_t length = text_letter_size(bytes[0]);
     uint32_t letter;
 
-    if (length == 0 || length > size) {
+    if (length == 0 || length > size || bytes[0] >= 0xF8) {
         return 0;
     }
     letter = length == 1 ? bytes[0] : bytes[0] & (0x7Fu >> length);
@@ -206,11 +215,13 @@ bool text_read(FILE *file, const char *name, size_t mib_max, char **text_out, si
     } while (size == room && size <= mib_max * MIB);
     text[size] = '\0';
     fault = text_fault(text, size, &at);
-    good = ferror(file) != 0
-               ? err_set(err, ERR_SETTINGS, errno, "can't read '%s': %s", name, strerror(errno))
-           : size > mib_max * MIB
-               ? err_set(err, ERR_SETTINGS, 0, "'%s' is larger than %zu MiB", name, mib_max)
-               : fault == NULL || text_refuse(name, text, at, fault, err);
+    if (ferror(file) != 0) {
+        good = err_set(err, ERR_SETTINGS, errno, "can't read '%s': %s", name, strerror(errno));
+    } else if (size > mib_max * MIB) {
+        good = err_set(err, ERR_SETTINGS, 0, "'%s' is larger than %zu MiB", name, mib_max);
+    } else {
+        good = fault == NULL || text_refuse(name, text, at, fault, err);
+    }
     if (!good) {
         free(text);
         return false;

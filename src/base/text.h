@@ -62,4 +62,7 @@ enum { TEXT_CLEAN_GROWTH = 4 }; /* a byte becomes as many at most */
  * U+FFFD. Ends with a whole letter. */
 void text_clean(char *text, size_t room);
 
+/* How many bytes a letter of UTF-8 has that begins with this one; 0 = it continues a letter. */
+size_t text_letter_size(unsigned char first);
+
 #endif

@@ -115,21 +115,18 @@ static bool check_url(const struct config *config, struct err *err)
  * SQL. An output's would be missed by its readers. */
 static bool check_without_sql(const struct config *config, struct err *err)
 {
-    const char *input = config_row_is_set(config, "value.format") ? "value.format"
-                        : config_row_is_set(config, "key.format") ? "key.format"
-                                                                  : NULL;
-    const char *output = config->output_value_format != OUTPUT_PLAIN ? "output.value.format"
-                         : config->output_key_format != OUTPUT_PLAIN ? "output.key.format"
-                                                                     : NULL;
+    const char *input = config_row_is_set(config, "value.format") ? "value.format" : "key.format";
+    const char *output =
+        config->output_value_format != OUTPUT_PLAIN ? "output.value.format" : "output.key.format";
 
-    if (output != NULL) {
+    if (config->output_value_format != OUTPUT_PLAIN || config->output_key_format != OUTPUT_PLAIN) {
         return err_set(err, ERR_SETTINGS, 0,
                        "%s: %s = registry is for what SQL sends, and there is no pipeline.sql. "
                        "Without SQL, records leave with the bytes that they came with, and so in "
                        "the format of the input: leave this setting out",
                        config_row_origin(config, output), output);
     }
-    if (input != NULL) {
+    if (config_row_is_set(config, input)) {
         log_notice("%s: %s has no effect without SQL: records are copied with the bytes that they "
                    "have",
                    config_row_origin(config, input), input);

@@ -51,13 +51,18 @@ bool group_mark_is_old(const struct group_mark *mark)
 void group_mark_write_owed(struct group_mark *mark, bool at_once)
 {
     bool occupied = group_offsets_occupied(mark->writer);
+    bool is_due;
 
     if (!group_offsets_idle(mark->writer)) {
         return;
     }
-    mark->owed |= occupied;
-    if (mark->owed && (occupied ? age_ms(mark) >= (mark->is_first ? FIRST_MS : OCCUPIED_MS)
-                                : at_once || mark->written_ms == 0 || age_ms(mark) >= MARK_MS)) {
+    if (occupied) { /* consumers use the group, which has refused the last mark: try now and then */
+        mark->owed = true;
+        is_due = age_ms(mark) >= (mark->is_first ? FIRST_MS : OCCUPIED_MS);
+    } else {
+        is_due = at_once || mark->written_ms == 0 || age_ms(mark) >= MARK_MS;
+    }
+    if (mark->owed && is_due) {
         group_mark_write(mark);
     }
 }

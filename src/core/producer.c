@@ -1,6 +1,7 @@
 /* A producer's life, and how it gets its records. producer_reports.c notes what became of them. */
 #include "core/producer_internal.h"
 
+#include "base/clamp.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/mem.h"
@@ -36,9 +37,8 @@ int64_t producer_turn_ms(const struct config *config)
     int64_t timeout_ms = config->request_timeout_ms < config->transaction_timeout_ms
                              ? config->request_timeout_ms
                              : config->transaction_timeout_ms;
-    int64_t turn_ms = timeout_ms / TURNS_A_TIMEOUT;
 
-    return turn_ms < TURN_MS_MIN ? TURN_MS_MIN : turn_ms > TURN_MS_MAX ? TURN_MS_MAX : turn_ms;
+    return clamp(timeout_ms / TURNS_A_TIMEOUT, TURN_MS_MIN, TURN_MS_MAX);
 }
 
 /* On any thread of librdkafka. */

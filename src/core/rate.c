@@ -19,7 +19,10 @@ int64_t rate_truncated(double number)
     if (number != number) {
         return 0;
     }
-    return number >= 0x1p63 ? INT64_MAX : number < -0x1p63 ? INT64_MIN : (int64_t)number;
+    if (number >= 0x1p63) {
+        return INT64_MAX;
+    }
+    return number < -0x1p63 ? INT64_MIN : (int64_t)number;
 }
 
 static int64_t add_saturated(int64_t a, int64_t b)

@@ -338,12 +338,14 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
     struct active_batch *active = recovery->active;
     const struct batch *batch = &active->plan;
     const struct mark_text *newest = resume->newest;
+    const char *found = "nothing of it was committed";
 
-    if (batch->is_staged) { /* its outbox is committed in order, up to the position in the mark */
-        active_batch_take_position(
-            active,
-            newest != NULL ? newest->records : delivered_committed_until(&active->delivered, 0, 0),
-            newest != NULL ? newest->slice : 0, newest != NULL && newest->slices > 0);
+    /* A staged batch's outbox is committed in order, up to the position in the mark. */
+    if (batch->is_staged && newest != NULL) {
+        active_batch_take_position(active, newest->records, newest->slice, newest->slices > 0);
+    } else if (batch->is_staged) {
+        active_batch_take_position(active, delivered_committed_until(&active->delivered, 0, 0), 0,
+                                   false);
     } else {
         adopt_ranges(resume);
     }
@@ -351,10 +353,12 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
         return true; /* planned a moment ago: nothing can be there */
     }
     active_batch_move(active, MOVE_READ_BACK);
-    log_info("recovery of batch %" PRId64 ": %s; going on", batch->number,
-             active->complete                                ? "the mark says that it is whole"
-             : newest != NULL || active->found_delivered > 0 ? "a part of it is there"
-                                                             : "nothing of it was committed");
+    if (active->complete) {
+        found = "the mark says that it is whole";
+    } else if (newest != NULL || active->found_delivered > 0) {
+        found = "a part of it is there";
+    }
+    log_info("recovery of batch %" PRId64 ": %s; going on", batch->number, found);
     return runtime_event(
         recovery->runtime, EVENT_RECOVERY, batch->number, err,
         "batch %" PRId64 ": the mark says that %" PRId64 " slices of it were committed%s",

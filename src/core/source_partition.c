@@ -200,9 +200,13 @@ static void note_trouble(struct source_partition *partition, const char *text)
 {
     const char *truncated = rd_kafka_err2str(RD_KAFKA_RESP_ERR__LOG_TRUNCATION);
 
-    partition->trouble = strstr(text, truncated) != NULL ? SOURCE_DIVERGED
-                         : partition->compares           ? SOURCE_UNSURE /* `next` may be there */
-                                                         : SOURCE_OUT_OF_RANGE;
+    if (strstr(text, truncated) != NULL) {
+        partition->trouble = SOURCE_DIVERGED;
+    } else if (partition->compares) {
+        partition->trouble = SOURCE_UNSURE; /* `next` may be there */
+    } else {
+        partition->trouble = SOURCE_OUT_OF_RANGE;
+    }
     set_text(partition, mem_text(text));
 }
 

@@ -31,9 +31,10 @@ const struct keeper *start_choose_keeper(const struct job *job)
     enum delivery_mode delivery =
         job->active.phase == PHASE_IDLE ? config->delivery : job->active.plan.definition.delivery;
 
-    return config->group_share                  ? &KEEPER_MEMBERS
-           : delivery == DELIVERY_TRANSACTIONAL ? &KEEPER_GROUP
-                                                : &KEEPER_LEDGER;
+    if (config->group_share) {
+        return &KEEPER_MEMBERS;
+    }
+    return delivery == DELIVERY_TRANSACTIONAL ? &KEEPER_GROUP : &KEEPER_LEDGER;
 }
 
 /* ---- the batch in doubt ---- */

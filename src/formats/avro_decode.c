@@ -157,6 +157,17 @@ static bool decode_real(struct decoder *in, bool is_float)
     return true;
 }
 
+static unsigned time_parts(const struct avro_type *type)
+{
+    if (type->kind == AVRO_DATE) {
+        return JSON_TIME_DAY;
+    }
+    if (type->kind == AVRO_TIME) {
+        return JSON_TIME_CLOCK;
+    }
+    return type->kind == AVRO_TIMESTAMP ? JSON_TIME_UTC : JSON_TIME_DAY | JSON_TIME_CLOCK;
+}
+
 /* Years with more or fewer digits would neither sort nor be read by SQLite. */
 static bool decode_time(struct decoder *in, const struct avro_type *type)
 {
@@ -185,13 +196,8 @@ static bool decode_time(struct decoder *in, const struct avro_type *type)
         (type->kind == AVRO_TIME && (seconds < 0 || seconds >= day))) {
         json_put_int(in->json, number);
     } else {
-        json_put_time_parts(in->json,
-                            type->kind == AVRO_DATE        ? JSON_TIME_DAY
-                            : type->kind == AVRO_TIME      ? JSON_TIME_CLOCK
-                            : type->kind == AVRO_TIMESTAMP ? JSON_TIME_UTC
-                                                           : JSON_TIME_DAY | JSON_TIME_CLOCK,
-                            seconds, (uint32_t)(fraction * (1000000000 / units)),
-                            (int)type->digits);
+        json_put_time_parts(in->json, time_parts(type), seconds,
+                            (uint32_t)(fraction * (1000000000 / units)), (int)type->digits);
     }
     return true;
 }

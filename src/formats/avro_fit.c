@@ -16,10 +16,14 @@ static size_t time_size(const struct avro_type *type)
 {
     size_t fraction = type->digits > 0 ? type->digits + 1 : 0;
 
-    return fraction + (type->kind == AVRO_DATE        ? strlen("2026-12-24")
-                       : type->kind == AVRO_TIME      ? strlen("13:45:00")
-                       : type->kind == AVRO_TIMESTAMP ? strlen("2026-12-24T13:45:00Z")
-                                                      : strlen("2026-12-24T13:45:00"));
+    if (type->kind == AVRO_DATE) {
+        return fraction + strlen("2026-12-24");
+    }
+    if (type->kind == AVRO_TIME) {
+        return fraction + strlen("13:45:00");
+    }
+    return fraction + strlen("2026-12-24T13:45:00") +
+           (type->kind == AVRO_TIMESTAMP ? strlen("Z") : 0);
 }
 
 static enum avro_fit fit_number(const struct avro_type *type, const char *number)
@@ -69,10 +73,13 @@ static enum avro_fit fit_scalar(const struct avro_type *type, yyjson_val *value,
     bool fits = avro_put_scalar(&datum, type, value, form);
 
     buffer_deinit(&datum);
-    return !fits                  ? FIT_NOT
-           : yyjson_is_raw(value) ? fit_number(type, yyjson_get_raw(value))
-           : yyjson_is_str(value) ? fit_text(type, value)
-                                  : FIT_EXACTLY;
+    if (!fits) {
+        return FIT_NOT;
+    }
+    if (yyjson_is_raw(value)) {
+        return fit_number(type, yyjson_get_raw(value));
+    }
+    return yyjson_is_str(value) ? fit_text(type, value) : FIT_EXACTLY;
 }
 
 /* ---- what has values inside ---- */
@@ -113,9 +120,10 @@ static enum avro_fit fit_of(const struct avro_type *type, yyjson_val *value, boo
         return yyjson_is_obj(value) ? FIT_ROUGHLY : FIT_NOT;
     }
     if (type->kind == AVRO_RECORD) {
-        return !yyjson_is_obj(value) ? FIT_NOT
-               : look_inside         ? fit_record(type, value, form)
-                                     : FIT_EXACTLY;
+        if (!yyjson_is_obj(value)) {
+            return FIT_NOT;
+        }
+        return look_inside ? fit_record(type, value, form) : FIT_EXACTLY;
     }
     if (type->kind == AVRO_UNION) {
         enum avro_fit best = FIT_NOT;
@@ -209,7 +217,9 @@ static void put_wanted(struct buffer *text, const struct avro_type *type)
         put_text(text, number);
     } else if (type->kind == AVRO_UNION || type->kind == AVRO_ENUM) {
         for (uint32_t i = 0; i < type->count; i++) {
-            put_text(text, i == 0 ? "" : i + 1 == type->count ? " or " : ", ");
+            if (i > 0) {
+                put_text(text, i + 1 == type->count ? " or " : ", ");
+            }
             if (i == shown_max) {
                 put_text(text, "…");
                 break;

@@ -221,11 +221,19 @@ static bool put_bytes(struct buffer *datum, const struct avro_type *type, yyjson
     size_t start = datum->size;
     size_t size;
     size_t before;
+    bool is_read;
 
-    if (text == NULL ||
-        !(form == AVRO_LETTERS      ? put_letters(datum, text, yyjson_get_len(value))
-          : type->kind == AVRO_UUID ? put_uuid(datum, text, yyjson_get_len(value))
-                                    : json_read_base64(datum, text, yyjson_get_len(value), true))) {
+    if (text == NULL) {
+        return false;
+    }
+    if (form == AVRO_LETTERS) {
+        is_read = put_letters(datum, text, yyjson_get_len(value));
+    } else if (type->kind == AVRO_UUID) {
+        is_read = put_uuid(datum, text, yyjson_get_len(value));
+    } else {
+        is_read = json_read_base64(datum, text, yyjson_get_len(value), true);
+    }
+    if (!is_read) {
         return false;
     }
     size = datum->size - start;

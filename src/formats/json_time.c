@@ -90,11 +90,13 @@ void json_put_time_parts(struct buffer *writer, unsigned parts, int64_t seconds,
 
 void json_put_time(struct buffer *writer, int64_t seconds, uint32_t nanos)
 {
-    json_put_time_parts(writer, JSON_TIME_UTC, seconds, nanos,
-                        nanos == 0             ? 0
-                        : nanos % 1000000 == 0 ? 3
-                        : nanos % 1000 == 0    ? 6
-                                               : FRACTION_DIGITS);
+    int digits = FRACTION_DIGITS;
+
+    /* 9, 6, 3 or 0: the fewest that lose nothing. */
+    for (uint32_t rest = nanos; digits > 0 && rest % 1000 == 0; rest /= 1000) {
+        digits -= 3;
+    }
+    json_put_time_parts(writer, JSON_TIME_UTC, seconds, nanos, digits);
 }
 
 /* ---- reading ---- */

@@ -128,12 +128,19 @@ void json_put_base64(struct buffer *writer, const void *bytes, size_t size)
 
 static int base64_value(char letter)
 {
-    return letter >= 'A' && letter <= 'Z'   ? letter - 'A'
-           : letter >= 'a' && letter <= 'z' ? letter - 'a' + 26
-           : letter >= '0' && letter <= '9' ? letter - '0' + 52
-           : letter == '+' || letter == '-' ? 62
-           : letter == '/' || letter == '_' ? 63
-                                            : -1;
+    if (letter >= 'A' && letter <= 'Z') {
+        return letter - 'A';
+    }
+    if (letter >= 'a' && letter <= 'z') {
+        return letter - 'a' + 26;
+    }
+    if (letter >= '0' && letter <= '9') {
+        return letter - '0' + 52;
+    }
+    if (letter == '+' || letter == '-') {
+        return 62;
+    }
+    return letter == '/' || letter == '_' ? 63 : -1;
 }
 
 bool json_read_base64(struct buffer *writer, const char *text, size_t size, bool is_strict)
@@ -248,7 +255,9 @@ void json_put_double(struct buffer *writer, double number)
     const char *text;
 
     if (!isfinite(number)) {
-        text = isnan(number) ? "\"NaN\"" : number > 0 ? "\"Infinity\"" : "\"-Infinity\"";
+        const char *infinity = number > 0 ? "\"Infinity\"" : "\"-Infinity\"";
+
+        text = isnan(number) ? "\"NaN\"" : infinity;
         buffer_put(writer, text, strlen(text));
         return;
     }

@@ -143,11 +143,11 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
 {
     struct proto_bytes in = proto_contents(all);
     struct proto_value value = {0};
+    const size_t fixed_size = field->wire == PROTO_64_BITS ? 8 : 4;
 
     while (in.at < in.end) {
-        bool taken = field->wire == PROTO_VARINT
-                         ? proto_take_varint(&in, &value.bits)
-                         : proto_take_fixed(&in, field->wire == PROTO_64_BITS ? 8 : 4, &value.bits);
+        bool taken = field->wire == PROTO_VARINT ? proto_take_varint(&in, &value.bits)
+                                                 : proto_take_fixed(&in, fixed_size, &value.bits);
 
         if (!taken) {
             return err_set(decoder->err, ERR_CONTENT, 0,

@@ -348,8 +348,14 @@ bool proto_read_form(enum proto_form form, const char *text, size_t size, struct
 
 const char *proto_form_wanted(enum proto_form form)
 {
-    return form == PROTO_DURATION     ? "a number of seconds, or a string as \"1.5s\""
-           : form == PROTO_DECIMAL    ? "a decimal number, without an exponent"
-           : form == PROTO_FIELD_MASK ? "a string with names of fields and commas"
-                                      : "a time as \"2026-03-01T10:00:00Z\"";
+    if (form == PROTO_DURATION) {
+        return "a number of seconds, or a string as \"1.5s\"";
+    }
+    if (form == PROTO_DECIMAL) {
+        return "a decimal number, without an exponent";
+    }
+    if (form == PROTO_FIELD_MASK) {
+        return "a string with names of fields and commas";
+    }
+    return "a time as \"2026-03-01T10:00:00Z\"";
 }

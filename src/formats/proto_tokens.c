@@ -291,11 +291,9 @@ static uint32_t take_digits(const char **at, const char *end, int most, int base
 
     for (; most > 0 && *at < end; most--, (*at)++) {
         const char letter = **at;
-        int digit = isdigit((unsigned char)letter)    ? letter - '0'
-                    : isxdigit((unsigned char)letter) ? (letter | 0x20) - 'a' + 10
-                                                      : base;
+        int digit = isdigit((unsigned char)letter) ? letter - '0' : (letter | 0x20) - 'a' + 10;
 
-        if (digit >= base) {
+        if (!isxdigit((unsigned char)letter) || digit >= base) {
             break;
         }
         number = number * (uint32_t)base + (uint32_t)digit;

@@ -11,7 +11,10 @@
 /* Room for one more: an array grows when its count is a power of two. */
 static void *one_more(void *array, size_t count, size_t size)
 {
-    return (count & (count - 1)) == 0 ? mem_grow(array, count > 0 ? count * 2 : 1, size) : array;
+    if ((count & (count - 1)) != 0) {
+        return array;
+    }
+    return mem_grow(array, count > 0 ? count * 2 : 1, size);
 }
 
 char *proto_keep(struct proto *proto, const void *text, size_t size)

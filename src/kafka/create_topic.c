@@ -99,7 +99,7 @@ static bool create_judge(const struct new_topic *topic, bool grows, rd_kafka_eve
     rd_kafka_resp_err_t code = rd_kafka_event_error(event);
     const char *words = rd_kafka_event_error_string(event);
     const rd_kafka_topic_result_t *result = result_of(event);
-    bool forbidden;
+    const char *advice = "";
 
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR && result != NULL) {
         code = rd_kafka_topic_result_error(result);
@@ -111,14 +111,14 @@ static bool create_judge(const struct new_topic *topic, bool grows, rd_kafka_eve
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == there) {
         return true;
     }
-    forbidden = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
-                code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
+    if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+        code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
+        advice = grows ? "; the job's user needs the ACL Alter on it"
+                       : "; the job's user needs the ACL Create on it";
+    }
     return err_set(err, create_error_kind(code), (int)code, "the topic '%s' can't %s: %s%s",
                    topic->name, grows ? "get more partitions" : "be created",
-                   words == NULL ? rd_kafka_err2str(code) : words,
-                   !forbidden ? ""
-                   : grows    ? "; the job's user needs the ACL Alter on it"
-                              : "; the job's user needs the ACL Create on it");
+                   words == NULL ? rd_kafka_err2str(code) : words, advice);
 }
 
 static bool try_once(rd_kafka_t *admin, const struct new_topic *topic, bool grows,

@@ -70,11 +70,15 @@ bool aws_answer_json(const char *text, struct aws_credentials *credentials_out, 
     yyjson_doc *doc = yyjson_read(text, strlen(text), 0);
     yyjson_val *root = yyjson_doc_get_root(doc);
     const char *session = field(root, "SessionToken");
-    bool done = yyjson_is_obj(root)
-                    ? take(field(root, "AccessKeyId"), field(root, "SecretAccessKey"),
-                           session != NULL ? session : field(root, "Token"),
-                           field(root, "Expiration"), credentials_out, err)
-                    : err_set(err, ERR_SETTINGS, 0, "the answer isn't a JSON object");
+    bool done;
+
+    if (yyjson_is_obj(root)) {
+        done = take(field(root, "AccessKeyId"), field(root, "SecretAccessKey"),
+                    session != NULL ? session : field(root, "Token"), field(root, "Expiration"),
+                    credentials_out, err);
+    } else {
+        done = err_set(err, ERR_SETTINGS, 0, "the answer isn't a JSON object");
+    }
 
     yyjson_doc_free(doc);
     return done;

@@ -136,12 +136,12 @@ static bool take_source(const struct search *search, const char *profile, int de
         done = aws_services_instance(credentials_out, err);
     }
     if (done && credentials_out->key_id == NULL) {
+        const char *source = other != NULL ? other : place;
+
         done = err_set(err, ERR_SETTINGS, 0,
                        "it has a role_arn, but its source_profile or credential_source (%s) has no "
                        "credentials",
-                       other != NULL   ? other
-                       : place != NULL ? place
-                                       : "neither is set");
+                       source != NULL ? source : "neither is set");
     }
     free(other);
     free(place);

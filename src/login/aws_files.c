@@ -31,8 +31,11 @@ static bool read_file(struct aws_file *file, const char *variable, const char *n
     size_t size;
     bool done;
 
-    file->path =
-        set != NULL ? mem_text(set) : mem_print("%s/.aws/%s", home != NULL ? home : "", name);
+    if (set != NULL) {
+        file->path = mem_text(set);
+    } else {
+        file->path = mem_print("%s/.aws/%s", home != NULL ? home : "", name);
+    }
     stream = fopen(file->path, "re");
     if (stream == NULL) {
         file->cause = errno;

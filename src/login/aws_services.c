@@ -97,9 +97,11 @@ static char *sts_endpoint(const char *region, struct err *err)
                 "AWS_REGION must be the name of a region, as in eu-central-1, not '%.40s'", region);
         return NULL;
     }
-    endpoint = set != NULL ? mem_text(set)
-                           : mem_print("https://sts.%s.amazonaws.com%s", region,
-                                       strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    if (set == NULL) {
+        return mem_print("https://sts.%s.amazonaws.com%s", region,
+                         strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    }
+    endpoint = mem_text(set);
     for (size_t size = strlen(endpoint); endpoint[size - 1] == '/'; size--) {
         endpoint[size - 1] = '\0';
     }

@@ -243,9 +243,10 @@ static void renew_token(enum side side)
 /* wait_now_ms */
 static int64_t due_of(const struct login *login)
 {
-    bool is_needed = login->settings != NULL || login->fresh != NULL;
-
-    return !is_needed ? INT64_MAX : login->fresh != NULL ? 0 : login->due_ms;
+    if (login->fresh != NULL) {
+        return 0;
+    }
+    return login->settings != NULL ? login->due_ms : INT64_MAX;
 }
 
 static void *run(void *arg)

@@ -42,9 +42,10 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
     }
     /* Before its first transactional batch a job writes marks in a transaction (T7). So an
      * idempotent mark can only be one that arrived late: it says nothing. */
-    return text->delivery == DELIVERY_IDEMPOTENT ? TAKEOVER_UNTOLD
-           : is_where_it_was(self, place)        ? TAKEOVER_KNOWN
-                                                 : TAKEOVER_MOVED;
+    if (text->delivery == DELIVERY_IDEMPOTENT) {
+        return TAKEOVER_UNTOLD;
+    }
+    return is_where_it_was(self, place) ? TAKEOVER_KNOWN : TAKEOVER_MOVED;
 }
 
 enum takeover takeover_next(const char *uuid, const char *incarnation,
@@ -63,9 +64,11 @@ enum takeover takeover_next(const char *uuid, const char *incarnation,
     case MARK_ALONE:
         return TAKEOVER_END_ALONE;
     case MARK_HELD:
-        return strcmp(found->text.uuid, uuid) != 0                 ? TAKEOVER_END_MEMBER
-               : strcmp(found->text.incarnation, incarnation) != 0 ? TAKEOVER_END_TWIN
-                                                                   : TAKEOVER_CLAIM;
+        if (strcmp(found->text.uuid, uuid) != 0) {
+            return TAKEOVER_END_MEMBER;
+        }
+        return strcmp(found->text.incarnation, incarnation) != 0 ? TAKEOVER_END_TWIN
+                                                                 : TAKEOVER_CLAIM;
     case MARK_FREE:
         return TAKEOVER_CLAIM;
     }

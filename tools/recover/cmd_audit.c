@@ -441,9 +441,11 @@ static bool audit_outputs(struct survey *survey, struct err *err)
     survey->is_told = true;
     if (ok) {
         (survey->line.json ? print_json_result : print_result)(&audit, &result);
-        survey->code = result.different > 0                   ? EXIT_NOT_SO
-                       : audit.count > 0 && result.there == 0 ? err_exit_code(ERR_DECISION)
-                                                              : 0;
+        if (result.different > 0) {
+            survey->code = EXIT_NOT_SO;
+        } else {
+            survey->code = audit.count > 0 && result.there == 0 ? err_exit_code(ERR_DECISION) : 0;
+        }
     }
     free(result.difference);
     audit_deinit(&audit);

@@ -435,12 +435,12 @@ void answer_print(const struct answer *answer, const struct command_line *line, 
         command_line_print_json_text(
             stdout, text[0] == '\0' && nothing ? "nothing has to be decided" : text);
         printf("%s}\n", answer->members == NULL ? "" : answer->members);
+    } else if (nothing) {
+        printf("%snothing has to be decided: %s\n", text, next);
+    } else if (done) {
+        printf("%sdone: %s\n", text, next);
     } else {
-        printf("%s%s%s\n", text,
-               nothing ? "nothing has to be decided: "
-               : done  ? "done: "
-                       : "nothing was changed; ",
-               nothing || done ? next : shown);
+        printf("%snothing was changed; %s\n", text, shown);
     }
 }
 

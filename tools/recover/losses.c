@@ -81,6 +81,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     for (size_t i = 0; i < outputs->count; i++) {
         const struct survey_partition *place = &outputs->items[i];
         struct ledger_loss *loss = &losses->items[i];
+        const char *how = place->is_other ? "was created again, without" : "has lost";
 
         *loss = (struct ledger_loss){.partition = place->partition,
                                      .known_offset = place->until,
@@ -88,10 +89,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
         snprintf(loss->topic, sizeof(loss->topic), "%s", place->topic);
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
-                   (int)loss->partition,
-                   losses->moved     ? "is on another cluster now, without"
-                   : place->is_other ? "was created again, without"
-                                     : "has lost",
+                   (int)loss->partition, losses->moved ? "is on another cluster now, without" : how,
                    command_line_number(loss->found_offset, from),
                    command_line_number(loss->known_offset - 1, until), what_next);
     }

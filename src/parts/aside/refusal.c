@@ -85,10 +85,13 @@ static void judge_size(const struct output_record *record, const struct refusal_
     int64_t bytes = least_size(record);
 
     if (most >= 0 && bytes > most) {
-        const char *why = !view->compressed ? " and isn't compressed"
-                          : view->is_lz4 && lz4_leaves_too_much(record, most)
-                              ? " that lz4 can't shrink enough"
-                              : "";
+        const char *why = ""; /* compression may make it fit */
+
+        if (!view->compressed) {
+            why = " and isn't compressed";
+        } else if (view->is_lz4 && lz4_leaves_too_much(record, most)) {
+            why = " that lz4 can't shrink enough";
+        }
 
         speak(refusal, *why != '\0' ? REFUSAL_SURE : REFUSAL_OPEN,
               "it has %" PRId64 " bytes%s, and max.message.bytes is %" PRId64, bytes, why, most);

@@ -92,7 +92,11 @@ static void print_row(const struct look *look, size_t row, FILE *out)
     const char *host = has_it ? rd_kafka_MemberDescription_host(owner) : "";
     char place[PLACE_SIZE];
 
-    ledger = stranger ? "a stranger" : has_it ? ledger : "nobody";
+    if (stranger) {
+        ledger = "a stranger";
+    } else if (!has_it) {
+        ledger = "nobody";
+    }
     snprintf(place, sizeof(place), "%s[%" PRId32 "]", offset->topic, offset->partition);
     fprintf(out, "%-32s %-12.*s %-16s", place, LEDGER_DIGITS, ledger,
             host[0] == '/' ? host + 1 : host);

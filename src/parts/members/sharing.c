@@ -130,6 +130,12 @@ static void change_shards(struct job *job, const struct membership_partition *pa
     }
 }
 
+static const char *const CHANGE_WORDS[] = {
+    [MEMBERSHIP_GIVEN] = "gives this process",
+    [MEMBERSHIP_ASKED_BACK] = "wants back",
+    [MEMBERSHIP_LOST] = "has taken away",
+};
+
 /* One change after the other, as the group tells them. */
 static bool serve(struct job *job, struct err *err)
 {
@@ -140,23 +146,18 @@ static bool serve(struct job *job, struct err *err)
     size_t count;
 
     while ((change = membership_waiting(membership, &partitions, &count)) != MEMBERSHIP_SAME) {
-        log_info("the group %s %zu input partitions",
-                 change == MEMBERSHIP_GIVEN        ? "gives this process"
-                 : change == MEMBERSHIP_ASKED_BACK ? "wants back"
-                                                   : "has taken away",
-                 count);
-        if (change == MEMBERSHIP_ASKED_BACK && !failpoint("sharing-asked-back", err)) {
-            return false;
-        }
-        if (change == MEMBERSHIP_ASKED_BACK &&
-            !shared_release(&job->recovery, partitions, count, &rejoined, err)) {
-            return false;
-        }
-        if (rejoined) {
-            return true;
-        }
-        if (change == MEMBERSHIP_ASKED_BACK && !failpoint("sharing-released", err)) {
-            return false;
+        log_info("the group %s %zu input partitions", CHANGE_WORDS[change], count);
+        if (change == MEMBERSHIP_ASKED_BACK) {
+            if (!failpoint("sharing-asked-back", err) ||
+                !shared_release(&job->recovery, partitions, count, &rejoined, err)) {
+                return false;
+            }
+            if (rejoined) {
+                return true;
+            }
+            if (!failpoint("sharing-released", err)) {
+                return false;
+            }
         }
         look_in(job, LOOK_SOON_MS);
         change_shards(job, partitions, count,

@@ -66,9 +66,11 @@ static bool patterns_check_count(const struct config *config, const struct confi
                                  struct err *err)
 {
     size_t inputs = config->input_named + found->count;
-    size_t outputs = !config_kind(config)->pairs_topics                ? 0
-                     : strstr(config->output_topic, "{topic}") == NULL ? 1
-                                                                       : inputs;
+    size_t outputs = 0;
+
+    if (config_kind(config)->pairs_topics) {
+        outputs = strstr(config->output_topic, "{topic}") == NULL ? 1 : inputs;
+    }
 
     return inputs + outputs <= TOPICS_MAX ||
            err_set(err, ERR_DECISION, 0,

@@ -7,6 +7,7 @@
  * partitions makes one of each. */
 #include "parts/slow_fetch/slow_fetch.h"
 
+#include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -310,9 +311,7 @@ static void tell_arrivals(const struct reader *reader)
 /* Not too often: those whose time is over soon after another's fail with it. */
 static int64_t look_every_ms(const struct reader *reader)
 {
-    int64_t some_ms = reader->config.fetch_timeout_ms / 10;
-
-    return some_ms < LOOK_MS_MIN ? LOOK_MS_MIN : some_ms > LOOK_MS_MAX ? LOOK_MS_MAX : some_ms;
+    return clamp(reader->config.fetch_timeout_ms / 10, LOOK_MS_MIN, LOOK_MS_MAX);
 }
 
 bool slow_fetch_step(struct reader *reader, bool idle, bool *consumers_ended_out, struct err *err)

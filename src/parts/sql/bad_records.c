@@ -62,19 +62,27 @@ static bool try_until(struct search *search, size_t until, struct err *err)
 static bool find_bad(struct search *search, size_t fails, size_t *bad_out, struct err *err)
 {
     size_t fine = search->from;
-    /* Mostly the bad one. But SQL that sorts or groups has read them all by then. */
+    /* The record that was read last is mostly the bad one. That guess is worthless if the SQL sorts
+     * or groups, since it has read all records by then. */
     size_t last = search->run->last + 1 < fails ? search->run->last : 0;
 
     for (int tries = 0; fails - fine > 1; tries++) {
-        size_t until = tries == 0 ? last + 1 : tries == 1 ? last : 0;
+        size_t until = fine + (fails - fine) / 2;
 
-        if (until <= fine || until >= fails) {
-            until = fine + (fails - fine) / 2;
+        /* Before halving, two tries test that guess: with the record, and without it. */
+        if (tries == 0 && last + 1 > fine && last + 1 < fails) {
+            until = last + 1;
+        } else if (tries == 1 && last > fine && last < fails) {
+            until = last;
         }
         if (!try_until(search, until, err)) {
             return false;
         }
-        *(search->fails ? &fails : &fine) = until;
+        if (search->fails) {
+            fails = until;
+        } else {
+            fine = until;
+        }
     }
     *bad_out = fine;
     return !search->fails || try_until(search, fine, err);

@@ -27,12 +27,16 @@ static char *read_file(const char *path, struct err *err)
     size_t size = 0;
 
     if (file == NULL) {
-        err_set(
-            err, ERR_SETTINGS, errno, "pipeline.sql: %s can't be read: %s%s", path, strerror(errno),
-            errno == EACCES ? "; a service reads as the user oncesink, and can't see home folders: "
-                              "put the file into /etc/oncesink, and let that user read it"
-            : path[0] == '/' ? ""
-                             : "; give its whole path, as it isn't looked for beside the settings");
+        const char *advice = "";
+
+        if (errno == EACCES) {
+            advice = "; a service reads as the user oncesink, and can't see home folders: "
+                     "put the file into /etc/oncesink, and let that user read it";
+        } else if (path[0] != '/') {
+            advice = "; give its whole path, as it isn't looked for beside the settings";
+        }
+        err_set(err, ERR_SETTINGS, errno, "pipeline.sql: %s can't be read: %s%s", path,
+                strerror(errno), advice);
         return NULL;
     }
     if (!text_read(file, path, SQL_MIB_MAX, &text, &size, err)) {

@@ -200,7 +200,10 @@ static int64_t lag(const struct ledger_input *input)
 {
     int64_t behind = input->end_offset - input->next_offset;
 
-    return input->end_offset < 0 ? -1 : behind > 0 ? behind : 0;
+    if (input->end_offset < 0) {
+        return -1;
+    }
+    return behind > 0 ? behind : 0;
 }
 
 static void print_partitions(FILE *out, const struct metrics *metrics)

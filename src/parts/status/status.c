@@ -104,10 +104,14 @@ static void describe_idle(const struct job *job, char *text, size_t size)
 static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SIZE])
 {
     const char *trouble = job->status->trouble.text;
-    const char *mood = stop_requested(&job->runtime.loop.stop) ? "stopping; "
-                       : job->status->started                  ? ""
-                                                               : "starting; ";
+    const char *mood = "";
     char work[WORK_SIZE];
+
+    if (stop_requested(&job->runtime.loop.stop)) {
+        mood = "stopping; ";
+    } else if (!job->status->started) {
+        mood = "starting; ";
+    }
 
     if (job->active.phase == PHASE_IDLE) {
         describe_idle(job, work, sizeof(work));

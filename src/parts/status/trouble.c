@@ -90,14 +90,12 @@ __attribute__((format(printf, 2, 3))) static void trouble_add(struct trouble *tr
 void trouble_find(const struct job *job, struct trouble *trouble)
 {
     bool is_told = wait_reason()[0] != '\0';
-    const char *reason = is_told                  ? wait_reason()
-                         : waits_for_brokers(job) ? "waiting for brokers"
-                                                  : NULL;
+    const char *reason = is_told ? wait_reason() : "waiting for brokers";
     size_t waiting = input_lag_waiting(&job->status->lag, &job->topics);
     char cause[TROUBLE_TEXT_SIZE];
 
-    *trouble = (struct trouble){.held_up = reason != NULL};
-    if (reason != NULL) {
+    *trouble = (struct trouble){.held_up = is_told || waits_for_brokers(job)};
+    if (trouble->held_up) {
         describe_cause(job, cause);
         trouble_add(trouble, "held up: %s", reason);
         if ((!is_told || wait_is_for_brokers()) && strstr(reason, cause) == NULL) {
