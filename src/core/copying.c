@@ -20,8 +20,8 @@ enum { MEANWHILE_MS = 20 };
 
 /* ---- begin and end ---- */
 
-/* Below this offset the range is delivered. A record that was set aside goes to another output than
- * those behind it, and may be missing there while they have arrived. */
+/* The first offset of the range that isn't delivered. A record that was set aside goes to another
+ * output than the records after it. So it may be missing though they have arrived. */
 static int64_t find_missing(const struct delivery *delivery, size_t range)
 {
     const struct batch *batch = &delivery->active->plan;
@@ -99,9 +99,11 @@ int64_t copying_position(const struct delivery *delivery, size_t range)
     const struct copying *copying = &delivery->copying;
     bool is_sent = copying->range != range || copying->at == copying->count;
 
-    return is_sent && delivery->reader->readings[range].done
-               ? delivery->active->plan.ranges[range].until
-               : copying->positions[range];
+    /* A range may end with offsets that have no record, such as a transaction's end. */
+    if (is_sent && delivery->reader->readings[range].done) {
+        return delivery->active->plan.ranges[range].until;
+    }
+    return copying->positions[range];
 }
 
 /* ---- messages ---- */
@@ -196,9 +198,11 @@ static size_t output_of(const struct delivery *delivery, const rd_kafka_message_
         batch_find_set_aside(&delivery->active->plan, copying->range, message->offset);
 
     *is_aside_out = aside != NULL;
-    return aside == NULL ? relay_output(copying->relay, copying->range, message)
-                         : (size_t)outputs_find(&delivery->topics->outputs, aside->error_topic,
-                                                aside->error_partition);
+    if (aside == NULL) {
+        return relay_output(copying->relay, copying->range, message);
+    }
+    return (size_t)outputs_find(&delivery->topics->outputs, aside->error_topic,
+                                aside->error_partition);
 }
 
 /* Makes the record of the next message. Makes none if its output has it already. */
@@ -226,8 +230,8 @@ static bool make_record(struct delivery *delivery, struct err *err)
     return delivery->record.circle[0] == '\0' || refuse_circle(delivery, err);
 }
 
-/* Nothing in the settings of its output speaks against the record. Where that isn't plain,
- * parts/aside looks closely. */
+/* A quick check of the record against its output topic's settings. False: the topic may refuse it,
+ * and parts/aside looks closely. */
 static bool surely_fits(const struct copying *copying, struct output_record *record)
 {
     const struct topic_info *topic = copying->view.topic;
@@ -237,12 +241,18 @@ static bool surely_fits(const struct copying *copying, struct output_record *rec
         return true;
     }
     sent_record_complete(record);
-    return (topic->max_message_bytes < 0 ||
-            (int64_t)sent_record_cost(record, false) + PROVENANCE_TEXT_SIZE <=
-                topic->max_message_bytes) &&
-           (record->key != NULL || !topic->compacted) &&
-           (topic->log_append_time || record->timestamp_ms < 0 ||
-            (age_ms <= topic->timestamp_before_max_ms && -age_ms <= topic->timestamp_after_max_ms));
+    if (topic->max_message_bytes >= 0 &&
+        (int64_t)sent_record_cost(record, false) + PROVENANCE_TEXT_SIZE >
+            topic->max_message_bytes) {
+        return false;
+    }
+    if (topic->compacted && record->key == NULL) {
+        return false;
+    }
+    if (topic->log_append_time || record->timestamp_ms < 0) {
+        return true; /* the broker doesn't look at the timestamp */
+    }
+    return age_ms <= topic->timestamp_before_max_ms && -age_ms <= topic->timestamp_after_max_ms;
 }
 
 static enum supplied next_record(struct delivery *delivery, struct output_record **record_out,

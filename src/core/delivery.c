@@ -40,14 +40,15 @@ static bool has_nothing_to_send(const struct delivery *delivery)
     return active->plan.is_staged && active->outbox.count == 0 && delivery->transaction == NULL;
 }
 
-/* R0. Of a transactional copy only the commit does (T8). */
+/* Records wait until the plan is on the disk (R0). In a transactional copy only the commit waits
+ * (T8). */
 static bool records_wait_for_disk(const struct delivery *delivery)
 {
     return delivery->unsynced &&
            (delivery->transaction == NULL || delivery->active->plan.is_staged);
 }
 
-/* Once the disk has the plan. */
+/* Lets held records go out if the plan is on the disk by now. `wait`: waits for that. */
 static bool release_records(struct delivery *delivery, bool wait, struct err *err)
 {
     return !records_wait_for_disk(delivery) || delivery_await_disk(delivery, wait, err);
@@ -150,6 +151,7 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     delivery->lone = record->cookie; /* its acknowledgement doesn't release it */
     is_there = producer_drain(delivery->producer, &patience, err);
     is_back = delivery->lone == NULL;
+    /* The broker has refused this very record, and nothing else is in doubt. */
     if (!is_there && suspect && is_back && err->kind == ERR_PRODUCER &&
         producer_is_broken_by_content(delivery->producer) &&
         producer_is_drained(delivery->producer)) {
@@ -166,9 +168,11 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
         return PRODUCER_BROKEN;
     }
     output->alone = false;
-    return output->place == output->next || delivery->events.gap_seen(delivery->events.arg, err)
-               ? PRODUCER_TAKEN
-               : PRODUCER_BROKEN;
+    /* Other records lie between our last one and this one. A dead producer may have sent them. */
+    if (output->place != output->next && !delivery->events.gap_seen(delivery->events.arg, err)) {
+        return PRODUCER_BROKEN;
+    }
+    return PRODUCER_TAKEN;
 }
 
 /* *no_room_out: the producer can't take it now. */
@@ -276,9 +280,14 @@ static bool take_turn(struct delivery *delivery, struct progress_of_turn *turn, 
 
 static bool save_progress(struct delivery *delivery, struct err *err)
 {
-    return delivery->transaction != NULL || delivery->active->plan.is_staged ||
-           clock_now_ms(&delivery->runtime->clock) - delivery->checkpoint_ms < CHECKPOINT_MS ||
-           checkpoint_save(delivery, err);
+    /* Only an idempotent copy has checkpoints (R6). */
+    if (delivery->transaction != NULL || delivery->active->plan.is_staged) {
+        return true;
+    }
+    if (clock_now_ms(&delivery->runtime->clock) - delivery->checkpoint_ms < CHECKPOINT_MS) {
+        return true;
+    }
+    return checkpoint_save(delivery, err);
 }
 
 /* Idempotent mode: until each record is acknowledged. A broken producer isn't waited for: it would
@@ -346,14 +355,17 @@ bool delivery_run(struct delivery *delivery, struct err *err)
 {
     bool has_positions = delivery->active->plan.definition.provenance == PROVENANCE_POSITIONS;
 
-    /* Such batches may follow each other without any wait, and the mark must go on. */
-    if (has_nothing_to_send(delivery) && !loop_turn(&delivery->runtime->loop, err)) {
-        return false;
-    }
-    if (!has_nothing_to_send(delivery) && !delivery->active->complete &&
-        (!send_all(delivery, err) ||
-         (has_positions && !positions_check_rest(delivery->topics, err)))) {
-        return false;
+    if (has_nothing_to_send(delivery)) {
+        /* Such batches may follow each other without any wait. Turn the loop, which writes the
+         * mark. */
+        if (!loop_turn(&delivery->runtime->loop, err)) {
+            return false;
+        }
+    } else if (!delivery->active->complete) {
+        if (!send_all(delivery, err) ||
+            (has_positions && !positions_check_rest(delivery->topics, err))) {
+            return false;
+        }
     }
     if (delivery->transaction == NULL && !failpoint("deliver-last-acked", err)) {
         return false;

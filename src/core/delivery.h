@@ -18,8 +18,8 @@
 /* What a delivery tells the job. */
 struct delivery_events {
     void (*all_sent)(void *arg); /* only acknowledgements are missing: prepare the next plan */
-    /* Brokers have something to do: does other work of the job for a moment. Returns how many ms
-     * later it wants to go on with that, at the latest; 0 = at once */
+    /* The delivery waits for the brokers, so the job may do other work for a moment. Returns in how
+     * many ms it wants the next call at the latest; 0 = at once. */
     int (*meanwhile)(void *arg);
     /* Something stands between our records: read it before anything else is sent (R5) */
     bool (*gap_seen)(void *arg, struct err *err);
@@ -46,18 +46,19 @@ struct supply {
     /* The producer has it. `is_there`: it travelled alone, and is acknowledged. */
     void (*sent)(struct delivery *delivery, bool is_there);
 
-    /* Nobody takes it, because of what it is: `err` says why. Takes its headers over. True: `next`
-     * gives another one in its place. `by_broker`: it was sent. */
+    /* The record was refused for its content, and `err` says why. Takes `headers` over. True:
+     * `next` gives another record instead. `by_broker`: a broker refused it, not librdkafka. */
     bool (*refused)(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_broker,
                     struct err *err);
 
     /* In each turn of the loop. */
     bool (*turn)(struct delivery *delivery, struct err *err);
 
-    /* Brokers have something to do: as delivery_events.meanwhile. */
+    /* As delivery_events.meanwhile. */
     int (*meanwhile)(struct delivery *delivery);
 
-    /* What a record's cookie says in its acknowledgement, and that it isn't needed any more. */
+    /* A record's acknowledgement has its cookie. `origin` tells which input record that stands for,
+     * and `release` frees what it holds. */
     void (*origin)(const struct delivery *delivery, const void *cookie,
                    struct record_origin *origin_out);
     void (*release)(struct delivery *delivery, void *cookie);
@@ -106,8 +107,8 @@ struct delivery {
     size_t outbox_at; /* a SQL pipeline's: the next record's position */
     uint64_t sent;    /* records of it, by this producer's delivery */
     void *lone; /* cookie of the record that travels alone; NULL = it is back, or there is none */
-    /* The group has news: the batch ends with the slice under way. Its rest is for whoever has the
-     * partitions next. */
+    /* A rebalance has begun: the batch ends with the slice under way. Its rest is for whoever has
+     * the partitions next. */
     bool interrupted;
     int64_t checkpoint_ms;
     int64_t acknowledged_ms; /* job clock: the last acknowledgement of the last batch */

@@ -37,7 +37,7 @@ static void release(void *arg, void *cookie)
     }
 }
 
-/* No request may be larger than the least that an output topic takes; 0 = unknown. */
+/* The smallest max.message.bytes of the output topics; 0 = unknown. */
 static size_t largest_request(const struct topics *topics)
 {
     const struct definition *definition = topics_definition_in_force(topics);

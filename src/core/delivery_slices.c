@@ -45,10 +45,14 @@ bool delivery_slice_full(const struct delivery *delivery)
 {
     uint64_t sent = delivery->sent - delivery->slice_sent;
 
-    return delivery->transaction != NULL &&
-           (delivery->interrupted || sent >= SLICE_RECORDS_MAX ||
-            (sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=
-                             producer_turn_ms(delivery->runtime->config)));
+    if (delivery->transaction == NULL) {
+        return false;
+    }
+    if (delivery->interrupted || sent >= SLICE_RECORDS_MAX) {
+        return true;
+    }
+    return sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=
+                           producer_turn_ms(delivery->runtime->config);
 }
 
 /* Up to where the range has gone into this transaction and those before it. */
@@ -111,9 +115,9 @@ static size_t add_offsets(const struct delivery *delivery, bool gone, struct gro
     return count;
 }
 
-/* The group takes no offset of a topic that is gone. But a transaction without any offset has no
- * mark, and after a kill a SQL pipeline's records would be sent again. So when all topics are gone,
- * they are tried. */
+/* The group refuses offsets of a deleted topic, so these are left out. If that leaves none, they
+ * are sent all the same, and the commit fails. Without offsets it would succeed but leave no mark,
+ * and after a kill a SQL pipeline's records would be sent again. */
 static struct group_offset *offsets_of(const struct delivery *delivery, size_t *count_out)
 {
     struct group_offset *offsets = mem_array(delivery->topics->inputs.count, sizeof(*offsets));

@@ -10,8 +10,8 @@
 enum {
     MARK_MS = 100,
     OCCUPIED_MS = 5000,  /* how often a mark is tried while consumers are in the group */
-    FIRST_MS = 500,      /* the same, while the job waits for it (O5) */
-    FIRST_MS_MAX = 3000, /* … if it may go on without the mark */
+    FIRST_MS = 500,      /* the same for the first mark, which the job waits for (O5) */
+    FIRST_MS_MAX = 3000, /* the end of that wait, if the job may go on without it */
 };
 
 void group_mark_write(struct group_mark *mark)

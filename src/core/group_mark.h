@@ -18,7 +18,7 @@ struct group_mark {
     bool owed;          /* batches were settled since the last mark was begun */
     bool is_first;      /* some partitions have no mark of idempotent mode: call
                            group_mark_write_first (O5) */
-    bool must_be_first; /* … but marks of transactions */
+    bool must_be_first; /* some have a transaction's mark: no batch begins before it is replaced */
 };
 
 /* The group may forget the mark soon, or has none by this process (T4). */
@@ -32,10 +32,10 @@ void group_mark_write(struct group_mark *mark);
  * Call it often. */
 void group_mark_write_owed(struct group_mark *mark, bool at_once);
 
-/* O5: idempotent mode begins. Writes the mark and waits for it. While the group has members it
- * can't be written. It waits for their end where transactions have gone on so far. Else it goes on
- * without the mark, also after 3 s without an answer. Nothing may be under way. ERR_STOPPED: asked
- * to stop. */
+/* Idempotent mode begins: writes the first mark, and waits for it (O5). A group with members
+ * refuses it. If the job was transactional so far, it waits until they have left. Otherwise it goes
+ * on without the mark, also after 3 s without an answer. Nothing may be under way. ERR_STOPPED:
+ * asked to stop. */
 MUST_CHECK bool group_mark_write_first(struct group_mark *mark, struct err *err);
 
 /* Transactional mode: a transaction has committed the mark. */

@@ -96,12 +96,12 @@ static bool refuse_second(const struct job *job, struct err *err)
 {
     const struct err locked = *err;
 
-    return job->topics.keeper->shares_inputs
-               ? err_wrap(err, "each process that shares the job needs a ledger of its own: "
-                               "start it in another folder, or set another ledger.path")
-               : err_set(err, ERR_LOCKED, 0,
-                         "%s; if several processes shall do the job: oncesink-sharing(7)",
-                         locked.text);
+    if (job->topics.keeper->shares_inputs) {
+        return err_wrap(err, "each process that shares the job needs a ledger of its own: "
+                             "start it in another folder, or set another ledger.path");
+    }
+    return err_set(err, ERR_LOCKED, 0,
+                   "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
 }
 
 static bool open_ledger(struct job *job, struct err *err)
@@ -143,7 +143,8 @@ static bool open_ledger(struct job *job, struct err *err)
     return failpoint("start-after-ledger", err);
 }
 
-/* The service manager needn't wait for threads, too: the service is up, and tells its reason. */
+/* A limit on threads keeps the job from creating a client. Tell the service manager that the
+ * service is up all the same: its status then shows why it waits. */
 static bool is_stopped_without_threads(void *arg)
 {
     struct job *job = arg;
@@ -160,7 +161,7 @@ static bool make_clients(struct job *job, struct err *err)
 
     job->thread_patience =
         (struct patience){.timeout_ms = -1, .stopped = is_stopped_without_threads, .arg = job};
-    if (!job->options->until_end) { /* somebody waits for its end */
+    if (!job->options->until_end) { /* a script that waits for the end prefers an error */
         client_wait_for_threads(&job->thread_patience);
     }
     if (!client_new_admins(runtime->config, runtime->admin, err)) {
@@ -207,15 +208,16 @@ static void close_job(struct job *job)
 
 /* ---- a batch ---- */
 
-/* The error is about a topic that the batch can do without (C5). SQL has read its batch whole. */
+/* True: the error concerns one topic, which is paused now, and the batch goes on without it (C5). A
+ * SQL batch can't: its SQL has already seen all its records. */
 static bool hold_topic(struct job *job, const struct err *err)
 {
     return !job_kind_of(&job->active.plan.definition)->stages_batches &&
            topic_pause_add(&job->topics, err);
 }
 
-/* `err` says why. What has arrived is known afterwards. `is_held`: the topic that it is about
- * stands still. */
+/* Replaces the producer after the failure in `err`, and finds out what has arrived. `is_held`: the
+ * failure has paused a topic. */
 static bool recover_delivery(struct job *job, bool is_held, struct err *err)
 {
     const struct keeper *keeper = job->topics.keeper;
@@ -234,11 +236,12 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
         return false;
     }
     active_batch_move(&job->active, MOVE_FAIL);
-    /* Is it still there, and may we see it? Else the group doesn't tell of it. */
+    /* The group gives no offsets of a topic that is deleted or forbidden. Learn which topics
+     * are. */
     if (is_held && !topic_sides_refresh(&job->topics.metadata, &patience, err)) {
         return false;
     }
-    /* Nothing can be read back from an output that was deleted: a person is told, and has time. */
+    /* A deleted output can't be read back. Say so, and give the operator time to recreate it. */
     if ((is_missing && !topics_wait(&job->topics, err)) || !topics_make_sure(&job->topics, err)) {
         return false;
     }
@@ -249,15 +252,14 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
     return topics_outputs_check_losses(&job->topics, err);
 }
 
-/* Other processes have the batch's partitions now, or its topics stand still. */
+/* Other processes have the batch's partitions now, or its topics are paused. */
 static bool has_lost_all(const struct job *job)
 {
     return !job_kind_of(&job->active.plan.definition)->stages_batches &&
            batch_planned(&job->active.plan) == 0;
 }
 
-/* `err` has ended the delivery: by what it is about, the batch goes on with another producer, or
- * without a topic. */
+/* `err` has ended the delivery. True: the batch goes on, with a new producer or without a topic. */
 static bool can_go_on(struct job *job, struct err *err)
 {
     bool is_held;
@@ -267,8 +269,32 @@ static bool can_go_on(struct job *job, struct err *err)
     if (!is_held && err_action(err->kind) != ERR_REPLACE) {
         return false;
     }
-    return recover_delivery(job, is_held, err) ||
-           (job->active.phase == PHASE_READ_BACK && hold_topic(job, err)); /* now another one */
+    if (recover_delivery(job, is_held, err)) {
+        return true;
+    }
+    /* The recovery has finished, and then found that another topic must be paused. */
+    return job->active.phase == PHASE_READ_BACK && hold_topic(job, err);
+}
+
+/* After a recovery: decides what is left to be sent. */
+static bool prepare_rest(struct job *job, struct err *err)
+{
+    if (job->active.plan.is_staged) {
+        return sql_refill(job, err);
+    }
+    return job->topics.paused_count == 0 || topic_pause_shorten(&job->delivery, err);
+}
+
+static bool deliver_with_one_producer(struct job *job, struct err *err)
+{
+    /* The producer first: a new one has a new incarnation, which the headers name. */
+    if (!job->topics.keeper->ready(&job->recovery, err)) {
+        return false;
+    }
+    if (has_lost_all(job)) {
+        return true;
+    }
+    return delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err);
 }
 
 /* Until every record is acknowledged, through as many producers as that takes. */
@@ -278,20 +304,14 @@ static bool deliver_batch(struct job *job, struct err *err)
         return false;
     }
     for (;;) {
-        if (job->active.phase == PHASE_READ_BACK &&
-            !(job->active.plan.is_staged
-                  ? sql_refill(job, err)
-                  : job->topics.paused_count == 0 || topic_pause_shorten(&job->delivery, err))) {
+        if (job->active.phase == PHASE_READ_BACK && !prepare_rest(job, err)) {
             return false;
         }
         active_batch_move(&job->active, MOVE_DELIVER);
         if (job->active.recovered && !failpoint("recover-deliver", err)) {
             return false;
         }
-        /* The producer first: a new one has a new incarnation, which the headers name. */
-        if (job->topics.keeper->ready(&job->recovery, err) &&
-            (has_lost_all(job) ||
-             (delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err)))) {
+        if (deliver_with_one_producer(job, err)) {
             active_batch_move(&job->active, MOVE_ACKNOWLEDGE);
             return watch_step(&job->recovery, job->active.recovered, err);
         }
@@ -301,8 +321,8 @@ static bool deliver_batch(struct job *job, struct err *err)
     }
 }
 
-/* Every record is acknowledged. A batch whose headers are lost is settled all the same: recovery
- * couldn't find it. */
+/* Every record is acknowledged. If an output has dropped our headers, the job must stop. The batch
+ * is settled first, since no recovery could find its records. */
 static bool check_and_settle(struct job *job, bool join, struct err *err)
 {
     struct err lost;
@@ -407,7 +427,7 @@ static bool prepare_batch(struct job *job, struct err *err)
     return true;
 }
 
-/* An error that is about one topic only makes that one stand still (topic_pause_add). */
+/* An error that is about one topic only pauses that topic (topic_pause_add). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;
@@ -432,7 +452,7 @@ static bool loop(struct job *job, struct err *err)
 
 /* ---- the way out ---- */
 
-/* The last mark, as far as that goes within its time: the next start writes it again if need be. */
+/* Tries to write the last mark, for 5 s at most. If that fails, the next start writes it. */
 static void finish_mark(struct job *job)
 {
     struct runtime *runtime = &job->runtime;

@@ -17,7 +17,7 @@ enum {
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
 };
 
-/* What batches took goes back to the system once none has come for a while. */
+/* Gives free memory back to the system once no batch has come for a while. */
 static void trim_memory(struct job *job)
 {
     int64_t now_ms = clock_now_ms(&job->runtime.clock);
@@ -43,8 +43,8 @@ bool job_keep_ledger_small(struct job *job, struct err *err)
     return false;
 }
 
-/* Once nothing has come for a while the reader waits at the ends of all inputs, and tells when
- * something does. */
+/* When no record has come for a while, the reader waits at the end offsets of all inputs. It
+ * notices new records, so the plan needn't ask the brokers at each tick. */
 static bool rest(struct job *job, struct err *err)
 {
     const struct topics *topics = &job->topics;
@@ -92,10 +92,15 @@ static bool plan(struct job *job, struct err *err)
         !start_refresh(job, err)) {
         return false;
     }
-    return job->topics.keeper->ready(&job->recovery, err) &&
-           (!job->retries || sql_plan_retry(job, err)) &&
-           (job->active.phase != PHASE_IDLE ||
-            plan_make(&job->planner, &job->delivery.unsynced, err));
+    if (!job->topics.keeper->ready(&job->recovery, err)) {
+        return false;
+    }
+    /* Records that wait for a retry go before new ones. */
+    if (job->retries && !sql_plan_retry(job, err)) {
+        return false;
+    }
+    return job->active.phase != PHASE_IDLE ||
+           plan_make(&job->planner, &job->delivery.unsynced, err);
 }
 
 bool job_idle(struct job *job, bool *done_out, struct err *err)

@@ -31,13 +31,13 @@ struct job {
     bool retries;                  /* stage_retry.c: records wait to go through the SQL again */
 
     /* sharing.c: several processes share the job. */
-    int64_t look_ms;          /* job clock, as the next two: when to look at the group's members */
-    int64_t leave_ms;         /* not before that do we leave the group for partitions of nobody, */
-    int64_t leave_pause_ms;   /* … which hasn't helped for so long; 0 = there are none */
+    int64_t look_ms;  /* job clock: when to look at the group's members next */
+    int64_t leave_ms; /* job clock: the earliest time to rejoin for partitions without owner */
+    int64_t leave_pause_ms;   /* the back-off between these rejoins; 0 = all have an owner */
     size_t taken;             /* input partitions that consumers of somebody else have */
-    int64_t member_looked_ms; /* CLOCK_MONOTONIC, as the next two: whether we are in the group */
-    int64_t outside_ms;       /* since when we aren't; 0 = we are */
-    int64_t outside_told_ms;
+    int64_t member_looked_ms; /* CLOCK_MONOTONIC: the last check whether we are in the group */
+    int64_t outside_ms;       /* CLOCK_MONOTONIC: since when we aren't in it; 0 = we are */
+    int64_t outside_told_ms;  /* CLOCK_MONOTONIC: when the log last said so */
 
     struct patience thread_patience; /* while a limit allows too few threads for a client */
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */
@@ -84,8 +84,8 @@ MUST_CHECK bool start_refresh(struct job *job, struct err *err);
  * (delivery->unsynced). */
 MUST_CHECK bool settle_batch(struct job *job, bool join, struct err *err);
 
-/* Phase DELIVERED: the batch has no ranges left. Other processes have them, or their topics stand
- * still. The ledger has no plan of it. */
+/* Phase DELIVERED: the batch has no ranges left. Other processes have them, or their topics are
+ * paused. The ledger has no plan of it. */
 void settle_nothing(struct job *job);
 
 /* The mark of the last settled batch, if it is owed: begun when the one before is 100 ms old, or

@@ -49,8 +49,7 @@ static bool judge_fenced(struct recovery *recovery, struct err *err)
         "request of our own came late, or another producer has our transactional.id");
 }
 
-/* When several processes share the job, whoever takes a partition over fences its last owner: that
- * ends nobody. */
+/* In a shared job, fencing is normal: whoever takes a partition over fences its last owner. */
 static bool is_fenced(const struct recovery *recovery)
 {
     const struct producer *producer = recovery->delivery->producer;
@@ -129,14 +128,18 @@ static bool replace_and_resume(struct recovery *recovery, struct err *err)
     }
     delivery_producer_end(delivery, false);
     active_batch_move(active, MOVE_DESTROY);
-    return failpoint("replace-after-destroy", err) &&
-           loop_back_off(&recovery->runtime->loop, active->producers_replaced, err) &&
-           (!fenced || judge_fenced(recovery, err)) && keeper_group_ready(recovery, err) &&
-           /* A transaction that failed doesn't say that a permission is missing. */
-           acls_check_again(recovery->topics, err);
+    if (!failpoint("replace-after-destroy", err) ||
+        !loop_back_off(&recovery->runtime->loop, active->producers_replaced, err)) {
+        return false;
+    }
+    if (fenced && !judge_fenced(recovery, err)) {
+        return false;
+    }
+    /* The cause may be a missing permission, which a failed transaction doesn't tell. */
+    return keeper_group_ready(recovery, err) && acls_check_again(recovery->topics, err);
 }
 
-/* So that the group keeps them (T4). */
+/* A group without members forgets old offsets, so an idle job commits them again (T4). */
 static bool renew_marks(struct recovery *recovery, struct err *err)
 {
     bool ok;
@@ -172,7 +175,7 @@ const struct keeper KEEPER_GROUP = {
     .idle = renew_marks,
 };
 
-/* Each partition has an offset of its own, and members that others have ended. */
+/* Partitions change hands, so each is judged when it is taken over, and none at the start. */
 const struct keeper KEEPER_MEMBERS = {
     .mode = "transactional",
     .asks = "the group's offsets",

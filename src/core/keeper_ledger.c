@@ -58,7 +58,7 @@ static int64_t settle_ms(const struct recovery *recovery)
     return SETTLE_MS;
 }
 
-/* The log hears it once. */
+/* Warns once, and keeps the status up to date. */
 static void tell_slow_replica(const struct output_scan *scan, bool *told)
 {
     const char *topic = scan->spans[scan->hidden].topic;
@@ -74,8 +74,8 @@ static void tell_slow_replica(const struct output_scan *scan, bool *told)
 }
 
 /* Look at the clock before asking for the end offsets: then the last read covers everything that
- * arrived until the settle wait (R3) was over. Time in which the machine slept doesn't count: what
- * a dead process has left to the system to send goes on only when it wakes up. */
+ * arrived until the settle wait (R3) was over. Time in which the machine was suspended doesn't
+ * count: the kernel sends a dead process' last requests only after it has woken up. */
 static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err *err)
 {
     struct recovery *recovery = scan->recovery;
@@ -172,10 +172,12 @@ bool recovery_look(struct recovery *recovery, struct err *err)
     if (in_doubt && !failpoint("recover-begin", err)) {
         return false;
     }
+    if (!in_doubt && recovery->topics->definition.provenance == PROVENANCE_POSITIONS &&
+        !positions_check_topics(recovery->topics, err)) {
+        return false;
+    }
     output_scan_init(&scan, recovery, SCAN_BATCH);
-    ok = (in_doubt || recovery->topics->definition.provenance != PROVENANCE_POSITIONS ||
-          positions_check_topics(recovery->topics, err)) &&
-         output_scan_choose(&scan, false, err);
+    ok = output_scan_choose(&scan, false, err);
     if (ok && scan.count > 0 && !is_told) {
         ok = in_doubt ? wait_and_read(&scan, recovery->runtime->began_ms, err)
                       : output_scan_read(&scan, err);
@@ -183,12 +185,15 @@ bool recovery_look(struct recovery *recovery, struct err *err)
     if (ok && scan.count > 0) {
         after_look(&scan, in_doubt);
     }
-    ok = ok && (!in_doubt || (note_found(recovery, &scan, err) && failpoint("recover-read", err)));
+    if (ok && in_doubt) {
+        ok = note_found(recovery, &scan, err) && failpoint("recover-read", err);
+    }
     output_scan_deinit(&scan);
     return ok;
 }
 
-/* From below the places too: earlier records of ours show that headers arrive and last here. */
+/* Also reads some records before the places. If the batch isn't found, records of earlier batches
+ * prove that this output keeps our headers, and so that the batch is really missing. */
 static bool look_further_back(struct output_scan *scan, struct err *err)
 {
     struct runtime *runtime = scan->recovery->runtime;
@@ -289,7 +294,8 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
         return false;
     }
     output_scan_init(&scan, recovery, SCAN_BATCH);
-    /* The wait begins when the leaders have answered: one that stood still has requests left. */
+    /* The settle wait begins once the leaders have answered: a stalled one may still hold
+     * requests. */
     ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, wait_now_ms(), err);
     if (ok) {
         after_look(&scan, true);
@@ -306,8 +312,9 @@ static bool store_places(void *arg, struct err *err)
     return topics_outputs_store(arg, err);
 }
 
-/* O5. If transactions have gone on so far, maybe of other ledgers, too, then what they left in the
- * outputs lies below the places. Once the mark says otherwise, nothing but the ledger tells so. */
+/* O5, the first mark. The job may have been transactional so far, even with other ledgers. Their
+ * records lie before the outputs' places. Store the places first: once the mark is replaced, only
+ * the ledger knows that these records need no judging. */
 static bool write_first_mark(struct recovery *recovery, struct err *err)
 {
     if (!recovery->delivery->mark->is_first) {

@@ -207,9 +207,8 @@ static bool found_in_doubt(struct output_scan *scan, size_t span_index,
     return true;
 }
 
-/* Another ledger has written the record. Processes that shared the job have done so rightly, and
- * this ledger has taken over where they were: then it goes on behind the record, or today's job
- * doesn't read its topic. A new ledger has gone on nowhere, and nobody shares a SQL pipeline. */
+/* Another ledger has written the record. That is fine if it belonged to a member of the shared job
+ * which this ledger now continues alone. */
 static bool is_taken_over(const struct output_scan *scan, const struct provenance *provenance)
 {
     const struct topics *topics = scan->recovery->topics;
@@ -220,13 +219,23 @@ static bool is_taken_over(const struct output_scan *scan, const struct provenanc
     for (size_t i = 0; !has_gone_on && i < topics->inputs.count; i++) {
         has_gone_on = topics->inputs.items[i].next_offset != topics->inputs.items[i].first_offset;
     }
-    return has_gone_on && scan->purpose == SCAN_BATCH && provenance->topic[0] != '\0' &&
-           (definition_find_input(&topics->definition, provenance->topic) < 0 ||
-            (input != NULL && provenance->offset < input->next_offset));
+    if (!has_gone_on) {
+        return false; /* a new ledger has taken nothing over */
+    }
+    if (scan->purpose != SCAN_BATCH) {
+        return false; /* the record came after our start */
+    }
+    if (provenance->topic[0] == '\0') {
+        return false; /* it comes from SQL, and SQL jobs aren't shared */
+    }
+    if (definition_find_input(&topics->definition, provenance->topic) < 0) {
+        return true; /* the job no longer reads that topic */
+    }
+    return input != NULL && provenance->offset < input->next_offset;
 }
 
-/* The job has begun anew, and this ledger hasn't sent to the output yet: what other ledgers have
- * left there is over. */
+/* Records of other ledgers don't count if the job was restarted from the beginning, and this ledger
+ * hasn't written to the output yet. */
 static bool find_left_over(const struct output_scan *scan, size_t span, bool *over_out,
                            struct err *err)
 {

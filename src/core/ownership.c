@@ -37,6 +37,7 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
             found_out->all_ours = false;
             continue;
         }
+        /* Another ledger's mark counts before ours. Among equals, the highest batch does. */
         if (!found_out->any_ours || (other && !other_before) ||
             (other == other_before && items[i].text.batch > found_out->text.batch)) {
             found_out->text = items[i].text;

@@ -7,7 +7,8 @@
 /* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
 MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
 
-/* The job's true ledger is another one: what to do, up to a command that takes config_path. */
+/* The advice when the job's true ledger is another one. It ends with a command, to which the caller
+ * appends config_path. */
 const char *ownership_use_that(const struct config *config);
 
 /* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */

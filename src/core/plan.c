@@ -66,11 +66,16 @@ bool plan_has_caps(const struct config *config)
 bool plan_next_at_once(const struct runtime *runtime, enum limited_by limited)
 {
     const struct config *config = runtime->config;
-    bool is_brake =
-        runtime->identity->from_schema_3 && config_row_is_set(config, "batch.max.records");
 
-    return ((limited == LIMITED_RECORDS && !is_brake) || limited == LIMITED_MEMORY) &&
-           !config->backpressure && !plan_has_caps(config);
+    /* A rate limit says how much a batch may take in its interval. */
+    if (config->backpressure || plan_has_caps(config)) {
+        return false;
+    }
+    /* In release 0.1, batch.max.records was such a limit, too. Its jobs keep that. */
+    if (limited == LIMITED_RECORDS && runtime->identity->from_schema_3) {
+        return !config_row_is_set(config, "batch.max.records");
+    }
+    return limited == LIMITED_RECORDS || limited == LIMITED_MEMORY;
 }
 
 struct rate_split plan_split(const struct planner *planner, const struct rate_estimate *estimate,
@@ -167,8 +172,7 @@ static void plan_cut(struct planner *planner, const struct rate_estimate *estima
     if (batch->range_count > 0 || !is_capped) {
         planner->planned_ms = started_ms;
     }
-    /* A stop that came since the plan's time stamp would be followed by a whole batch. One that
-     * comes later finds this batch under way. */
+    /* Look for a stop once more, so that none is followed by a whole new batch. */
     stop_serve(stop);
     if ((batch->range_count == 0 && !idle_run) || stop_requested(stop)) {
         batch_deinit(batch);

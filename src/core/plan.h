@@ -66,10 +66,8 @@ MUST_CHECK bool plan_prepare(struct planner *planner, const struct rate_estimate
 /* Some partitions have a rate.max.per.partition. */
 bool plan_has_caps(const struct config *config);
 
-/* The batch of the last tick was cut by `limited`: does the next one follow at once? It does when
- * only the size has cut that batch. It doesn't with a cap or back-pressure, which say how much a
- * batch takes in its time. And where the ledger comes from schema 3, a batch.max.records that is
- * set is a brake, as it was then. */
+/* The last batch was cut by `limited`. True: the next one follows at once, because only its size
+ * has cut it, and no rate limit applies. */
 bool plan_next_at_once(const struct runtime *runtime, enum limited_by limited);
 
 /* For a plan that begins at `started_ms`, with the estimator's state as it is then. */
@@ -77,21 +75,20 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
                              int64_t started_ms);
 
 /* The batch's ranges: what the inputs have, as far as `split` lets them give it. Also says what has
- * cut the batch, and the rate in force, whether it cuts or not. True: a partition with a cap has
- * records. One without, beside others that have one, gives the minimum, however long it waits. */
+ * cut the batch, and the rate in force, whether it cuts or not. True: some partition with a cap has
+ * records waiting. */
 bool plan_ranges(const struct planner *planner, const struct rate_split *split,
                  struct batch *batch);
 
 /* [txn] Stores the plan, and the outputs' places from which a recovery reads. */
 MUST_CHECK bool plan_store(struct planner *planner, struct batch *batch, struct err *err);
 
-/* The next plan is stored before its batch begins (R0). Not that of a SQL pipeline, which is stored
- * when its SQL has run, nor that of a job that several processes share: there Kafka has the truth,
- * and the ledger gets the plan when it is settled. */
+/* A plan is stored before its batch begins (R0), with two exceptions. A SQL pipeline's is stored
+ * when its SQL has run. A shared job's is stored when it is settled, since Kafka has the truth. */
 bool plan_is_stored_first(const struct planner *planner);
 
-/* It is the batch under way. Takes what the struct holds. One that is stored later: plan_stored
- * then. */
+/* Makes `batch` the batch under way, and takes over what it holds. If the plan is stored later,
+ * call plan_stored then. */
 void plan_adopt(struct planner *planner, struct batch *batch);
 void plan_stored(struct planner *planner);
 

@@ -31,9 +31,10 @@ int64_t plan_ends_range(const struct planner *planner, size_t input)
     const struct ledger_input *known = &planner->topics->inputs.items[input];
 
     /* A staged batch has moved the inputs already. */
-    return planner->active->phase == PHASE_IDLE || planner->active->plan.is_staged
-               ? -1
-               : batch_find_range(&planner->active->plan, known->topic, known->partition);
+    if (planner->active->phase == PHASE_IDLE || planner->active->plan.is_staged) {
+        return -1;
+    }
+    return batch_find_range(&planner->active->plan, known->topic, known->partition);
 }
 
 int64_t plan_ends_next(const struct planner *planner, size_t input)
@@ -217,9 +218,13 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
  * wait behind open transactions. Only if there are some, the last stable offsets are needed. */
 static bool ends_ask_again(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
 {
-    return ends_ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err) &&
-           (plan_ends_kind(planner) == OFFSET_LOG_END || plan_ends_reached(planner) ||
-            ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err));
+    if (!ends_ask_now(planner, OFFSET_LOG_END, now_ms, wait_ms, err)) {
+        return false;
+    }
+    if (plan_ends_kind(planner) == OFFSET_LOG_END || plan_ends_reached(planner)) {
+        return true;
+    }
+    return ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err);
 }
 
 /* ---- asked ahead ---- */
@@ -247,8 +252,8 @@ static void ahead_forget(struct planner *planner)
     planner->ahead = (struct ends){0};
 }
 
-/* The answer to what was asked ahead has come, for all partitions. Else what is the matter is found
- * out by asking again. */
+/* True: the early question was answered for all partitions. Otherwise the caller asks again, and
+ * learns what is wrong. */
 static bool ahead_is_answered(struct planner *planner)
 {
     int64_t until_ms = wait_now_ms() + AHEAD_WAIT_MS;
@@ -294,21 +299,26 @@ bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struc
     bool still = inputs_are_still(planner);
     bool taken = false;
 
-    /* A reading that hangs wouldn't tell of new records, so that isn't believed for long. */
+    /* A reader that hangs reports no new records either. So trust its silence for 5 s at most. */
     if ((still && now_ms - planner->ends.asked_ms < STILL_AGE_MS) ||
         inputs_are_quiet_crowd(planner, now_ms)) {
         return true;
     }
-    /* They are needed if there is something to read, and of thousands of partitions only then. */
+    /* The topics' ids are needed if there is something to read. Ask early, unless the question is
+     * expensive and probably in vain. */
     if (planner->ends.count < CROWD || !planner->found_nothing) {
         topics_inputs_ask_ids(planner->topics);
     }
     if (still) {
         return ends_ask_again(planner, now_ms, wait_ms, err);
     }
-    return ends_take_ahead(planner, now_ms, &taken, err) &&
-           (taken || ends_will_do(planner, now_ms) ||
-            ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err));
+    if (!ends_take_ahead(planner, now_ms, &taken, err)) {
+        return false;
+    }
+    if (taken || ends_will_do(planner, now_ms)) {
+        return true;
+    }
+    return ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err);
 }
 
 void plan_ends_deinit(struct planner *planner)

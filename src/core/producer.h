@@ -88,8 +88,8 @@ void producer_learn_partitions(struct producer *producer);
 void producer_begin_batch(struct producer *producer, struct delivered *delivered,
                           const struct producer_owner *owner);
 
-/* In this batch it calls `owner.make`, and needs only `output`, `timestamp_ms`, `later_size` and
- * `cookie`. */
+/* True: in this batch the producer completes records itself, with `owner.make`. Then producer_add
+ * needs only a record's `output`, `timestamp_ms`, `later_size` and `cookie`. */
 bool producer_makes_records(const struct producer *producer);
 
 /* Fills `err` for PRODUCER_REFUSED and PRODUCER_BROKEN. A taken record may wait in an open bundle
@@ -135,7 +135,7 @@ bool producer_is_broken_by_content(const struct producer *producer);
  * producer is replaced without the settle wait (R3). */
 bool producer_is_drained(const struct producer *producer);
 
-/* The suspects, of the caller's to free. */
+/* A copy of the suspects. The caller frees it. */
 struct suspect *producer_copy_suspects(const struct producer *producer, size_t *count_out);
 
 /* T2, the unclean answer. A request of a transaction got no answer, even if librdkafka has sent it

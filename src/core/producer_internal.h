@@ -1,4 +1,4 @@
-/* What producer.c and producer_reports.c share. Main thread. */
+/* What the files producer….c share. Main thread. */
 #ifndef PRODUCER_INTERNAL_H
 #define PRODUCER_INTERNAL_H
 
@@ -37,7 +37,7 @@ struct producer {
     uint64_t in_flight;
     struct send_window window; /* of the records in flight, with what is kept beside them */
     uint64_t unknown;          /* records that are neither acknowledged nor refused */
-    uint64_t lap_bytes;        /* handed over in this lap (find_lap in producer.c) */
+    uint64_t lap_bytes;        /* handed over in this lap (find_lap in producer_add.c) */
     uint64_t in_lap_before;    /* records in flight that are of the lap before */
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
@@ -51,6 +51,12 @@ struct producer {
     atomic_bool tainted; /* set by broker threads */
     struct repeats repeats;
 };
+
+/* Hands the open bundles to librdkafka. */
+void producer_send_bundles(struct producer *producer);
+
+/* Call it before librdkafka's queue is purged: sent later, they would arrive after a hole. */
+void producer_give_up_bundles(struct producer *producer);
 
 /* librdkafka's delivery report of one message. `opaque`: the struct producer. */
 void producer_on_delivered(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);

@@ -206,9 +206,14 @@ bool rate_split_is_worth_it(int64_t passed_ms, int64_t cap_smallest, int64_t cap
     double passed_s = (double)passed_ms / 1000.0;
     double least = minimum > 0 ? (double)minimum : 1;
 
-    return cap_largest <= 0 ||
-           (passed_s * (double)cap_largest >= least &&
-            (passed_s * (double)cap_smallest >= least || passed_ms >= SLOWEST_WAIT_MS));
+    if (cap_largest <= 0) {
+        return true; /* there is no cap */
+    }
+    if (passed_s * (double)cap_largest < least) {
+        return false; /* not even the fastest partition has earned its minimum */
+    }
+    /* The slowest one should have, too. But it holds the others up for a second at most. */
+    return passed_s * (double)cap_smallest >= least || passed_ms >= SLOWEST_WAIT_MS;
 }
 
 bool rate_split(const struct rate_split *split, struct rate_share *shares, size_t count,
@@ -233,11 +238,12 @@ bool rate_split(const struct rate_split *split, struct rate_share *shares, size_
         }
         source = share_take(split, &rate, share);
         held_back = share->current + share_lag(share) - share->until;
-        if (held_back > held_back_most) { /* the batch is named after the limit that tells most */
+        if (held_back > held_back_most) { /* the limit that holds back most is reported */
             held_back_most = held_back;
             limited_by = source;
         }
     }
+    /* The default of batch.max.records gives way to a rate limit. */
     if (!(limited && split->records_max_yields) &&
         shares_cut_to_records(split->records_max, shares, count)) {
         limited_by = LIMITED_RECORDS;

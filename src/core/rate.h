@@ -13,8 +13,8 @@ struct rate_split {
     int64_t rate;        /* the estimator's published integer; ≤ 0 = none */
     int64_t initial;     /* ≤ 0 = none */
     int64_t records_max; /* batch.max.records; 0 = none */
-    /* It is only the default: a limit by rate takes its place. Batches wait for their ticks then,
-     * so a job that gets more in an interval would fall behind for ever. */
+    /* records_max is only the default, and a rate limit replaces it. With a rate limit batches wait
+     * for their ticks, so a job that gets more in one interval would lag for ever. */
     bool records_max_yields;
 };
 
@@ -29,18 +29,15 @@ struct rate_share {
 /* R: the estimator's rate, else the initial one, records/s; 0 = none is in force. */
 int64_t rate_split_rate(const struct rate_split *split);
 
-/* Interval 0: `passed_ms` after the last plan there is enough for another one to take. A batch
- * takes what the caps allow for that time, and at least the minimum: were it planned sooner, a cap
- * per second would mean nothing, as each of a thousand batches a second would take the minimum. So
- * the slowest partition's cap, too, is worth the minimum and a record by then; but no more than a
- * second is waited for it when another one has enough. Caps in records/s, the smallest and the
- * largest that are set; 0 = none is. */
+/* With interval 0: is it time for another plan, `passed_ms` after the last one? A batch takes at
+ * least the minimum. So with a thousand batches a second a cap would mean nothing, and the next
+ * plan waits until the caps allow that minimum. The caps are the smallest and the largest that are
+ * set, in records/s; 0 = none is. */
 bool rate_split_is_worth_it(int64_t passed_ms, int64_t cap_smallest, int64_t cap_largest,
                             int64_t minimum);
 
 /* Fills take and until of every share (in the order of topic, partition) and tells which limit cut
- * the batch. True: a limit by rate, cap or minimum is in force; else every take is INT64_MAX, which
- * a limit may be as well. */
+ * the batch. True: a limit by rate, cap or minimum is in force. False: every take is INT64_MAX. */
 bool rate_split(const struct rate_split *split, struct rate_share *shares, size_t count,
                 enum limited_by *limited_out);
 

@@ -65,8 +65,10 @@ void reader_end(struct reader *reader)
 bool reader_step(struct reader *reader, bool idle, bool *consumers_ended_out, struct err *err)
 {
     *consumers_ended_out = false;
-    return (!reader->slow.is_needed && !source_has_replaced(reader->source)) ||
-           slow_fetch_step(reader, idle, consumers_ended_out, err);
+    if (!reader->slow.is_needed && !source_has_replaced(reader->source)) {
+        return true;
+    }
+    return slow_fetch_step(reader, idle, consumers_ended_out, err);
 }
 
 bool reader_take(struct reader *reader, size_t range, rd_kafka_message_t **messages, size_t max,

@@ -140,27 +140,32 @@ size_t relay_output(const struct relay *relay, size_t range, const rd_kafka_mess
                                                   message->key_len, (int32_t)known->count);
 }
 
-/* Is the input record of another job's record on our outputs' cluster? Its header names the cluster
- * unless both are on one, which is then our inputs' cluster. */
+/* Did the other job read this record from our outputs' cluster? Its header names that cluster only
+ * if the job copies between two. Otherwise it is our inputs' cluster. */
 static bool is_from_home(const struct relay *relay, const struct provenance *provenance)
 {
     return provenance->cluster[0] == '\0' ? relay->is_near
                                           : strcmp(provenance->cluster, relay->home) == 0;
 }
 
-/* The other job has made this record of one that lies in our own output, and came there since this
- * process began. (Older ones may be copied back on purpose, as from a backup.) */
+/* True: another job has copied this record from our own output, and the two jobs feed each
+ * other. */
 static bool is_circle(const struct relay *relay, size_t range, const struct provenance *provenance)
 {
     const struct definition *definition = &relay->batch->definition;
     uint32_t output = definition->inputs[relay->batch->ranges[range].input].output;
     const char *topic = definition->outputs[output].topic;
-    int64_t index = strcmp(provenance->topic, topic) == 0 && is_from_home(relay, provenance)
-                        ? outputs_find(relay->outputs, topic, provenance->partition)
-                        : -1;
+    int64_t index;
 
-    return index >= 0 && relay->outputs->items[index].looked &&
-           provenance->offset >= relay->outputs->items[index].began;
+    if (strcmp(provenance->topic, topic) != 0 || !is_from_home(relay, provenance)) {
+        return false;
+    }
+    index = outputs_find(relay->outputs, topic, provenance->partition);
+    if (index < 0 || !relay->outputs->items[index].looked) {
+        return false;
+    }
+    /* Records from before this start may be copied back on purpose, as from a backup. */
+    return provenance->offset >= relay->outputs->items[index].began;
 }
 
 /* Takes the headers out of the message. If it gets our header, another Oncesink job's is dropped.

@@ -75,8 +75,9 @@ static void resume_deinit(struct resume *resume)
     free(resume->ranges);
 }
 
-/* Which answers count: one transaction commits all partitions, so the newest mark is everywhere but
- * where a range had ended before, or somebody has written over it. */
+/* Finds the newest mark of the batch under way, and doubts the answers that disagree with it. One
+ * transaction commits all partitions, so each should have that mark. The exceptions are a range
+ * that had ended in an earlier slice, and an offset that somebody has overwritten. */
 static void resume_sum_up(struct resume *resume)
 {
     const struct active_batch *active = resume->recovery->active;
@@ -193,8 +194,8 @@ static bool resume_check(const struct resume *resume, struct err *err)
 
 /* ---- the marks are written ---- */
 
-/* By a transaction of their own: those of the last settled batch, or of the batch under way as far
- * as it is committed. */
+/* Writes the marks in a transaction without records. They are those of the last settled batch, or
+ * of the batch under way as far as it is committed. */
 static bool resume_write(struct resume *resume, struct err *err)
 {
     struct runtime *runtime = resume->recovery->runtime;
@@ -227,7 +228,7 @@ static bool resume_write(struct resume *resume, struct err *err)
     return true;
 }
 
-/* They are those of the last settled batch. */
+/* True: every partition has our mark of the last settled batch. */
 static bool are_marks_fresh(const struct resume *resume)
 {
     bool are_fresh = true;
@@ -295,15 +296,19 @@ static bool ask_last_group(struct resume *resume, struct err *err)
     return ok;
 }
 
-/* Is there something that only the outputs can tell? In a batch under way the ranges of which no
- * mark tells; else whether other ledgers have been at work. */
 static bool must_ask_outputs(const struct resume *resume)
 {
     const struct active_batch *active = resume->recovery->active;
 
-    return resume->told == 0 ||
-           (active->phase != PHASE_IDLE && resume->newest != NULL && !active->plan.is_staged &&
-            resume->begun < active->plan.range_count);
+    /* Without any mark, only the outputs show whether other ledgers have been at work. */
+    if (resume->told == 0) {
+        return true;
+    }
+    if (active->phase == PHASE_IDLE || resume->newest == NULL) {
+        return false; /* nothing of a batch is committed */
+    }
+    /* One mark tells all of a staged batch. A copy needs one for each range. */
+    return !active->plan.is_staged && resume->begun < active->plan.range_count;
 }
 
 /* ---- what follows ---- */
@@ -376,32 +381,35 @@ static bool note_foreign(const struct resume *resume, struct err *err)
     return true;
 }
 
-static bool read_marks(struct resume *resume, struct err *err)
-{
-    const struct recovery *recovery = resume->recovery;
-
-    return resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err) &&
-           (resume->told > 0 || recovery->active->phase != PHASE_IN_DOUBT ||
-            ask_last_group(resume, err));
-}
-
-static bool ask_outputs(const struct resume *resume, struct err *err)
-{
-    return (resume->told > 0 || note_absent(resume->recovery, err)) &&
-           recovery_ask_outputs(resume->recovery, err);
-}
-
 static bool take_inputs(struct resume *resume, struct err *err)
 {
-    if (!read_marks(resume, err) || !resume_check(resume, err) ||
-        (must_ask_outputs(resume) && !ask_outputs(resume, err))) {
+    struct recovery *recovery = resume->recovery;
+
+    if (!resume_read(resume, recovery->runtime->config->group_id, OFFSETS_STABLE, err)) {
         return false;
     }
-    if (resume->recovery->active->phase != PHASE_IDLE) {
-        return resume_adopt(resume, err); /* the batch goes on behind what is committed */
+    /* A batch is in doubt, and the group has no mark: group.id may have changed. */
+    if (resume->told == 0 && recovery->active->phase == PHASE_IN_DOUBT &&
+        !ask_last_group(resume, err)) {
+        return false;
+    }
+    if (!resume_check(resume, err)) {
+        return false;
+    }
+    if (resume->told == 0 && !note_absent(recovery, err)) {
+        return false;
+    }
+    if (must_ask_outputs(resume) && !recovery_ask_outputs(recovery, err)) {
+        return false;
+    }
+    if (recovery->active->phase != PHASE_IDLE) {
+        return resume_adopt(resume, err); /* the batch goes on after what is committed */
     }
     /* No batch is under way: only the marks may be due. */
-    return are_marks_fresh(resume) || (note_foreign(resume, err) && resume_write(resume, err));
+    if (are_marks_fresh(resume)) {
+        return true;
+    }
+    return note_foreign(resume, err) && resume_write(resume, err);
 }
 
 /* ---- the calls ---- */
@@ -423,9 +431,11 @@ bool resume_check_others(struct recovery *recovery, struct err *err)
     bool ok;
 
     resume_init(&resume, recovery);
-    ok = resume_read(&resume, recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, err) &&
-         (resume.count == 0 || resume.answers[resume_worst(&resume)] <= TAKEOVER_MOVED ||
-          resume_check(&resume, err));
+    ok = resume_read(&resume, recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, err);
+    /* Only the answers after TAKEOVER_MOVED tell of another process. */
+    if (ok && resume.count > 0 && resume.answers[resume_worst(&resume)] > TAKEOVER_MOVED) {
+        ok = resume_check(&resume, err);
+    }
     resume_deinit(&resume);
     return ok;
 }

@@ -99,6 +99,10 @@ bool send_window_is_small(const struct send_window *window)
 
 bool send_window_is_slow(const struct send_window *window)
 {
-    return window->slow >= SLOW_TURNS || (window->used > 0 && window->bytes <= BYTES_MIN &&
-                                          window->options.now_ms() - window->fast_ms >= SLOW_MS);
+    if (window->slow >= SLOW_TURNS) {
+        return true;
+    }
+    /* On a very slow network, two turns would take too long to wait for. */
+    return window->used > 0 && window->bytes <= BYTES_MIN &&
+           window->options.now_ms() - window->fast_ms >= SLOW_MS;
 }

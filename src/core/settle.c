@@ -4,7 +4,7 @@
  *     mark under way awaited → next plan prepared → commit → applied in memory → mark owed
  *
  * A transaction that failed leaves everything in memory as it was. What is committed can't be taken
- * back, so nothing behind the commit fails. */
+ * back, so nothing after the commit fails. */
 #include "core/job_internal.h"
 
 #include "base/failpoint.h"
@@ -109,69 +109,82 @@ struct settling {
 
 /* ---- what can fail ---- */
 
-/* What is wrong with a topic comes again once this batch is settled. */
 static bool prepare_next(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
 
-    return ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), err) &&
-           (plan_prepare(&job->planner, &settling->settlement.estimate, JOIN_WAIT_MS,
-                         &settling->next, err) ||
-            err->topic[0] != '\0');
+    if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), err)) {
+        return false;
+    }
+    if (plan_prepare(&job->planner, &settling->settlement.estimate, JOIN_WAIT_MS, &settling->next,
+                     err)) {
+        return true;
+    }
+    /* Trouble with one topic mustn't keep this batch unsettled. The next plan meets it again. */
+    return err->topic[0] != '\0';
 }
 
-/* The ledger has the plan. A member of a shared job stores it only with its outcome. */
-static bool was_stored(const struct job *job)
-{
-    return job->active.plan.number == job->runtime.identity->batch;
-}
-
-static bool store_next(struct settling *settling, struct err *err)
-{
-    struct job *job = settling->job;
-
-    return settling->next.range_count > 0 ? plan_store(&job->planner, &settling->next, err)
-                                          : topics_outputs_store(&job->topics, err);
-}
-
-/* Within one transaction of the ledger. A shared job's plan comes there only now. */
+/* Within one transaction of the ledger. */
 static bool settle_steps(void *arg, struct err *err)
 {
     struct settling *settling = arg;
-    struct runtime *runtime = &settling->job->runtime;
+    struct job *job = settling->job;
+    struct runtime *runtime = &job->runtime;
+    bool ok;
 
     stop_serve(&runtime->loop.stop);
     if (stop_requested(&runtime->loop.stop)) {
         batch_deinit(&settling->next); /* the stop came while somebody's lock was waited for */
     }
-    if ((!was_stored(settling->job) &&
-         !plan_store(&settling->job->planner, &settling->job->active.plan, err)) ||
-        !ledger_settle(runtime->ledger, &settling->settlement.row, err) ||
-        !store_next(settling, err)) {
+    /* A member of a shared job stores the plan only now, with its outcome. */
+    if (job->active.plan.number != runtime->identity->batch &&
+        !plan_store(&job->planner, &job->active.plan, err)) {
         return false;
     }
-    return failpoint("settle-before-commit", err);
+    if (!ledger_settle(runtime->ledger, &settling->settlement.row, err)) {
+        return false;
+    }
+    if (settling->next.range_count > 0) {
+        ok = plan_store(&job->planner, &settling->next, err); /* with the outputs' places */
+    } else {
+        ok = topics_outputs_store(&job->topics, err);
+    }
+    return ok && failpoint("settle-before-commit", err);
 }
 
-/* If another batch follows at once, the disk may still be writing its plan when this returns: the
- * delivery waits for that (R0, T8). For a ledger that is only a diary, the next entry does. */
+/* True: the job may go on while the disk still writes the settlement. */
+static bool may_sync_later(const struct settling *settling)
+{
+    const struct keeper *keeper = settling->job->topics.keeper;
+
+    if (!keeper->stores_plans) {
+        return true; /* the ledger is only a diary: its next entry waits for this one */
+    }
+    if (settling->next.range_count == 0) {
+        return false; /* there is nothing to do meanwhile */
+    }
+    /* The next batch waits for the disk: a transaction with its commit (T8), an idempotent producer
+     * with its first record (R0). */
+    return !keeper->reads_outputs || client_can_hold_sending();
+}
+
 static bool commit(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
-    const struct keeper *keeper = job->topics.keeper;
-    bool is_diary = !keeper->stores_plans;
-    bool ahead = is_diary || (settling->next.range_count > 0 &&
-                              (!keeper->reads_outputs || client_can_hold_sending()));
+    bool is_diary = !job->topics.keeper->stores_plans;
     bool synced;
 
     if (is_diary && !ledger_synced(job->runtime.ledger, true, &synced, err)) {
         return false;
     }
-    if (!(ahead ? runtime_transaction_unsynced(&job->runtime, settle_steps, settling, err)
-                : runtime_transaction(&job->runtime, settle_steps, settling, err))) {
+    if (may_sync_later(settling)) {
+        if (!runtime_transaction_unsynced(&job->runtime, settle_steps, settling, err)) {
+            return false;
+        }
+        job->delivery.unsynced |= !is_diary;
+    } else if (!runtime_transaction(&job->runtime, settle_steps, settling, err)) {
         return false;
     }
-    job->delivery.unsynced |= ahead && !is_diary;
     if (settling->next.range_count == 0 && !delivery_await_disk(&job->delivery, true, err)) {
         return false;
     }

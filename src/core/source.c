@@ -22,15 +22,15 @@
 
 enum {
     SILENT_MS = 1000,
-    /* Of the time between two askings so much counts as waiting: when something came, as it may
-     * have been there for long, and when nothing did. */
+    /* At most so much of the time between two calls counts as waiting for the leader. It is less if
+     * something came, since that may have been in the queue for long. */
     CAME_MS = 100,
     NOTHING_MS = 1000,
     /* A range has a backlog with more than so many offsets to go, or so many bytes by the records'
      * average size. */
     FAR_OFFSETS = 2000,
     FAR_BYTES = 4 << 20,
-    /* If only one partition in so many can be fetched ahead, none is while nothing comes. */
+    /* If memory allows an idle job to fetch only one partition in so many, it fetches none. */
     CROWD = 16,
 };
 
@@ -332,6 +332,7 @@ static bool wait_on(struct source *source, struct source_reading *reading,
     struct source_partition *partition = reading->partition;
     int64_t seen = partition->seen;
     bool is_owed = true;
+    bool is_odd; /* this is more than the usual wait for a fetch */
 
     if (!source_poll(source, err)) {
         return false;
@@ -339,9 +340,9 @@ static bool wait_on(struct source *source, struct source_reading *reading,
     if (partition->trouble == SOURCE_FINE) {
         source_partition_follow_position(partition);
     }
-    if (partition->seen == seen &&
-        (reading->is_slow || partition->missing_since_ms > 0 || !partition->assigned ||
-         partition->trouble != SOURCE_FINE) &&
+    is_odd = reading->is_slow || partition->missing_since_ms > 0 || !partition->assigned ||
+             partition->trouble != SOURCE_FINE;
+    if (partition->seen == seen && is_odd &&
         !slow_fetch_look(source, reading, taken, &is_owed, err)) {
         return false;
     }

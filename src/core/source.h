@@ -115,15 +115,15 @@ void source_fetch_slowly(struct source *source);
 
 /* Every partition is read to its end. `places` are where the next batch begins in all of them. If
  * there is memory for all at the same time, all are assigned. Leaders may then keep a fetch request
- * for up to 900 ms, until a record arrives. If there isn't, fetching only slows down, or ends,
- * where it would be for a few of many partitions. */
+ * for up to 900 ms, until a record arrives. Otherwise fetching slows down. It ends if only a few of
+ * many partitions have memory. */
 MUST_CHECK bool source_wait_at_ends(struct source *source, const struct source_start *places,
                                     size_t count, struct err *err);
 
 /* source_wait_at_ends was called, and no batch has begun since. */
 bool source_rests(const struct source *source);
 
-/* So it is, and there was memory for all. */
+/* The source rests, and there was memory to assign all partitions. */
 bool source_waits_at_ends(const struct source *source);
 
 /* The source rests, and by the leader's last answer this partition is at its end. */

@@ -151,9 +151,10 @@ struct source_partition *source_find(const struct source *source, const char *to
 {
     size_t at = place_of(source, topic, partition);
 
-    return at < source->partition_count && compare(source->partitions[at], topic, partition) == 0
-               ? source->partitions[at]
-               : NULL;
+    if (at == source->partition_count || compare(source->partitions[at], topic, partition) != 0) {
+        return NULL;
+    }
+    return source->partitions[at];
 }
 
 struct source_partition *source_partition(struct source *source, const char *topic,

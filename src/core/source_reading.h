@@ -25,12 +25,12 @@ struct source_reading {
     struct slow_fetch_reading slow;
 };
 
-/* It was asked. `came`: records, or the position moved over what can't be read. `is_owed`: there
- * may be more, and the leader has to answer.
+/* Counts the wait for the leader, after each look at the queue. `came`: there were records, or the
+ * position has moved. `is_owed`: there may be more, and the leader has to answer.
  *
- * Only the time between two askings counts, and little of a long one: that was our own (the output
- * was full, a slice was committed, the process stood still), and what comes after it may have been
- * there for long. now_ms: always of the same monotonic clock. */
+ * A long time between two looks counts only in part. The job itself was busy then (a full output, a
+ * commit, a paused process), and records may have waited in the queue. `now_ms` is always of the
+ * same monotonic clock. */
 void source_reading_asked(struct source_reading *reading, bool came, bool is_owed, int64_t now_ms);
 
 /* The records that were taken after this one aren't used. No more may be taken in this batch: the

@@ -6,6 +6,7 @@
  *                      └─ 200 ms ─┴ 30 s, and the job can't do without: an error */
 #include "core/topics.h"
 
+#include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -97,7 +98,7 @@ bool topics_open(struct topics *topics, struct err *err)
     return true;
 }
 
-/* No part is asked while all partitions have leaders and no input is held. */
+/* True: every input partition has a leader. */
 static bool topics_have_leaders(const struct topics *topics)
 {
     const struct config_list *inputs = &topics->config->input_topics;
@@ -134,8 +135,8 @@ static bool topics_count(struct topics *topics, struct err *err)
     return true;
 }
 
-/* A next plan can be made. A refused record needs its error topic: better learnt at the start than
- * then. */
+/* True: a next plan can be made. At the start the dead-letter topics must be there, too: better to
+ * learn of a missing one now than with the first refused record. */
 static bool topics_suffice(const struct topics *topics, bool is_start, struct err *missing)
 {
     struct definition definition;
@@ -148,9 +149,10 @@ static bool topics_suffice(const struct topics *topics, bool is_start, struct er
         const char *topic = definition.inputs[i].error_topic;
         const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
 
-        ok = definition.on_bad_record != ON_BAD_RECORD_SET_ASIDE || info == NULL ||
-             info->partitions > 0 ||
-             create_refuse(topics->config, &topics->metadata, topic, missing);
+        if (definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE && info != NULL &&
+            info->partitions <= 0) {
+            ok = create_refuse(topics->config, &topics->metadata, topic, missing);
+        }
     }
     definition_deinit(&definition);
     return ok;
@@ -159,9 +161,13 @@ static bool topics_suffice(const struct topics *topics, bool is_start, struct er
 /* The same, once missing outputs are made. */
 static bool topics_are_complete(struct topics *topics, bool is_start, struct err *missing)
 {
-    return topics_suffice(topics, is_start, missing) ||
-           (topics->config->create_topics && create_missing(topics, missing) &&
-            topics_suffice(topics, is_start, missing));
+    if (topics_suffice(topics, is_start, missing)) {
+        return true;
+    }
+    if (!topics->config->create_topics || !create_missing(topics, missing)) {
+        return false;
+    }
+    return topics_suffice(topics, is_start, missing);
 }
 
 /* The topic has been missing for so long; or it is hidden, or can't be made, and waiting doesn't
@@ -177,6 +183,23 @@ static bool topics_lack_for(const struct topics *topics, const struct err *missi
     return missing->cause != 0 || info == NULL || topics_known_ms(info) >= for_ms;
 }
 
+/* Pauses the inputs whose topics have been missing for long enough, until the others can go on.
+ * False: they can't, and `missing` says why. */
+static bool topics_pause_missing(struct topics *topics, bool is_start, struct err *missing)
+{
+    while (!topics_are_complete(topics, is_start, missing)) {
+        if (topics->active->phase == PHASE_BROKEN) {
+            return false; /* the batch under way needs all its outputs */
+        }
+        if (!topics_lack_for(topics, missing, is_start ? TOPIC_MISSING_MS : TOPIC_GONE_MS) ||
+            !topic_pause_add_one(topics, missing)) {
+            return false;
+        }
+        loop_alive(&topics->runtime->loop);
+    }
+    return true;
+}
+
 bool topics_wait(struct topics *topics, struct err *err)
 {
     struct patience patience = loop_patience(&topics->runtime->loop, -1);
@@ -185,19 +208,11 @@ bool topics_wait(struct topics *topics, struct err *err)
 
     for (;;) {
         struct err missing;
-        bool complete;
 
         if (!topics_count(topics, err)) {
             return false;
         }
-        while (!(complete = topics_are_complete(topics, is_start, &missing)) &&
-               /* The batch under way goes on only when all its outputs are there. */
-               topics->active->phase != PHASE_BROKEN &&
-               topics_lack_for(topics, &missing, is_start ? TOPIC_MISSING_MS : TOPIC_GONE_MS) &&
-               topic_pause_add_one(topics, &missing)) {
-            loop_alive(&topics->runtime->loop);
-        }
-        if (complete) {
+        if (topics_pause_missing(topics, is_start, &missing)) {
             if (topics->config->create_topics) {
                 create_partitions(topics);
             }
@@ -228,11 +243,16 @@ bool topics_wait(struct topics *topics, struct err *err)
 bool topics_judge(struct topics *topics, struct err *err)
 {
     const struct active_batch *active = topics->active;
+    /* A staged batch has read its input, and is finished even if that topic is another one now. */
     bool is_read = active->phase == PHASE_IN_DOUBT && active->plan.is_staged;
 
-    return topics_definition_renew(topics, err) &&
-           (is_read || topics_inputs_check_ids(topics, err)) &&
-           (topics->access_judged || acls_check(topics, err));
+    if (!topics_definition_renew(topics, err)) {
+        return false;
+    }
+    if (!is_read && !topics_inputs_check_ids(topics, err)) {
+        return false;
+    }
+    return topics->access_judged || acls_check(topics, err);
 }
 
 bool topics_take_up(struct topics *topics, struct err *err)
@@ -245,10 +265,9 @@ bool topics_take_up(struct topics *topics, struct err *err)
 
 bool topics_are_counted(const struct topics *topics)
 {
-    int64_t most_ms = (int64_t)topics->inputs.count * COUNT_AGE_MS_EACH;
+    int64_t most_ms = clamp((int64_t)topics->inputs.count * COUNT_AGE_MS_EACH, COUNT_AGE_MS_MIN,
+                            COUNT_AGE_MS_MAX);
 
-    most_ms = most_ms < COUNT_AGE_MS_MIN ? COUNT_AGE_MS_MIN : most_ms;
-    most_ms = most_ms > COUNT_AGE_MS_MAX ? COUNT_AGE_MS_MAX : most_ms;
     return topics->counted_ms > 0 &&
            clock_now_ms(&topics->runtime->clock) - topics->counted_ms < most_ms;
 }
@@ -324,7 +343,7 @@ bool topics_has_output(const struct topics *topics, const struct output *output)
     return info == NULL || output->partition < info->partitions; /* NULL: an error topic */
 }
 
-/* It may be there all the same: fewer partitions have been told for a moment only. */
+/* Brokers tell of fewer partitions, but only since a moment ago: their metadata may be stale. */
 static bool topics_are_unsure_of(const struct topics *topics, enum side side, const char *topic,
                                  int32_t partitions)
 {
@@ -407,9 +426,13 @@ int64_t topics_next_input(const struct topics *topics, int64_t input)
     const char *known = input >= 0 ? items[input].topic : NULL; /* the definition has it */
 
     for (size_t i = (size_t)(input + 1); i < topics->inputs.count; i++) {
-        if (known != NULL && strcmp(items[i].topic, known) == 0
-                ? shards_state(&topics->shards, known, items[i].partition) == SHARD_OURS
-                : topics_reads_input(topics, &topics->definition, &items[i])) {
+        /* Looking a topic up in the definition is slow, so do it once for all its partitions. */
+        bool is_known = known != NULL && strcmp(items[i].topic, known) == 0;
+        bool is_read = is_known
+                           ? shards_state(&topics->shards, known, items[i].partition) == SHARD_OURS
+                           : topics_reads_input(topics, &topics->definition, &items[i]);
+
+        if (is_read) {
             return (int64_t)i;
         }
     }
@@ -419,9 +442,11 @@ int64_t topics_next_input(const struct topics *topics, int64_t input)
 int64_t topics_settled_until(const struct topics *topics, const struct ledger_input *input)
 {
     const struct active_batch *active = topics->active;
-    int64_t range = active->phase != PHASE_IDLE && active->plan.is_staged
-                        ? batch_find_range(&active->plan, input->topic, input->partition)
-                        : -1;
+    int64_t range = -1;
+
+    if (active->phase != PHASE_IDLE && active->plan.is_staged) {
+        range = batch_find_range(&active->plan, input->topic, input->partition);
+    }
 
     return range >= 0 ? active->plan.ranges[range].from : input->next_offset;
 }

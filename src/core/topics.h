@@ -10,7 +10,7 @@
  *
  *     missing      brokers say that the topic isn't there, or has fewer partitions than before
  *     hidden       brokers don't tell the job's user of it: the ACL Describe is missing
- *     held         an input that stands still while the others go on, and is tried again
+ *     held         an input that is paused while the others go on, and is tried again
  *                  (parts/topic_pause/topic_pause.h)
  *     left out     the next plan does without this input: it is missing or held */
 #ifndef TOPICS_H
@@ -40,7 +40,7 @@ struct topics {
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */
     struct config_list left_out;  /* inputs, as the log has said */
-    struct topic_pause *held;     /* inputs that stand still, or did until now */
+    struct topic_pause *held;     /* inputs that are paused, or were until now */
     size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
     size_t named_count;
@@ -55,11 +55,14 @@ struct topics {
 MUST_CHECK bool topics_open(struct topics *topics, struct err *err);
 void topics_close(struct topics *topics); /* accepts one that was never opened */
 
-/* At the start it waits for a topic that isn't there, TOPIC_MISSING_MS at most, and whenever
- * outputs are made as long for each of them: ERR_DECISION. A running job waits for TOPIC_GONE_MS,
- * and not at all for a topic that was held before.
- * The job goes on at once without an input that it has read and that is missing, as long as another
- * one is there. Error topics are waited for at the start only, and with on.bad.record=set-aside. */
+/* Counts partitions until the job can go on. A missing topic is waited for:
+ *
+ * - at the start, and after creating it: for TOPIC_MISSING_MS;
+ * - in a running job: for TOPIC_GONE_MS, or not at all if it was paused before;
+ * - an input that the job has read: not at all, as long as another one is there;
+ * - a dead-letter topic: only at the start, and with on.bad.record=set-aside.
+ *
+ * ERR_DECISION: the job can't do without it. */
 MUST_CHECK bool topics_wait(struct topics *topics, struct err *err);
 
 /* ERR_DECISION: an input is another topic than the one that was read, or the job's user lacks a

@@ -24,8 +24,7 @@ static int definition_compare(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Nobody has asked for a topic by name that only a pattern chooses. So it holds up no other. One
- * that was read and is hidden now wasn't deleted: it is held, and a person is told why. */
+/* True: the next plan does without this input. */
 static bool definition_leaves_out(const struct topics *topics, const char *topic)
 {
     const struct config *config = topics->config;
@@ -41,10 +40,17 @@ static bool definition_leaves_out(const struct topics *topics, const char *topic
         return true;
     }
     if (info == NULL || info->partitions == 0) {
-        return was_read ? info == NULL || !info->is_hidden : !is_named;
+        if (!was_read) {
+            return !is_named; /* a name that was never there may be a typing error */
+        }
+        /* It was deleted. But a hidden topic wasn't: it gets paused, and the log says why. */
+        return info == NULL || !info->is_hidden;
     }
-    return !is_named && !was_read && !config->create_topics &&
-           !create_check(config, &topics->metadata, topic, &why);
+    if (is_named || was_read || config->create_topics) {
+        return false;
+    }
+    /* A pattern has just found it. If its output is missing, it mustn't hold up the others. */
+    return !create_check(config, &topics->metadata, topic, &why);
 }
 
 static bool definition_refuse_input(const struct topics *topics, const char *topic, struct err *err)
@@ -102,7 +108,7 @@ static bool definition_add_output(const struct topics *topics, const char *topic
     return true;
 }
 
-/* So that a person can make them together, and not one a start. */
+/* Names the other missing outputs, too, so that they can all be created before the next start. */
 static bool definition_tell_others(const struct topics *topics, size_t from, struct err *err)
 {
     const char *before = "; also missing: ";

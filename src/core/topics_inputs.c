@@ -79,22 +79,32 @@ bool topics_inputs_load(struct topics *topics, struct err *err)
     return ledger_inputs_load(topics->runtime->ledger, &topics->inputs, err);
 }
 
+/* True: new partitions of the topic are read from their beginning, whatever auto.offset.reset says.
+ * `found_late`: the patterns have looked for topics before. */
+static bool inputs_begin_at_start(const struct topics *topics, const char *topic, bool found_late)
+{
+    if (ledger_inputs_count(&topics->inputs, topic) > 0) {
+        return true; /* the topic has got more partitions */
+    }
+    if (topics->runtime->identity->from_schema_3 && topics->inputs.count > 0) {
+        return true; /* in release 0.1, auto.offset.reset was for new ledgers only */
+    }
+    /* A pattern has found a new topic, which nobody could have read before. */
+    return found_late && !config_inputs_names(topics->runtime->config, topic);
+}
+
 /* The partitions that the ledger doesn't know: those that are read from their beginning, or the
- * others. `found_late`: so are topics that only a pattern chooses. In a ledger that comes from
- * schema 3 so are those that were added by name: auto.offset.reset was for new ledgers only. */
+ * others. */
 static struct new_inputs inputs_list_new(const struct topics *topics, bool from_beginning,
                                          bool found_late)
 {
     struct new_inputs added = {.topics = topics};
-    bool added_late = topics->runtime->identity->from_schema_3 && topics->inputs.count > 0;
 
     for (size_t i = 0; i < topics->definition.input_count; i++) {
         const char *topic = topics->definition.inputs[i].topic;
         const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, topic);
 
-        if ((ledger_inputs_count(&topics->inputs, topic) > 0 || added_late ||
-             (found_late && !config_inputs_names(topics->runtime->config, topic))) !=
-            from_beginning) {
+        if (inputs_begin_at_start(topics, topic, found_late) != from_beginning) {
             continue;
         }
         for (int32_t p = 0; p < info->partitions; p++) {
@@ -138,12 +148,10 @@ bool topics_inputs_take_up(struct topics *topics, struct err *err)
 
     for (int from_beginning = 1; ok && from_beginning >= 0; from_beginning--) {
         struct new_inputs added = inputs_list_new(topics, from_beginning, found_late);
+        enum offset_kind from =
+            from_beginning ? OFFSET_LOG_START : topics_inputs_first(topics->runtime->config);
 
-        ok = added.count == 0 ||
-             inputs_begin(topics, &added,
-                          from_beginning ? OFFSET_LOG_START
-                                         : topics_inputs_first(topics->runtime->config),
-                          err);
+        ok = added.count == 0 || inputs_begin(topics, &added, from, err);
         free(added.items);
     }
     return ok;
@@ -158,10 +166,15 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
         const struct topic_info *info =
             topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
-        if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0' ||
-            strcmp(info->topic_id, input->topic_id) == 0 || topic_pause_has(topics, input->topic) ||
-            definition_find_input(definition, input->topic) < 0) {
+        if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0') {
+            continue; /* there are no two ids to compare */
+        }
+        if (strcmp(info->topic_id, input->topic_id) == 0) {
             continue;
+        }
+        if (topic_pause_has(topics, input->topic) ||
+            definition_find_input(definition, input->topic) < 0) {
+            continue; /* it isn't read now */
         }
         if (!clusters_check_again(topics, SIDE_INPUTS, err)) {
             return false;
@@ -182,8 +195,10 @@ static const char *inputs_id_to_learn(const struct topics *topics, const struct 
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
-    return info != NULL && info->topic_id[0] != '\0' && input->topic_id[0] == '\0' ? info->topic_id
-                                                                                   : NULL;
+    if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] != '\0') {
+        return NULL;
+    }
+    return info->topic_id;
 }
 
 static bool inputs_put_ids(void *arg, struct err *err)

@@ -23,15 +23,15 @@ void topics_outputs_stored(struct topics *topics);
 bool topics_outputs_keep_apart(const struct topics *topics, const struct definition *definition,
                                const char *output);
 
-/* Nothing of ours is on its way to the output, and its log ends there: the next record stands
- * behind it. As lost_refuse when that is below our last one. */
+/* Moves the output's place to its end offset, `end`. Nothing of ours may be on its way to it.
+ * ERR_DECISION (lost_refuse): the log ends before our last record. */
 MUST_CHECK bool topics_outputs_take_end(const struct topics *topics, struct output *output,
                                         int64_t end, struct err *err);
 
-/* A delivery was told of losses: the same for each of them. True if there were none. */
+/* The same error for each output whose acknowledgements have shown a loss. */
 MUST_CHECK bool topics_outputs_check_losses(const struct topics *topics, struct err *err);
 
-/* Before a plan: the same when an output topic was deleted and created again. */
+/* Before a plan: the same error if an output topic was deleted and created again. */
 MUST_CHECK bool topics_outputs_check_ids(const struct topics *topics, struct err *err);
 
 #endif

@@ -98,7 +98,7 @@ static bool fail(rd_kafka_error_t *error, const char *doing, struct err *err)
     rd_kafka_resp_err_t code = rd_kafka_error_code(error);
     const char *words = words_of(code);
 
-    /* With a way out: without the list of partitions, which librdkafka prints with "(null)". */
+    /* If we have advice, drop librdkafka's own text: its list of partitions is full of "(null)". */
     err_set(err, kind_of(code), (int)code, "%s: %s%s", doing,
             *words != '\0' ? rd_kafka_err2str(code) : rd_kafka_error_string(error), words);
     rd_kafka_error_destroy(error);
@@ -217,11 +217,14 @@ static bool send_part(struct transaction *transaction, const struct group_offset
                                                  OFFSETS_MS);
     watchdog_disarm();
     rd_kafka_topic_partition_list_destroy(list);
-    return error == NULL || fail(error, "sending offsets to the transaction", err) ||
-           err_wrap(err, "group '%s'", transaction->group_name);
+    if (error != NULL) {
+        fail(error, "sending offsets to the transaction", err);
+        return err_wrap(err, "group '%s'", transaction->group_name);
+    }
+    return true;
 }
 
-/* However many commits they take, the transaction makes them one. */
+/* Many offsets take several requests. The transaction commits them all together. */
 static bool send_offsets(struct transaction *transaction, const struct group_offset *items,
                          size_t count, const struct mark_text *mark, struct err *err)
 {

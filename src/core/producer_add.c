@@ -1,0 +1,247 @@
+/* How a record reaches librdkafka.
+ *
+ *     is there room for it? ─► its topic's handle ─► into a bundle, or given alone ─► in flight
+ *
+ * There is no room while the send window is full, while the record would run too far ahead of
+ * others, or while its partition's first record is under way (R1). */
+#include "core/producer_internal.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "kafka/client.h"
+#include "kafka/sent_record.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). After old
+     * records they may forget it at any moment (R9, the forgotten producer). */
+    FORGOTTEN_MS = 12 * 3600 * 1000,
+    FORGOTTEN_OLD_MS = 2000,
+};
+
+/* ---- bundles ---- */
+
+/* librdkafka refuses it if the producer has failed or the partition is gone. Then the producer is
+ * broken at once, so no later bundle is sent behind the hole. */
+static void send_bundle(struct producer *producer, struct bundle *bundle)
+{
+    rd_kafka_error_t *error;
+
+    if (producer->broken) {
+        producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
+        return;
+    }
+    error = bundle_give(bundle);
+    if (error != NULL) {
+        producer_look_for_fatal(producer); /* its error says more than this one */
+        producer_break(producer, rd_kafka_error_code(error), rd_kafka_topic_name(bundle->topic),
+                       bundle->partition, rd_kafka_error_string(error));
+        producer_note_unsent(producer, bundle, rd_kafka_error_code(error));
+        rd_kafka_error_destroy(error);
+    }
+}
+
+void producer_send_bundles(struct producer *producer)
+{
+    for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
+        send_bundle(producer, bundle);
+    }
+}
+
+void producer_give_up_bundles(struct producer *producer)
+{
+    for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
+        producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
+    }
+}
+
+/* ---- records ---- */
+
+void producer_begin_batch(struct producer *producer, struct delivered *delivered,
+                          const struct producer_owner *owner)
+{
+    assert(producer->in_flight == 0);
+    producer->delivered = delivered;
+    producer->owner = *owner;
+    free(producer->topic_of);
+    producer->topic_of = NULL;
+    producer->topic_of_count = 0;
+    bundles_free(producer->bundles);
+    producer->bundles = bundles_new(producer->handle, owner->make, owner->arg);
+}
+
+bool producer_makes_records(const struct producer *producer)
+{
+    return producer->bundles != NULL && producer->owner.make != NULL;
+}
+
+/* The handle asks for the topic's leaders at once. Records that name their topic instead would
+ * leave up to a second late when the topic is new to the client (librdkafka #5032). */
+static struct producer_topic *topic_new(struct producer *producer, const char *name)
+{
+    struct producer_topic *topic = mem_zero(sizeof(*topic));
+    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(producer->handle);
+
+    topic->name = mem_text(name);
+    rd_kafka_topic_conf_set_opaque(conf, topic);
+    topic->handle = rd_kafka_topic_new(producer->handle, name, conf);
+    assert(topic->handle != NULL); /* the topic exists, so its name is valid */
+    producer->topics =
+        mem_grow(producer->topics, producer->topic_count + 1, sizeof(struct producer_topic *));
+    producer->topics[producer->topic_count++] = topic;
+    return topic;
+}
+
+static struct producer_topic *find_topic(struct producer *producer, const char *name)
+{
+    for (size_t i = 0; i < producer->topic_count; i++) {
+        if (strcmp(producer->topics[i]->name, name) == 0) {
+            return producer->topics[i];
+        }
+    }
+    return topic_new(producer, name);
+}
+
+/* Reports name the partition: `outputs` tells which output that is. */
+static void note_output(struct producer_topic *topic, int32_t partition, size_t output)
+{
+    if (partition >= topic->partitions) {
+        topic->outputs = mem_grow(topic->outputs, (size_t)partition + 1, sizeof(*topic->outputs));
+        topic->heard_ms =
+            mem_grow(topic->heard_ms, (size_t)partition + 1, sizeof(*topic->heard_ms));
+        for (int32_t p = topic->partitions; p <= partition; p++) {
+            topic->outputs[p] = SIZE_MAX;
+            topic->heard_ms[p] = NEVER_HEARD;
+        }
+        topic->partitions = partition + 1;
+    }
+    topic->outputs[partition] = output;
+}
+
+static struct producer_topic *topic_of(struct producer *producer, size_t output)
+{
+    const struct output *to = &producer->outputs->items[output];
+
+    if (output >= producer->topic_of_count) {
+        size_t count = producer->outputs->count;
+
+        producer->topic_of = mem_grow(producer->topic_of, count, sizeof(struct producer_topic *));
+        memset(producer->topic_of + producer->topic_of_count, 0,
+               (count - producer->topic_of_count) * sizeof(struct producer_topic *));
+        producer->topic_of_count = count;
+    }
+    if (producer->topic_of[output] == NULL) {
+        producer->topic_of[output] = find_topic(producer, to->topic);
+        note_output(producer->topic_of[output], to->partition, output);
+    }
+    return producer->topic_of[output];
+}
+
+/* R1, with a librdkafka that keeps a partition's requests in order only while its leader stays. A
+ * new leader could get the second request before the first, and would accept it from a producer
+ * that it doesn't know. So the first record is acknowledged before the partition gets another. */
+static void note_first(struct producer *producer, int64_t *heard_ms)
+{
+    int64_t silence_ms_max = producer->has_sent_old ? FORGOTTEN_OLD_MS : FORGOTTEN_MS;
+
+    if (!producer->first_alone) {
+        return;
+    }
+    if (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > silence_ms_max) {
+        *heard_ms = FIRST_UNDER_WAY;
+    }
+    producer->has_sent_old = producer->has_sent_old || repeats_has_old(&producer->repeats);
+}
+
+/* A copied record that waits for its partition holds the memory of the answer that it came in. So
+ * the others may not run far ahead of it. A *lap* is as many records as fill the largest window,
+ * and only two laps are on their way. False: this lap is full, and the one before still waits. */
+static bool find_lap(struct producer *producer)
+{
+    uint64_t bytes_max = producer->window.options.bytes_max;
+
+    if (producer->lap_bytes >= bytes_max && producer->in_lap_before == 0) {
+        producer->is_odd_lap = !producer->is_odd_lap;
+        producer->lap_bytes = 0;
+        producer->in_lap_before = producer->in_flight;
+    }
+    return producer->lap_bytes < bytes_max;
+}
+
+static enum producer_answer refuse(const struct output *to, rd_kafka_resp_err_t code,
+                                   const char *why, struct err *err)
+{
+    err_set(err, ERR_CONTENT, (int)code, "'%s'[%d] can't take it: %s", to->topic,
+            (int)to->partition, why);
+    return PRODUCER_REFUSED;
+}
+
+enum producer_answer producer_add(struct producer *producer, struct output_record *record,
+                                  struct err *err)
+{
+    const struct output *to = &producer->outputs->items[record->output];
+    struct producer_topic *topic;
+    rd_kafka_error_t *error = NULL;
+    enum producer_answer answer;
+    uint64_t cost;
+
+    if (producer->broken) {
+        *err = producer->trouble;
+        return PRODUCER_BROKEN;
+    }
+    assert(to->reached && producer->delivered != NULL);
+    sent_record_complete(record);
+    cost = sent_record_cost(record, producer->owner.keeps_input);
+    topic = topic_of(producer, record->output);
+    if (!send_window_takes(&producer->window, cost) || !find_lap(producer) ||
+        topic->heard_ms[to->partition] == FIRST_UNDER_WAY) {
+        return PRODUCER_FULL;
+    }
+#ifndef ONCESINK_RDKAFKA_TIMESTAMP_ZERO
+    if (record->timestamp_ms == 0) {
+        return refuse(to, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
+                      "this build's librdkafka can't send a timestamp of 0", err);
+    }
+#endif
+    if (producer->in_flight == 0) {
+        repeats_reset(&producer->repeats);
+    }
+    repeats_add(&producer->repeats, record->timestamp_ms);
+    /* Look at each result: a refused record doesn't make its transaction fail. That would be
+     * committed without the record. */
+    record->is_odd_lap = producer->is_odd_lap;
+    if (producer->bundles != NULL) {
+        struct bundle *full =
+            bundles_add(producer->bundles, topic->handle, to->partition, record, cost);
+
+        if (full != NULL) {
+            send_bundle(producer, full);
+        }
+    } else {
+        error = sent_record_give(producer->handle, topic->handle, to->partition, record);
+    }
+    if (error == NULL) {
+        note_first(producer, &topic->heard_ms[to->partition]);
+        record->headers = NULL;
+        producer->in_flight++;
+        producer->lap_bytes += cost;
+        send_window_add(&producer->window, cost);
+        return PRODUCER_TAKEN;
+    }
+    if (rd_kafka_error_code(error) == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
+        answer = PRODUCER_FULL;
+    } else if (client_errors_kind(rd_kafka_error_code(error)) == ERR_CONTENT) {
+        answer = refuse(to, rd_kafka_error_code(error), rd_kafka_error_string(error), err);
+    } else {
+        producer_look_for_fatal(producer); /* its error says more than this one */
+        producer_break(producer, rd_kafka_error_code(error), to->topic, to->partition,
+                       rd_kafka_error_string(error));
+        *err = producer->trouble;
+        answer = PRODUCER_BROKEN;
+    }
+    rd_kafka_error_destroy(error);
+    return answer;
+}
