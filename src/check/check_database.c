@@ -1,14 +1,11 @@
-/* A part of check_brokers: the database of output.database. The job's own statements run without
- * any row, in a transaction that is never committed. So PostgreSQL itself tells of each permission
- * that is missing. */
+/* A part of check_brokers: the database of output.database, by a rehearsal (database_visit.h). */
 #include "check/check_internal.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_standing.h"
+#include "parts/database/database_visit.h"
 #include "parts/sql/pipeline.h"
-#include "postgres/postgres_write.h"
 #include "table/layout.h"
 #include "table/script.h"
 
@@ -19,35 +16,35 @@ enum { ANSWER_MS = 10000 };
 
 struct checking {
     struct check *check;
-    struct postgres *postgres;
-    struct postgres_tables tables;
+    struct database_visit *visit;
     struct ledger *scratch;
     struct user_sql *sql;
-    struct postgres_job found;
+    struct database_standing standing;
 };
 
 /* Without a ledger, the scratch stands for the new one. */
 static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
-    struct database_standing place = {.is_alone = user_sql_is_for_database(it->sql)};
-    struct ledger *ledger = check_open_ledger(config);
+    struct database_standing *standing = &it->standing;
+    struct ledger *own = check_open_ledger(config);
+    struct ledger *ledger = own != NULL ? own : it->scratch;
     struct err trouble;
     bool ok;
 
-    ok = database_standing_ask(&place, it->postgres, config->job_name,
-                               ledger != NULL ? ledger : it->scratch, true, err);
+    standing->is_alone = user_sql_is_for_database(it->sql);
+    ok = database_visit_ask(it->visit, ledger, true, standing, err);
     if (ok) {
-        it->found = place.found;
-        check_say(it->check, "database", postgres_name(it->postgres),
-                  place.found.place.batch == 0 ? "answers" : "has the rows of batch %" PRId64,
-                  place.found.place.batch);
-        if (!database_standing_check(&place, config, ledger != NULL ? ledger : it->scratch,
-                                     postgres_name(it->postgres), &trouble)) {
+        const char *name = database_visit_name(it->visit);
+        int64_t batch = standing->found.place.batch;
+
+        check_say(it->check, "database", name,
+                  batch == 0 ? "answers" : "has the rows of batch %" PRId64, batch);
+        if (!database_standing_check(standing, config, ledger, name, &trouble)) {
             check_fault(it->check, "%s", trouble.text);
         }
     }
-    ledger_close(ledger);
+    ledger_close(own);
     return ok;
 }
 
@@ -57,7 +54,7 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
     struct buffer text = {0};
     struct table_def *def;
 
-    if (!postgres_tables_need(&it->tables, it->postgres, rows->name, &def, err)) {
+    if (!database_visit_find_table(it->visit, rows->name, &def, err)) {
         return false;
     }
     for (size_t c = 0; c < rows->column_count; c++) {
@@ -76,7 +73,7 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
     check_say(it->check, "table", def->name, "%s", script_text(&text));
     buffer_deinit(&text);
     return rows->column_count == (rows_follow_topic(rows) ? 1 : 0) ||
-           postgres_write(it->postgres, def, &(struct postgres_rows){.rows = rows}, err);
+           database_visit_try_rows(it->visit, def, rows, err);
 }
 
 /* It is created as the job would create it. */
@@ -99,7 +96,7 @@ static bool checking_try_missing(struct checking *it, struct target *target, str
     }
     statement = target_statement(targets, target);
     check_say(it->check, "table", target->name, "will be created: %s", statement);
-    ok = database_columns_run(it->postgres, target, statement, err);
+    ok = database_visit_try_create(it->visit, target, statement, err);
     free(statement);
     return ok;
 }
@@ -108,9 +105,7 @@ static bool checking_write(struct checking *it, struct err *err)
 {
     const struct rows *shape = user_sql_shape(it->sql);
     const struct targets *targets = user_sql_targets(it->sql);
-    bool ok = postgres_run(it->postgres, mem_text("BEGIN"), err) &&
-              (it->found.has_table || postgres_job_make_table(it->postgres, err)) &&
-              postgres_job_try(it->postgres, err);
+    bool ok = true;
 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
         ok = checking_try_rows(it, &shape->tables[i], err);
@@ -129,31 +124,23 @@ static bool checking_write(struct checking *it, struct err *err)
     return ok;
 }
 
-static bool checking_meet(struct checking *it, struct err *err)
-{
-    const struct database_columns columns = {
-        .postgres = it->postgres, .tables = &it->tables, .sql = it->sql};
-
-    return database_columns_meet(&columns, NULL, err);
-}
-
 void check_database(struct check *check)
 {
     const struct config *config = check->config;
-    struct checking it = {.check = check, .postgres = postgres_new(config)};
+    struct checking it = {
+        .check = check,
+        .visit = database_visit_new(config, (struct patience){.timeout_ms = ANSWER_MS})};
     struct err err;
 
-    postgres_wait_with(it.postgres, (struct patience){.timeout_ms = ANSWER_MS}, NULL, NULL);
     if (!ledger_scratch_open(config->ledger_path, config->job_name, false, &it.scratch, &err) ||
-        !pipeline_open(config, it.scratch, 0, &it.sql, &err) ||
-        !postgres_connect(it.postgres, &err) || !checking_compare(&it, &err)) {
+        !pipeline_open(config, it.scratch, 0, &it.sql, &err) || !checking_compare(&it, &err)) {
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
-    } else if (!checking_meet(&it, &err) || !checking_write(&it, &err)) {
+    } else if (!database_visit_rehearse(it.visit, it.sql, &it.standing, &err) ||
+               !checking_write(&it, &err)) {
         check_fault(check, "%s", err.text);
     }
     user_sql_close(it.sql);
     ledger_close(it.scratch);
-    postgres_tables_deinit(&it.tables);
-    postgres_free(it.postgres);
+    database_visit_free(it.visit);
 }

@@ -137,10 +137,11 @@ static bool open_ledger(struct job *job, struct err *err)
     if (found) {
         active_batch_find(&job->active);
     }
-    if (!sql_open(job, err) || !reconfigure_note_settings(job, false, err)) {
+    if (!sql_open(job, err)) {
         return false;
     }
-    return failpoint("start-after-ledger", err);
+    job->database = database_new(job);
+    return reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
 }
 
 /* A limit on threads keeps the job from creating a client. Tell the service manager that the
@@ -189,6 +190,7 @@ static void close_job(struct job *job)
     client_wait_for_threads(NULL);
     delivery_producer_end(&job->delivery, true);
     delivery_close(&job->delivery);
+    database_free(job->database);
     sql_close(job);
     reader_close(&job->reader);
     read_ahead_drop(&job->ahead);
@@ -420,7 +422,10 @@ static bool prepare_batch(struct job *job, struct err *err)
     if (job->sql == NULL) {
         return true;
     }
-    if (!sql_stage(job, err)) {
+    if (job->database != NULL && !database_prepare(job->database, err)) {
+        return false;
+    }
+    if (!sql_stage(job, job->database != NULL ? database_create_lacking : NULL, err)) {
         return false;
     }
     sql_plan_next(job);

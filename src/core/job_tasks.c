@@ -144,7 +144,7 @@ static bool step_mark(void *arg, struct err *err)
     int64_t before = group_offsets_written(job->mark.writer);
 
     if (!group_offsets_step(job->mark.writer, err)) {
-        if (!topic_pause_has(&job->topics, err->topic)) {
+        if (!topics_is_paused(&job->topics, err->topic)) {
             return false;
         }
         log_debug("%s", err->text);

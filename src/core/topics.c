@@ -2,7 +2,7 @@
  *
  *     topics_wait:  counted ─► all there, or made ─► done
  *                      ▲          │ not all
- *                      │          ├ for long enough: their inputs are held, and the others go on
+ *                      │          ├ for long enough: their inputs are paused, and the others go on
  *                      └─ 200 ms ─┴ 30 s, and the job can't do without: an error */
 #include "core/topics.h"
 
@@ -319,6 +319,23 @@ void topics_ask_and_wait(struct topics *topics)
 {
     topics_ask(topics);
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
+}
+
+struct topic_pause *topics_find_pause(const struct topics *topics, const char *input)
+{
+    for (size_t i = 0; i < topics->paused_count; i++) {
+        if (strcmp(topics->paused[i].topic, input) == 0) {
+            return &topics->paused[i];
+        }
+    }
+    return NULL;
+}
+
+bool topics_is_paused(const struct topics *topics, const char *input)
+{
+    const struct topic_pause *pause = topics_find_pause(topics, input);
+
+    return pause != NULL && clock_now_ms(&topics->runtime->clock) < pause->again_ms;
 }
 
 bool topics_is_there(const struct topics *topics, const char *input)

@@ -10,9 +10,9 @@
  *
  *     missing      brokers say that the topic isn't there, or has fewer partitions than before
  *     hidden       brokers don't tell the job's user of it: the ACL Describe is missing
- *     held         an input that is paused while the others go on, and is tried again
+ *     paused   an input that isn't read while the others go on, and is tried again
  *                  (parts/topic_pause/topic_pause.h)
- *     left out     the next plan does without this input: it is missing or held */
+ *     left out     the next plan does without this input: it is missing or paused */
 #ifndef TOPICS_H
 #define TOPICS_H
 
@@ -23,6 +23,16 @@
 #include "runtime/runtime.h"
 
 enum { METADATA_WAIT_MS = 500 }; /* so long topic ids and configurations are waited for */
+
+/* An input that is paused, or was until now. parts/topic_pause/ adds and removes them. */
+struct topic_pause {
+    char *topic; /* owned, as is `why` */
+    char *why;
+    int cause;        /* struct err's */
+    bool is_former;   /* only the batch under way reads it */
+    int64_t pause_ms; /* how long it is paused */
+    int64_t again_ms; /* job clock: when it is tried again */
+};
 
 struct topics {
     struct runtime *runtime;
@@ -40,7 +50,7 @@ struct topics {
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */
     struct config_list left_out;  /* inputs, as the log has said */
-    struct topic_pause *held;     /* inputs that are paused, or were until now */
+    struct topic_pause *paused;
     size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
     size_t named_count;
@@ -95,6 +105,12 @@ void topics_ask(struct topics *topics);
 /* The same, and waits METADATA_WAIT_MS at most for the answers. */
 void topics_ask_and_wait(struct topics *topics);
 
+/* The input's entry in `paused`, even if its pause is over; NULL = it has none. */
+struct topic_pause *topics_find_pause(const struct topics *topics, const char *input);
+
+/* The input is paused now. */
+bool topics_is_paused(const struct topics *topics, const char *input);
+
 /* The input topic has partitions. */
 bool topics_is_there(const struct topics *topics, const char *input);
 
@@ -122,7 +138,7 @@ int64_t topics_next_input(const struct topics *topics, int64_t input);
 
 /* Makes one; definition_deinit frees it. Leaves out what can be done without. ERR_DECISION names
  * the first topic that isn't there. Needs `config`, `metadata` and `named`; a job also has
- * `inputs`, `held` and `needs_all`. */
+ * `inputs`, `paused` and `needs_all`. */
 MUST_CHECK bool topics_definition_make(const struct topics *topics,
                                        struct definition *definition_out, struct err *err);
 

@@ -36,7 +36,7 @@ static bool definition_leaves_out(const struct topics *topics, const char *topic
     if (topics->needs_all) {
         return false;
     }
-    if (topics->paused_count > 0 && topic_pause_has(topics, topic)) {
+    if (topics_is_paused(topics, topic)) {
         return true;
     }
     if (info == NULL || info->partitions == 0) {
@@ -212,8 +212,8 @@ bool topics_definition_make(const struct topics *topics, struct definition *defi
 
 /* ---- the next plan's ---- */
 
-/* Says which inputs are left out from now on, or no longer. Of those that are held the log has told
- * already. */
+/* Says which inputs are left out from now on, or no longer. Of those that are paused the log has
+ * told already. */
 static bool definition_tell_left_out(struct topics *topics, const struct definition *made,
                                      struct err *err)
 {

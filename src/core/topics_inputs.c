@@ -11,7 +11,6 @@
 #include "kafka/list_offsets.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
-#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -172,7 +171,7 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
         if (strcmp(info->topic_id, input->topic_id) == 0) {
             continue;
         }
-        if (topic_pause_has(topics, input->topic) ||
+        if (topics_is_paused(topics, input->topic) ||
             definition_find_input(definition, input->topic) < 0) {
             continue; /* it isn't read now */
         }

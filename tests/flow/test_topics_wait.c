@@ -155,9 +155,9 @@ static void a_topic_that_is_tried_again_holds_up_no_other(void **state)
     (void)state;
     assert_true(hold(job, ERR_DECISION, "gone"));
     topic_pause_try_all(&job->topics);
-    assert_false(topic_pause_has(&job->topics, "gone"));
+    assert_false(topics_is_paused(&job->topics, "gone"));
     assert_waits_shortly(job);
-    assert_true(topic_pause_has(&job->topics, "gone"));
+    assert_true(topics_is_paused(&job->topics, "gone"));
     free_job(job);
 }
 
@@ -171,7 +171,7 @@ static void a_batch_does_not_wait_for_a_topic_that_was_deleted(void **state)
     job->topics.inputs = (struct ledger_inputs){.items = job->known, .count = 1};
     job->active.phase = PHASE_PLANNED;
     assert_waits_shortly(job);
-    assert_false(topic_pause_has(&job->topics, "gone")); /* it is left out */
+    assert_false(topics_is_paused(&job->topics, "gone")); /* it is left out */
     free_job(job);
 }
 
@@ -186,7 +186,7 @@ static void any_trouble_that_would_stop_the_job_stops_its_topic_only(void **stat
 
         assert_false(hold(job, STOP[i], "")); /* it is about all */
         assert_true(hold(job, STOP[i], "gone_out"));
-        assert_true(topic_pause_has(&job->topics, "gone"));
+        assert_true(topics_is_paused(&job->topics, "gone"));
         assert_false(hold(job, STOP[i], "there")); /* no other one is left */
         free_job(job);
     }
@@ -222,19 +222,19 @@ static void a_partition_without_a_leader_stops_its_topic_until_it_has_one(void *
     rd_kafka_mock_partition_set_leader(job->mock->cluster, "gone", 1, -1);
     await_leaders(job, false);
     assert_waits_shortly(job);
-    assert_false(topic_pause_has(&job->topics, "gone")); /* an election may be under way */
+    assert_false(topics_is_paused(&job->topics, "gone")); /* an election may be under way */
 
     info = (struct topic_info *)topic_sides_find(&job->topics.metadata, SIDE_INPUTS, "gone");
     assert_int_equal(info->leaderless, 1);
     info->leaderless_since_ms -= 30000;
     assert_false(topic_pause_check_leader(&job->topics, "gone", &err));
     assert_waits_shortly(job);
-    assert_true(topic_pause_has(&job->topics, "gone"));
+    assert_true(topics_is_paused(&job->topics, "gone"));
 
     rd_kafka_mock_partition_set_leader(job->mock->cluster, "gone", 1, 1);
     await_leaders(job, true);
     assert_waits_shortly(job);
-    assert_false(topic_pause_has(&job->topics, "gone"));
+    assert_false(topics_is_paused(&job->topics, "gone"));
     free_job(job);
 }
 

@@ -107,7 +107,7 @@ static bool find_batches(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "The database %s lacks the rows of the batches %" PRId64 " to %" PRId64
                    ". The job goes on without them.",
-                   postgres_name(survey->postgres), database->found.place.batch + 1,
+                   database_visit_name(survey->visit), database->found.place.batch + 1,
                    database->written.batch);
     }
     return true;

@@ -171,7 +171,7 @@ static void tell_inputs_and_tables(const struct restarting *it)
         answer_add(&it->survey->answer,
                    "The tables of the database %s keep their rows. One without a primary key gets "
                    "them a second time, unless you empty it.",
-                   postgres_name(it->survey->postgres));
+                   database_visit_name(it->survey->visit));
     }
 }
 
@@ -298,8 +298,7 @@ static bool begin_anew(struct restarting *it, struct err *err)
     struct mark_text mark;
 
     survey_settle(survey);
-    if ((survey->postgres != NULL &&
-         !postgres_job_delete(survey->postgres, survey->config->job_name, err)) ||
+    if ((survey->visit != NULL && !database_visit_forget_job(survey->visit, err)) ||
         (it->is_lost && !make_ledger(survey, err)) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
         !ledger_begin(survey->ledger, err) ||

@@ -69,7 +69,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
-    postgres_free(survey.postgres);
+    database_visit_free(survey.visit);
     free(survey.read_tables);
     output_reader_free(survey.reader);
     forget_topics(&survey);

@@ -21,7 +21,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/database/database_standing.h"
+#include "parts/database/database_visit.h"
 #include "protocol/provenance.h"
 #include "recover/command_line.h"
 
@@ -70,7 +70,7 @@ struct survey {
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
 
-    struct postgres *postgres;         /* NULL = not asked, or the job has no database */
+    struct database_visit *visit;      /* NULL = not asked, or the job has no database */
     struct database_standing database; /* without one, it is ROWS_LEVEL */
     char *read_tables;                 /* of user_sql_read_tables */
 

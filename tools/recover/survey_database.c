@@ -26,14 +26,12 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
     if (survey->config->database == NULL) {
         return true;
     }
-    if (survey->postgres == NULL) {
-        survey->postgres = postgres_new(survey->config);
-        postgres_wait_with(survey->postgres, survey->patience, NULL, NULL);
+    if (survey->visit == NULL) {
+        survey->visit = database_visit_new(survey->config, survey->patience);
     }
     ok = (survey->ledger != NULL || open_scratch(survey, &scratch, err)) &&
-         postgres_connect(survey->postgres, err) &&
-         database_standing_ask(&survey->database, survey->postgres, survey->config->job_name,
-                               survey->ledger != NULL ? survey->ledger : scratch, beside, err);
+         database_visit_ask(survey->visit, survey->ledger != NULL ? survey->ledger : scratch,
+                            beside, &survey->database, err);
     ledger_close(scratch);
     return ok;
 }
@@ -73,9 +71,9 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
 
 bool survey_check_database(const struct survey *survey, struct err *err)
 {
-    return survey->postgres == NULL ||
+    return survey->visit == NULL ||
            database_standing_check(&survey->database, survey->config, survey->ledger,
-                                   postgres_name(survey->postgres), err);
+                                   database_visit_name(survey->visit), err);
 }
 
 /* `then`: the partition as the database has it. */
@@ -119,11 +117,9 @@ static void follow_new_input(const struct survey *survey, struct survey_partitio
 bool survey_follow_database(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
-    struct postgres_job *found = &survey->database.found;
     struct ledger_inputs then = {0};
-    bool ok =
-        survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-        postgres_job_read_inputs(survey->postgres, survey->config->job_name, found, &then, err);
+    bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
+              database_visit_read_inputs(survey->visit, &survey->database, &then, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *place = &inputs->items[i];

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
-#include "parts/topic_pause/topic_pause.h"
+#include "core/topics.h"
 
 #include <stdlib.h>
 
@@ -64,8 +64,9 @@ static bool acls_refuse(const struct lacking *lacking, struct err *err)
                    lacking->commands);
 }
 
-/* Looks at `count` inputs of the definition in force that aren't held, and at their outputs. If
- * some have all that they need, `err` is about the first that hasn't: the job can do without. */
+/* Looks at `count` inputs of the definition in force that aren't paused, and at their outputs. If
+ * some have all that they need, `err` is about the first one that doesn't: the job can go on
+ * without it. */
 static bool acls_judge(const struct topics *topics, size_t first, size_t count, bool *unknown_out,
                        struct err *err)
 {
@@ -79,7 +80,7 @@ static bool acls_judge(const struct topics *topics, size_t first, size_t count, 
         bool was_fine = lacking.count == 0;
         bool is_fine;
 
-        if (topic_pause_has(topics, input->topic)) {
+        if (topics_is_paused(topics, input->topic)) {
             continue;
         }
         is_fine = acls_look(topics, SIDE_INPUTS, input->topic, &lacking);

@@ -88,9 +88,11 @@ static bool error_place(struct delivery *delivery, const char *topic, int32_t in
     last.partition = input_partition % partitions;
     *output_out = outputs_add(&delivery->topics->outputs, topic, last.partition);
     output = &delivery->topics->outputs.items[*output_out];
-    return output->reached ||
-           (runtime_list_offsets(delivery->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, &last, 1, err) &&
-            topics_outputs_take_end(delivery->topics, output, last.offset, err));
+    if (output->reached) {
+        return true; /* the batch has its place already */
+    }
+    return runtime_list_offsets(delivery->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, &last, 1, err) &&
+           topics_outputs_take_end(delivery->topics, output, last.offset, err);
 }
 
 static bool set_aside_steps(void *arg, struct err *err)
@@ -240,9 +242,11 @@ static bool put_refused(struct delivery *delivery, size_t range, rd_kafka_messag
         free(advice);
         return err_about(err, input->topic);
     }
-    return (batch->definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE ||
-            check_given_up(&refused, input, err)) &&
-           put_aside(&refused, input, err);
+    if (batch->definition.on_bad_record != ON_BAD_RECORD_SET_ASIDE &&
+        !check_given_up(&refused, input, err)) {
+        return false;
+    }
+    return put_aside(&refused, input, err);
 }
 
 /* ---- the next record of a plain copy ---- */

@@ -150,9 +150,11 @@ void refusal_clock_note(struct refusal_clock *clock, const struct refusal *refus
 bool refusal_is_sure(const struct refusal *refusal, const struct refusal_clock *clock,
                      int64_t now_ms)
 {
-    return refusal->certainty == REFUSAL_SURE ||
-           (refusal->certainty == REFUSAL_BY_CLOCK && !clock->wrong && clock->agreed_ms > 0 &&
-            now_ms - clock->agreed_ms < CLOCK_MS);
+    if (refusal->certainty != REFUSAL_BY_CLOCK) {
+        return refusal->certainty == REFUSAL_SURE;
+    }
+    /* Our clock counts only if the broker has agreed with it within the last minute. */
+    return !clock->wrong && clock->agreed_ms > 0 && now_ms - clock->agreed_ms < CLOCK_MS;
 }
 
 char *refusal_advice(const struct config *config, const char *codec, const char *topic, int cause,

@@ -15,8 +15,8 @@
     "bootstrap.servers leads to another cluster than before (its id is %s, and was %s): fix the "  \
     "address. If the job's "
 
-/* Ids that aren't known don't differ. The way out is for both: a wrong address, and a cluster that
- * was replaced. */
+/* An unknown id is no reason to stop. The message covers both causes: a wrong address, and a
+ * cluster that was replaced. */
 static bool clusters_compare(const struct config *config, enum side side, const char *before,
                              rd_kafka_t *client, struct err *err)
 {
@@ -117,8 +117,10 @@ bool clusters_check_again(const struct topics *topics, enum side side, struct er
     struct patience patience = {.timeout_ms = METADATA_WAIT_MS};
     struct err trouble;
 
-    return !topic_metadata_refresh(topics->metadata.known[side], &patience, &trouble) ||
-           clusters_compare(topics->runtime->config, side, topics->clusters[side],
+    if (!topic_metadata_refresh(topics->metadata.known[side], &patience, &trouble)) {
+        return true; /* without an answer, the caller's own error stands */
+    }
+    return clusters_compare(topics->runtime->config, side, topics->clusters[side],
                             topics->runtime->admin[side], err);
 }
 

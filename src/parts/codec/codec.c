@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* Azure Event Hubs answers with the second one. */
+/* Azure Event Hubs answers with UNSUPPORTED_FOR_MESSAGE_FORMAT. */
 bool codec_is_refused(const struct err *err)
 {
     return (err->kind == ERR_DECISION || err->kind == ERR_PRODUCER) &&
@@ -29,9 +29,13 @@ void codec_give_way(struct runtime *runtime, struct err *err)
     const char *codec = runtime->identity->codec;
     int cause = err->cause;
 
-    if (!codec_is_refused(err) || !config_compresses(runtime->config, codec) ||
-        config_producer_value(runtime->config, "compression.codec") != NULL ||
-        !runtime_transaction(runtime, codec_store_next, runtime, err)) {
+    if (!codec_is_refused(err) || !config_compresses(runtime->config, codec)) {
+        return;
+    }
+    if (config_producer_value(runtime->config, "compression.codec") != NULL) {
+        return; /* the user has chosen this codec */
+    }
+    if (!runtime_transaction(runtime, codec_store_next, runtime, err)) {
         return;
     }
     if (strcmp(codec, "gzip") == 0) {

@@ -5,9 +5,9 @@
 #include "base/wait.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
+#include "core/topics.h"
 #include "kafka/create_topic.h"
 #include "parts/lost/lost.h"
-#include "parts/topic_pause/topic_pause.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -25,7 +25,7 @@ enum {
     /* The inputs' settings may be so old: outputs that are made together need only one answer. */
     SETTINGS_OLD_MS = 60000,
     SETTINGS_WAIT_MS = 5000, /* brokers may need a second to tell those of a thousand topics */
-    MADE_PAUSE_MS = 50,      /* as they make them they have enough to do */
+    MADE_PAUSE_MS = 50,      /* between two looks whether the new topics are there */
 };
 
 /* Whose records a topic gets. */
@@ -103,8 +103,8 @@ static bool create_knows_settings(struct topics *topics, const struct topic_info
     return input->configured && wait_now_ms() - input->configured_ms < SETTINGS_OLD_MS;
 }
 
-/* What the brokers' defaults decide for the input they decide for the new topic, too. A record that
- * is refused may have no key, so an error topic isn't compacted. */
+/* Only settings that were set on the input itself are copied. The others come from the brokers'
+ * defaults. A dead-letter topic is never compacted, since a refused record may have no key. */
 static void create_take_settings(struct topics *topics, const struct origin *origin,
                                  struct new_topic *topic)
 {
@@ -138,8 +138,8 @@ static void create_take_settings(struct topics *topics, const struct origin *ori
     }
 }
 
-/* A service may have a maximum that the input is at already (Amazon MSK Serverless: 8 MiB). False:
- * that can't be the reason. */
+/* Takes HEADER_ROOM off max.message.bytes again: the input may be at a service's maximum already
+ * (Amazon MSK Serverless: 8 MiB). False: the topic has no such setting. */
 static bool create_take_room(struct new_topic *topic)
 {
     for (size_t i = 0; i < topic->setting_count; i++) {
@@ -160,7 +160,7 @@ bool create_output(struct topics *topics, const char *topic, struct err *err)
     struct origin origin = create_origin(config, &topics->metadata, topic);
     rd_kafka_t *admin = topics->runtime->admin[SIDE_OUTPUTS];
     bool is_needed = topics->definition.input_count == 0 || topics->active->phase != PHASE_IDLE;
-    /* Else the other topics wait for it at each try. */
+    /* If the job can go on without the topic, wait only shortly: the others wait, too. */
     struct patience patience =
         loop_patience(&topics->runtime->loop, is_needed ? TOPIC_MISSING_MS : TOPIC_GONE_MS);
     struct new_topic wanted = {.name = topic,
@@ -171,9 +171,11 @@ bool create_output(struct topics *topics, const char *topic, struct err *err)
         return true;
     }
     create_take_settings(topics, &origin, &wanted);
-    if (create_topic(admin, &wanted, &patience, err) ||
-        (err->kind == ERR_DECISION && create_take_room(&wanted) &&
-         create_topic(admin, &wanted, &patience, err))) {
+    if (create_topic(admin, &wanted, &patience, err)) {
+        return true;
+    }
+    if (err->kind == ERR_DECISION && create_take_room(&wanted) &&
+        create_topic(admin, &wanted, &patience, err)) {
         return true;
     }
     if (err->kind == ERR_TEMPORARY) { /* for longer than a missing topic is waited for */
@@ -236,7 +238,7 @@ static struct config_list create_list(const struct topics *topics)
         const char *input = inputs->items[i];
         struct config_list outputs;
 
-        if (topics_is_there(topics, input) && !topic_pause_has(topics, input)) {
+        if (topics_is_there(topics, input) && !topics_is_paused(topics, input)) {
             outputs = topics_outputs_of(topics->config, input);
             for (size_t o = 0; o < outputs.count; o++) {
                 create_add(topics, outputs.items[o], &missing);
@@ -244,7 +246,7 @@ static struct config_list create_list(const struct topics *topics)
             free(outputs.items);
             is_any_there = true;
         } else if (ledger_inputs_count(&topics->inputs, input) == 0 &&
-                   !topic_pause_has(topics, input)) {
+                   !topics_is_paused(topics, input)) {
             config_list_deinit(&missing);
             return (struct config_list){0};
         }
@@ -298,12 +300,15 @@ void create_partitions(struct topics *topics)
         const char *input = config->input_topics.items[i];
         const struct topic_info *from = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
         char *name = config_topic_name(config->output_topic, input);
+        const struct topic_info *to = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, name);
+        bool ok = true;
 
-        if (create_is_outgrown(topics, from,
-                               topic_sides_find(&topics->metadata, SIDE_OUTPUTS, name)) &&
-            (!create_topic_partitions(topics->runtime->admin[SIDE_OUTPUTS], name, from->partitions,
-                                      &patience, &err) ||
-             !create_await(topics, name, from->partitions, &err))) {
+        if (create_is_outgrown(topics, from, to)) {
+            ok = create_topic_partitions(topics->runtime->admin[SIDE_OUTPUTS], name,
+                                         from->partitions, &patience, &err) &&
+                 create_await(topics, name, from->partitions, &err);
+        }
+        if (!ok) {
             log_warning("%s; records of its input's new partitions go to those that it has",
                         err.text);
         }
@@ -325,7 +330,6 @@ bool create_refuse(const struct config *config, const struct topic_sides *metada
     }
     command = config_tools_partitions(config, SIDE_OUTPUTS, topic, 0,
                                       origin.partitions > 0 ? origin.partitions : 1);
-    /* SQL names both, and a person knows only the names in his SQL. */
     err_set(err, ERR_DECISION, 0,
             "the %s '%s' isn't there: create it (%s), let output.create.topics=true do it, or fix "
             "the name",

@@ -13,11 +13,12 @@
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "core/delivery_producer.h"
+#include "core/job_internal.h"
 #include "ledger/ledger_database.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_refused.h"
 #include "parts/database/database_standing.h"
-#include "parts/sql/staging.h"
+#include "parts/sql/sql.h"
 #include "postgres/postgres_write.h"
 
 #include <inttypes.h>
@@ -87,17 +88,21 @@ static bool database_connect(struct database *database, struct err *err)
 {
     struct runtime *runtime = &database->job->runtime;
     struct postgres *postgres = database->postgres;
+    const char *job = runtime->config->job_name;
     char *before = mem_text(postgres_name(postgres));
     struct postgres_job found;
     bool is_there;
     bool ok = postgres_connect(postgres, err) &&
-              postgres_job_read(postgres, runtime->config->job_name, false, &found, err) &&
-              database_compare(database, &found, &is_there, err) &&
-              (found.has_table || postgres_job_make_table(postgres, err)) &&
-              postgres_write_end_old(postgres, runtime->config->job_name, &database->begun, err) &&
-              (strcmp(before, postgres_name(postgres)) == 0 ||
-               runtime_transaction(runtime, database_note_name, database, err));
+              postgres_job_read(postgres, job, false, &found, err) &&
+              database_compare(database, &found, &is_there, err);
 
+    if (ok && !found.has_table) {
+        ok = postgres_job_make_table(postgres, err);
+    }
+    ok = ok && postgres_write_end_old(postgres, job, &database->begun, err);
+    if (ok && strcmp(before, postgres_name(postgres)) != 0) {
+        ok = runtime_transaction(runtime, database_note_name, database, err);
+    }
     free(before);
     return ok;
 }
@@ -128,7 +133,7 @@ static bool database_persist(struct database *database,
         postgres_disconnect(database->postgres);
         postgres_tables_doubt(&database->tables);
         if (err->kind == ERR_CONTENT) {
-            err->kind = ERR_DECISION; /* no row is why */
+            err->kind = ERR_DECISION; /* no row has caused it, so none can be set aside */
         }
         /* An old connection may be dead, or its columns stale: try once more at once. */
         if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
@@ -157,7 +162,7 @@ static bool database_meet(struct database *database, struct err *err)
 
 bool database_prepare(struct database *database, struct err *err)
 {
-    struct patience patience = staging_patience(database->job);
+    struct patience patience = sql_patience(database->job);
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
     return database_persist(database, database_meet, &patience, err);
@@ -170,12 +175,12 @@ static bool database_create(struct database *database, struct err *err)
     return database_reach(database, err) && database_columns_create(&columns, err);
 }
 
-bool database_create_lacking(struct database *database, struct err *err)
+bool database_create_lacking(struct job *job, struct err *err)
 {
-    struct patience patience = staging_patience(database->job);
+    struct patience patience = sql_patience(job);
 
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
-    return database_persist(database, database_create, &patience, err);
+    postgres_wait_with(job->database->postgres, patience, NULL, NULL);
+    return database_persist(job->database, database_create, &patience, err);
 }
 
 /* ---- a batch ---- */
@@ -241,7 +246,7 @@ static int database_read_next(void *job)
     return sql_read_next(job);
 }
 
-/* Deferred constraints are checked behind the last row. If one is broken, nobody knows by which
+/* Deferred constraints are checked after the last row. If one is broken, nobody knows by which
  * row: so the batch is written once more, and then they are checked at once. */
 static bool database_write_rows(struct database *database, struct database_refused *refused,
                                 struct err *err)

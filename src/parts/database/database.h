@@ -25,7 +25,7 @@ void database_free(struct database *database); /* accepts NULL */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
 
 /* After user_sql_lacks: creates the tables and columns that the records ask for. */
-MUST_CHECK bool database_create_lacking(struct database *database, struct err *err);
+MUST_CHECK bool database_create_lacking(struct job *job, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,
  * and the outbox has a record for each that it refuses. */

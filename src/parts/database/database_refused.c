@@ -119,7 +119,7 @@ static bool refused_is_record(const struct database_refused *refused,
            refused->earlier_count == 0;
 }
 
-/* By the settings, or by a person's decision. */
+/* May the row be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool refused_may_go(const struct database_refused *refused,
                            const struct ledger_refused_row *row, bool *may_out, struct err *err)
 {
@@ -136,8 +136,11 @@ static bool refused_may_go(const struct database_refused *refused,
     if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
         return false;
     }
-    return *may_out || !refused_is_record(refused, row) ||
-           ledger_is_skipped(ledger, &record, may_out, err);
+    if (*may_out || !refused_is_record(refused, row)) {
+        return true;
+    }
+    /* The row wasn't skipped by its position, but its record may have been. */
+    return ledger_is_skipped(ledger, &record, may_out, err);
 }
 
 /* The end of the message; the caller frees it. */
@@ -160,8 +163,8 @@ static char *refused_advice(const struct database_refused *refused,
                      SET_ASIDE, file, job->active.plan.number, row->position);
 }
 
-/* A transaction of Kafka that has ended the batch can't get more records. That is so only if the
- * database had the batch, and was restored since. */
+/* If Kafka has committed the batch's last transaction, no dead letter can be added, and the job
+ * must stop. That happens only when the database had the batch, and was restored since. */
 static bool refused_check(const struct database_refused *refused,
                           const struct ledger_refused_row *row, struct err *err)
 {

@@ -18,8 +18,8 @@ bool database_standing_judge(struct database_standing *place, struct ledger *led
     return true;
 }
 
-/* The ledger is read before the database, so a running job can only make that seem ahead. Then the
- * ledger has got as far, too. */
+/* A job that runs meanwhile may commit between our two readings. The ledger is read first, so the
+ * database then seems to be ahead. A second reading of the ledger tells whether it really is. */
 bool database_standing_ask(struct database_standing *place, struct postgres *postgres,
                            const char *job, struct ledger *ledger, bool beside, struct err *err)
 {

@@ -42,15 +42,14 @@ MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err)
  * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
 MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
 
-/* `items`: what the group has. This ledger's last process was a member, for whom the group leads
- * (G7), and this one isn't: ends what that process may have open, reads the items again, and lets
- * the ledger learn what it hasn't heard of. */
+/* This ledger's last process was a member, and this one runs alone. For a member the group's
+ * offsets lead (G7), so the ledger may be behind them. Aborts what that process has left open,
+ * reads `items` again, and brings the ledger up to date. */
 MUST_CHECK bool members_follow_group(struct recovery *recovery, struct group_offset *items,
                                      size_t count, struct err *err);
 
-/* Members have taken over what this ledger's last process read alone. A member may not begin with a
- * batch in doubt, and this one can't be finished any more: what of it was committed, the group's
- * offsets say. */
+/* This ledger's last process ran alone, and members have taken its partitions over since. Drops its
+ * batch in doubt: they have gone on from the group's offsets. */
 MUST_CHECK bool members_take_batch(struct recovery *recovery, struct err *err);
 
 /* ── for people ──────────────────────────────────────────────────────────────────────────────── */

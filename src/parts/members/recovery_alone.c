@@ -1,4 +1,4 @@
-/* What a process that shares the job and one that doesn't end of each other.
+/* How a member of a shared job and a process that runs alone take the job over from each other.
  *
  * A member's open transaction ends when a producer with its transactional.id is initialised: the
  * member can't commit any more then.
@@ -104,9 +104,14 @@ bool alone_end(struct recovery *recovery, struct group_offset *items, size_t cou
         }
     }
     for (int64_t failures = 0; any_alone(items, count); failures++) {
-        if (!loop_back_off(&recovery->runtime->loop, failures, err) ||
-            (!try_to_end(recovery, items, count, err) && err_action(err->kind) != ERR_REPLACE) ||
-            !runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err)) {
+        if (!loop_back_off(&recovery->runtime->loop, failures, err)) {
+            return false;
+        }
+        /* If the other process has fenced us, the marks tell whether to try again. */
+        if (!try_to_end(recovery, items, count, err) && err_action(err->kind) != ERR_REPLACE) {
+            return false;
+        }
+        if (!runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err)) {
             return false;
         }
     }
@@ -142,7 +147,8 @@ struct following {
     size_t count;
 };
 
-/* Its mark is in the group: it was killed after the commit, before it could note that. */
+/* The group may have a mark of a batch that the ledger lacks: the member was killed between its
+ * commit and its diary. */
 static bool note_last_batch(const struct following *following, struct err *err)
 {
     const struct runtime *runtime = following->recovery->runtime;
@@ -172,10 +178,11 @@ static bool follow(void *arg, struct err *err)
         const struct ledger_input *input =
             topics_inputs_find(following->recovery->topics, item->topic, item->partition);
 
-        ok = input == NULL || input->next_offset == item->offset ||
-             !is_own_member(following->recovery, item) ||
-             alone_follow_input(following->recovery->runtime, input, item->offset, ALONE_NOT_NOTED,
-                                err);
+        if (input != NULL && input->next_offset != item->offset &&
+            is_own_member(following->recovery, item)) {
+            ok = alone_follow_input(following->recovery->runtime, input, item->offset,
+                                    ALONE_NOT_NOTED, err);
+        }
     }
     return ok;
 }
@@ -208,9 +215,12 @@ bool members_take_batch(struct recovery *recovery, struct err *err)
 {
     const struct active_batch *active = recovery->active;
 
-    return active->phase == PHASE_IDLE || active->plan.is_staged ||
-           !active_batch_is_transactional(active) ||
-           runtime_transaction(recovery->runtime, drop_batch, recovery, err);
+    /* Members can only have taken over a transactional copy. */
+    if (active->phase == PHASE_IDLE || active->plan.is_staged ||
+        !active_batch_is_transactional(active)) {
+        return true;
+    }
+    return runtime_transaction(recovery->runtime, drop_batch, recovery, err);
 }
 
 bool alone_follow_input(struct runtime *runtime, const struct ledger_input *input, int64_t offset,

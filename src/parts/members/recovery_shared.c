@@ -266,8 +266,8 @@ static struct group_offset *sign(const struct recovery *recovery, const struct g
     return signed_items;
 }
 
-/* Commits the items with our marks. *answer_out isn't UNCLEAR: then the group was joined anew, and
- * nothing is ours any more (G5). */
+/* Commits the items with our marks. If the answer is UNCLEAR, the group is joined anew, and no
+ * partition is ours any more (G5). */
 static bool commit(struct recovery *recovery, const struct group_offset *items, size_t count,
                    enum mark_hold hold, int64_t timeout_ms, enum membership_answer *answer_out,
                    struct err *err)
@@ -328,9 +328,10 @@ static bool put_jumps(void *arg, struct err *err)
         const struct group_offset *item = &taking->items[i];
         const struct ledger_input *input = input_of(taking, i);
 
-        ok = item->offset == input->next_offset || is_under_way(taking->recovery, item) ||
-             alone_follow_input(taking->recovery->runtime, input, item->offset,
-                                last_reader(taking, item), err);
+        if (item->offset != input->next_offset && !is_under_way(taking->recovery, item)) {
+            ok = alone_follow_input(taking->recovery->runtime, input, item->offset,
+                                    last_reader(taking, item), err);
+        }
     }
     return ok;
 }
@@ -373,8 +374,8 @@ static void adopt(const struct taking *taking, bool ours)
 
         if (is_under_way(taking->recovery, item)) {
             int64_t r = batch_find_range(batch, item->topic, item->partition);
-            /* The ledger may never have heard of an earlier batch with this number. Its mark is
-             * where this one begins. */
+            /* An earlier batch may have had the same number, if the ledger never heard of it. That
+             * one's mark would be at this range's beginning. */
             bool is_of_batch =
                 item->text.batch == batch->number && item->offset > batch->ranges[r].from;
 
@@ -399,7 +400,7 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
 {
     enum membership_answer answer;
 
-    /* Who is no member must not end others' transactions: they have the partitions now. */
+    /* We may have dropped out of the group. Then others have the partitions: don't fence them. */
     if (!membership_is_there(taking->recovery->delivery->membership)) {
         return true;
     }
@@ -418,10 +419,10 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
         return false;
     }
     *ours_out = answer == MEMBERSHIP_WRITTEN;
-    if (*ours_out && !failpoint("takeover-after-claim", err)) {
-        return false;
+    if (!*ours_out) {
+        return true;
     }
-    return !*ours_out || note(taking, err);
+    return failpoint("takeover-after-claim", err) && note(taking, err);
 }
 
 bool members_take_over(struct recovery *recovery, struct err *err)

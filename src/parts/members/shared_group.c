@@ -83,7 +83,7 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
     return false;
 }
 
-/* With `alone` that process reads nothing but the partition's topic: members have others. */
+/* `alone`: members have other topics of the job, so the advised run reads only this one. */
 static bool refuse_idempotent(const struct recovery *recovery, const struct group_offset *item,
                               bool alone, struct err *err)
 {
@@ -137,7 +137,7 @@ bool shared_check_modes(struct recovery *recovery, struct err *err)
     return recovery->modes_checked;
 }
 
-/* Its rest belongs to whoever has its partitions, and the group can't say which that is. */
+/* A member can't finish such a batch: the group may give its partitions to others. */
 bool members_refuse_batch(struct recovery *recovery, struct err *err)
 {
     return recovery->active->phase != PHASE_IN_DOUBT ||
@@ -203,9 +203,9 @@ static bool is_member(const rd_kafka_event_t *members, const char *uuid)
     return found;
 }
 
-/* While a partition moves, nobody has it either. Its mark names the process that gives it back, and
- * that one looks for itself. So it is up to us if we had the partition last, or if nobody who is
- * still there did. `has` as above. */
+/* Who must act for a partition without an owner? Its mark names its last owner, which does if it is
+ * still a member. So it is up to us if we were that owner, or if that one is gone. `has` as
+ * above. */
 static bool judge_orphans(const struct recovery *recovery, const rd_kafka_event_t *members,
                           const bool *has, struct shared_look *look, struct err *err)
 {

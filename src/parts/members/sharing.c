@@ -63,7 +63,7 @@ bool members_are_without_us(const struct job *job)
     return job->outside_ms > 0 && wait_now_ms() - job->outside_ms >= OUTSIDE_MS;
 }
 
-/* Anything that waits ends the batch under way. */
+/* A rebalance ends the batch under way. */
 static bool step_members(void *arg, struct err *err)
 {
     struct job *job = arg;
@@ -170,7 +170,7 @@ static bool serve(struct job *job, struct err *err)
 }
 
 /* The group deals all partitions out anew when a member leaves. If that doesn't help, it is tried
- * ever less often: each time the partitions of this process stand still for a second. */
+ * ever less often: each time the partitions of this process pause for a second. */
 static bool leave_for_orphans(struct job *job, const struct shared_look *look, struct err *err)
 {
     int64_t now_ms = clock_now_ms(&job->runtime.clock);
@@ -225,8 +225,10 @@ static bool look_at_group(struct job *job, struct err *err)
     if (look.orphans == 0) {
         job->leave_ms = job->leave_pause_ms = 0;
     }
-    return look.orphans == 0 || !membership_is_there(job->delivery.membership) ||
-           leave_for_orphans(job, &look, err);
+    if (look.orphans == 0 || !membership_is_there(job->delivery.membership)) {
+        return true;
+    }
+    return leave_for_orphans(job, &look, err);
 }
 
 static bool take_given(struct job *job, struct err *err)
@@ -252,8 +254,13 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
         return true;
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
-    if (!keeper_group_ready(&job->recovery, err) || !serve(job, err) ||
-        (shards_any(shards, SHARD_GIVEN) && !take_given(job, err)) || !look_at_group(job, err)) {
+    if (!keeper_group_ready(&job->recovery, err) || !serve(job, err)) {
+        return false;
+    }
+    if (shards_any(shards, SHARD_GIVEN) && !take_given(job, err)) {
+        return false;
+    }
+    if (!look_at_group(job, err)) {
         return false;
     }
     *idle_out = !shards_any(shards, SHARD_OURS);

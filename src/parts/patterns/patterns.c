@@ -162,8 +162,8 @@ bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledg
 
 /* ---- a running job ---- */
 
-/* The batch under way may still need its inputs. Only one that is in the list can be held while the
- * others go on. */
+/* The batch under way may still need its inputs. Only one that is in the list can be paused while
+ * the others go on. */
 static void patterns_keep_inputs(const struct topics *topics, struct config_list *found)
 {
     const struct definition *definition = &topics->active->plan.definition;
@@ -204,8 +204,9 @@ static bool patterns_tell_new(const struct topics *topics, const struct config_l
     if (count > 0) {
         *changed_out = true;
         log_notice("%s", line);
+        /* What is found at the start is no event. */
         ok = topics->definition.input_count == 0 ||
-             runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line); /* start */
+             runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
     }
     free(line);
     return ok;
@@ -287,10 +288,15 @@ bool patterns_are_due(const struct topics *topics)
     const struct runtime *runtime = topics->runtime;
     bool is_start = topics->definition.input_count == 0;
 
-    return runtime->config->input_patterns.count > 0 &&
-           (is_start || (!topics->needs_all && topics->active->phase == PHASE_IDLE)) &&
-           (topics->searched_ms == 0 || clock_now_ms(&runtime->clock) - topics->searched_ms >=
-                                            runtime->config->topics_refresh_ms);
+    if (runtime->config->input_patterns.count == 0) {
+        return false;
+    }
+    /* Later looks are between two batches, and --until-end has none. */
+    if (!is_start && (topics->needs_all || topics->active->phase != PHASE_IDLE)) {
+        return false;
+    }
+    return topics->searched_ms == 0 || clock_now_ms(&runtime->clock) - topics->searched_ms >=
+                                           runtime->config->topics_refresh_ms;
 }
 
 bool patterns_look(struct topics *topics, struct err *err)

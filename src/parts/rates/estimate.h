@@ -41,15 +41,13 @@ bool rate_estimate_add(struct rate_estimate *estimate,
                        const struct rate_estimate_settings *settings,
                        const struct rate_estimate_batch *batch);
 
-/* The state that an earlier process left (this one began at `began_ms`) is older than `age_max_ms`
- * when a batch is planned at `now_ms`: not to be trusted any more. What this process has seen
- * itself never is: a batch may be longer than that age, and so may the interval, and a pause
- * doesn't change what the job can process. */
+/* True: an earlier process has left the state, and at `now_ms` it is older than `age_max_ms`. This
+ * process began at `began_ms`. Its own measurements never go stale: a batch or an interval may be
+ * longer than that age, and a pause doesn't change what the job can process. */
 bool rate_estimate_is_stale(const struct rate_estimate *estimate, int64_t began_ms, int64_t now_ms,
                             int64_t age_max_ms);
 
-/* It can go on from here: what rate_estimate_init or finite numbers give. Settings at the end of
- * what a double holds can make it false. */
+/* The state's numbers are finite. Extreme settings can make a double overflow. */
 bool rate_estimate_is_sound(const struct rate_estimate *estimate);
 
 #endif

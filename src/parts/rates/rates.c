@@ -14,7 +14,7 @@
 
 #include <inttypes.h>
 
-/* "Unlimited" surprises whoever set a cap; without one nobody expects a backlog in one batch. */
+/* With back-pressure the first batch is unlimited, as in Spark. Few people expect that. */
 static void warn_of_first_batch(const struct planner *planner)
 {
     const struct config *config = planner->runtime->config;

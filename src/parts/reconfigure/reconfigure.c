@@ -25,15 +25,20 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
     for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
         const struct config_row *row = &CONFIG_ROWS[i];
 
-        if (!ready &&
-            (strcmp(row->name, SETTING_PRODUCER) == 0 ||
-             (strcmp(row->name, SETTING_GROUP) == 0 && job->active.phase == PHASE_IN_DOUBT))) {
-            continue; /* what is under way may belong to the last start's (O4, T9) */
+        /* Keep the last start's transactional.id until what it left open is finished (T9). */
+        if (!ready && strcmp(row->name, SETTING_PRODUCER) == 0) {
+            continue;
+        }
+        /* Keep its group.id, too, while that group knows of a batch in doubt (O4). */
+        if (!ready && strcmp(row->name, SETTING_GROUP) == 0 &&
+            job->active.phase == PHASE_IN_DOUBT) {
+            continue;
         }
         settings[count++] = (struct ledger_setting){
             .name = row->name, .value = config_row_shown(runtime->config, row)};
     }
-    /* The file may have the same name and another text. A table of a database tells of itself. */
+    /* The SQL's file may have the same name and another text. Changes of a table in PostgreSQL are
+     * logged elsewhere. */
     if (job->sql != NULL && (job->database == NULL || runtime->config->output_table == NULL)) {
         char hash[PROVENANCE_JOB_SIZE];
 
@@ -70,7 +75,7 @@ bool reconfigure_apply_policies(struct job *job, struct err *err)
 }
 
 /* Today's definition makes the same copies of the batch's records. A topic that it leaves out is
- * still in the settings, and stands still (C5). */
+ * still in the settings, and paused (C5). */
 static bool reconfigure_copies_alike(const struct batch *batch, const struct topics *topics)
 {
     const struct definition *today = &topics->definition;
@@ -83,16 +88,21 @@ static bool reconfigure_copies_alike(const struct batch *batch, const struct top
         const struct definition_input *input = &old->inputs[batch->ranges[r].input];
         int found = definition_find_input(today, input->topic);
 
-        alike = found < 0 ? config_list_has(&topics->left_out, input->topic)
-                          : strcmp(input->error_topic, today->inputs[found].error_topic) == 0 &&
-                                strcmp(old->outputs[input->output].topic,
-                                       today->outputs[today->inputs[found].output].topic) == 0;
+        if (found < 0) {
+            alike = config_list_has(&topics->left_out, input->topic);
+        } else {
+            const struct definition_input *now = &today->inputs[found];
+
+            alike =
+                strcmp(input->error_topic, now->error_topic) == 0 &&
+                strcmp(old->outputs[input->output].topic, today->outputs[now->output].topic) == 0;
+        }
     }
     return alike;
 }
 
-/* If nothing is left, the next batch gets this one's number. The aborted records that have it, too,
- * come below the outputs' places. */
+/* If nothing is left of the batch, the next one gets its number. Its aborted records have that
+ * number, too, so the outputs' places move past them. */
 static bool reconfigure_store_batch(void *arg, struct err *err)
 {
     const struct recovery *recovery = arg;

@@ -9,8 +9,8 @@ struct job;
 struct recovery;
 
 /* The ledger is open, and so is the SQL: log and event say which settings have changed since the
- * last start. `ready`: nothing of that is under way any more, so its names aren't needed. That of
- * the group is needed only while a batch is in doubt. */
+ * last start. `ready`: all that the last start has left is finished. Before that, the ledger keeps
+ * that start's transactional.id, and its group.id while a batch is in doubt. */
 MUST_CHECK bool reconfigure_note_settings(struct job *job, bool ready, struct err *err);
 
 /* The user may have relaxed on.bad.record or on.data.loss since the batch was planned. Today's

@@ -114,9 +114,9 @@ bool slow_fetch_note_empty(const struct reader *reader, const struct source_read
 
 /* ── slower than the others ──────────────────────────────────────────────────────────────────── */
 
-/* A second reader that was no faster, as the broker is slow on every connection, only costs the
- * answer that was on its way to the first. So after 1, 2, 3 … of them in a row the partition goes
- * without one 1, 3, 7 … times. */
+/* If a broker is slow on every connection, a second reader only throws away the answer that was on
+ * its way. So back off: after 1, 2, 3 … second readers in vain, the partition goes without one 1,
+ * 3, 7 … times. */
 static bool is_spared(struct source_reading *reading)
 {
     struct slow_fetch_partition *partition = &reading->partition->slow;
@@ -287,9 +287,10 @@ static bool check_topics(struct reader *reader, int64_t now_ms, struct err *err)
                 return true;
             }
         }
-        ok = topic_pause_check_missing(topics, topic_of(reader, i), missing_ms, err) &&
-             (!topic_pause_may_add(topics) ||
-              topic_pause_check_leader(topics, topic_of(reader, i), err));
+        ok = topic_pause_check_missing(topics, topic_of(reader, i), missing_ms, err);
+        if (ok && topic_pause_may_add(topics)) {
+            ok = topic_pause_check_leader(topics, topic_of(reader, i), err);
+        }
     }
     return ok;
 }
@@ -308,7 +309,7 @@ static void tell_arrivals(const struct reader *reader)
     }
 }
 
-/* Not too often: those whose time is over soon after another's fail with it. */
+/* Not too often, so that readings which time out close together share one fresh consumer. */
 static int64_t look_every_ms(const struct reader *reader)
 {
     return clamp(reader->config.fetch_timeout_ms / 10, LOOK_MS_MIN, LOOK_MS_MAX);
@@ -338,5 +339,8 @@ bool slow_fetch_step(struct reader *reader, bool idle, bool *consumers_ended_out
     failed =
         slow_fetch_rules_judge(&reader->slow, &limits, reader->readings, reader->count, now_ms);
     reader->silent_count = list_readings(reader, SLOW_RESTING, NULL);
-    return (!failed || tell_failure(reader, err)) && replace_silent(reader, err);
+    if (failed && !tell_failure(reader, err)) {
+        return false;
+    }
+    return replace_silent(reader, err);
 }

@@ -95,8 +95,13 @@ static void end_probes(struct source *source)
 bool slow_fetch_begin(struct source *source, struct err *err)
 {
     end_probes(source);
-    return source->consumer_count == 1 || source->slow.replaced_count >= SLOW_REPLACED_MAX ||
-           wait_now_ms() - source->slow.moved_ms < QUIET_MS || fold(source, err);
+    if (source->consumer_count == 1 || wait_now_ms() - source->slow.moved_ms < QUIET_MS) {
+        return true;
+    }
+    if (source->slow.replaced_count >= SLOW_REPLACED_MAX) {
+        return true; /* too many wait to be closed already */
+    }
+    return fold(source, err);
 }
 
 void slow_fetch_free(struct source *source)

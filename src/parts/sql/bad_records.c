@@ -101,7 +101,11 @@ static bool find_part(struct search *search, size_t size, size_t *until_out, str
         if (!ledger_savepoint(search->ledger, err) || !try_until(search, until, err)) {
             return false;
         }
-        *(search->fails ? until_out : &search->from) = until;
+        if (search->fails) {
+            *until_out = until;
+        } else {
+            search->from = until;
+        }
     }
     return true;
 }
@@ -130,7 +134,7 @@ char *bad_records_advice(const struct config *config, const struct user_sql_run 
                            (int)range->partition, input->offset);
 }
 
-/* By the settings, or because a person has given the record up. */
+/* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool look_whether_allowed(struct ledger *ledger, const struct user_sql_run *run,
                                  size_t record, bool *allowed_out, struct err *err)
 {

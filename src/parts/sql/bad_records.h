@@ -8,12 +8,12 @@
 /* pipeline_run has failed with ERR_CONTENT (`err`), and the transaction was rolled back. Finds the
  * records that cause it. True: they are set aside (on.bad.record, or because a person has given
  * them up), so run the SQL again. It may fail once more, with other records. ERR_DECISION: a person
- * must mend the SQL, or decide about a record. */
+ * must fix the SQL, or decide about a record. */
 MUST_CHECK bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
                                       struct user_sql *sql, struct user_sql_run *run,
                                       struct err *err);
 
-/* Before the SQL runs: takes the records out of which nothing could be made for it (value.format).
+/* Before the SQL runs: sets aside the records that couldn't be decoded (value.format).
  * ERR_DECISION: it may not go on without them. */
 MUST_CHECK bool bad_records_leave_unreadable(const struct config *config, struct ledger *ledger,
                                              struct user_sql_run *run, struct err *err);
@@ -22,7 +22,7 @@ MUST_CHECK bool bad_records_leave_unreadable(const struct config *config, struct
  * it. */
 char *bad_records_name(const struct user_sql_run *run, size_t record);
 
-/* The end of a message that begins with "mend …,": what else helps when the SQL stops on a record.
+/* The end of a message that begins with "fix …,": what else helps when the SQL stops on a record.
  * The caller frees it. */
 char *bad_records_advice(const struct config *config, const struct user_sql_run *run,
                          size_t record);

@@ -82,11 +82,13 @@ static bool pipeline_check_database(const struct config *config, const char *fil
         return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
                        shape->tables[0].name);
     }
-    return shape->table_count > 0 || config->database == NULL || config->output_table != NULL ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
-                   "(COLUMN, …), or leave the setting out",
-                   file);
+    if (shape->table_count == 0 && config->database != NULL && config->output_table == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
+                       "(COLUMN, …), or leave the setting out",
+                       file);
+    }
+    return true;
 }
 
 bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,

@@ -137,7 +137,10 @@ static bool ask(struct registry *registry, const char *path, const struct patien
     }
     fetch_end(fetch);
     free(url);
-    return ok || (err->kind == ERR_STOPPED ? false : err_wrap(err, "the schema registry"));
+    if (!ok && err->kind != ERR_STOPPED) {
+        err_wrap(err, "the schema registry");
+    }
+    return ok;
 }
 
 /* What the registry says about a question that it doesn't answer: {"error_code":40403, "message":
@@ -164,15 +167,20 @@ static bool refusal_judge(const struct registry *registry, const struct asking *
     long status = answer->status;
     char said[SAID_SIZE];
     int64_t code = read_refusal(answer, said);
+    bool is_missing;
 
     if (status == HTTP_SLOWER || status == HTTP_TIMEOUT || status >= HTTP_FAULT) {
         return err_set(err, ERR_TEMPORARY, 0, "the schema registry %.*s can't answer %s now (%s)",
                        (int)address.size, address.at, asking->path, said);
     }
     /* A registry's own codes are 40401, 40403, …. A wrong path gets 404, or no code. */
-    if ((status == HTTP_NOT_FOUND && code / 100 == HTTP_NOT_FOUND) ||
-        (asking->question == REGISTRY_OPTIONAL && status >= HTTP_REFUSED &&
-         status != HTTP_NO_LOGIN)) {
+    is_missing = status == HTTP_NOT_FOUND && code / 100 == HTTP_NOT_FOUND;
+    /* A registry may refuse a question that it doesn't know in any way. */
+    if (asking->question == REGISTRY_OPTIONAL && status >= HTTP_REFUSED &&
+        status != HTTP_NO_LOGIN) {
+        is_missing = true;
+    }
+    if (is_missing) {
         return err_set(err, ERR_CONTENT, (int)status, "the schema registry doesn't have %s (%s)",
                        asking->path, said);
     }

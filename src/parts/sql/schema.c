@@ -47,7 +47,8 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
         if (schema->avro != NULL) {
             avro_fields(schema->avro, &schema->type);
             schema->has_text = avro_has_text(schema->avro);
-            /* So Confluent's serializers write them. Only a registry's schema has no `message`. */
+            /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
+             * `message` is a registry's. */
             schema->lacks_length = message == NULL && avro_is_bytes(schema->avro);
         }
         return schema->avro != NULL;

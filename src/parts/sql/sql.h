@@ -19,8 +19,15 @@ extern const struct supply OUTBOX_SUPPLY;
 /* Reads and compiles pipeline.sql, if there is one. */
 MUST_CHECK bool sql_open(struct job *job, struct err *err);
 
-/* Phase PLANNED: reads the batch, runs the SQL over it and stores what it leaves. Phase STAGED. */
-MUST_CHECK bool sql_stage(struct job *job, struct err *err);
+/* Creates the tables and columns that output.table lacks, outside the ledger. */
+typedef bool sql_table_creator(struct job *job, struct err *err);
+
+/* Phase PLANNED: reads the batch, runs the SQL over it and stores what it leaves. Phase STAGED.
+ * `create`: NULL = the tables are the ledger's. */
+MUST_CHECK bool sql_stage(struct job *job, sql_table_creator *create, struct err *err);
+
+/* For waits before a batch is staged. Nothing of it is kept yet, so any stop ends them. */
+struct patience sql_patience(struct job *job);
 
 /* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. */
 struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
@@ -50,9 +57,9 @@ struct next_batch {
     int read_ms;             /* so long after a reading that found nothing comes the next one */
 };
 
-/* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. What
- * goes wrong comes again once the batch under way is settled: a start after that could miss the
- * input that its outbox needs (S3). */
+/* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. An
+ * error is dropped, and comes again in that batch's turn. To stop now would leave the batch under
+ * way unsettled, and its input might be gone by the next start (S3). */
 void sql_plan_next(struct job *job);
 
 /* Reads some of its records. Returns how many ms later there may be more; 0 = there are. */

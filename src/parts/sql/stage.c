@@ -21,7 +21,6 @@
 #include "config/config_list.h"
 #include "kafka/client.h"
 #include "ledger/ledger_database.h"
-#include "parts/database/database.h"
 #include "parts/sql/bad_records.h"
 #include "parts/sql/batch_load.h"
 #include "parts/sql/pipeline.h"
@@ -39,7 +38,7 @@ static bool is_stopped(void *arg)
     return stop_requested(&loop->stop);
 }
 
-struct patience staging_patience(struct job *job)
+struct patience sql_patience(struct job *job)
 {
     return (struct patience){.timeout_ms = -1, .stopped = is_stopped, .arg = &job->runtime.loop};
 }
@@ -47,7 +46,7 @@ struct patience staging_patience(struct job *job)
 bool sql_open(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
-    struct patience patience = staging_patience(job);
+    struct patience patience = sql_patience(job);
     bool ran_idle = false;
 
     if (!config_kind(runtime->config)->stages_batches) {
@@ -61,7 +60,6 @@ bool sql_open(struct job *job, struct err *err)
         return false;
     }
     mem_keep_longer();
-    job->database = database_new(job);
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);
 }
@@ -133,7 +131,7 @@ static bool load(struct staging *staging, struct err *err)
     const struct batch *batch = &job->active.plan;
     int64_t *from = mem_array(batch->range_count, sizeof(*from));
     int64_t *until = mem_array(batch->range_count, sizeof(*until));
-    struct patience patience = staging_patience(job);
+    struct patience patience = sql_patience(job);
     const struct batch_loader loader = {
         .records = &job->active.records,
         .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
@@ -204,8 +202,8 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
     return ok;
 }
 
-/* Compacted topics may lose records, so what comes from them is stored with its bytes. So is what
- * was set aside earlier, and may be gone. */
+/* The outbox usually refers to the input for bytes that are unchanged. It keeps its own copy where
+ * the input may lose them: in a compacted topic, and for records that are retried. */
 static void pack_outbox(struct staging *staging)
 {
     const struct definition *definition = &staging->job->active.plan.definition;
@@ -240,17 +238,22 @@ static bool staging_store(struct staging *staging, struct err *err)
         .input_records = staging->input_records,
         .input_count = batch->range_count,
     };
-    bool ok;
 
     list_inputs(staging);
     row.inputs = staging->inputs;
     row.rows = job->database != NULL ? &job->active.outbox.rows : NULL;
-    ok = (job->database == NULL ||
-          ledger_database_put_rows(job->runtime.ledger, &job->active.outbox.rows, err)) &&
-         plan_store(&job->planner, batch, err) && store_set_aside(staging, err) &&
-         ledger_stage(job->runtime.ledger, &row, err) &&
-         (staging->retry == NULL || retry_store(staging, err));
-    return ok && failpoint("stage-before-commit", err);
+    if (row.rows != NULL &&
+        !ledger_database_put_rows(job->runtime.ledger, &job->active.outbox.rows, err)) {
+        return false;
+    }
+    if (!plan_store(&job->planner, batch, err) || !store_set_aside(staging, err) ||
+        !ledger_stage(job->runtime.ledger, &row, err)) {
+        return false;
+    }
+    if (staging->retry != NULL && !retry_store(staging, err)) {
+        return false;
+    }
+    return failpoint("stage-before-commit", err);
 }
 
 static void staging_count_partitions(struct staging *staging)
@@ -348,10 +351,10 @@ static void staging_free(struct staging *staging)
 }
 
 /* The transaction was rolled back. True: its cause is gone, so run it again. */
-static bool staging_mend(struct staging *staging, struct err *err)
+static bool staging_mend(struct staging *staging, sql_table_creator *create, struct err *err)
 {
     struct job *job = staging->job;
-    struct patience patience = staging_patience(job);
+    struct patience patience = sql_patience(job);
 
     if (staging->unknown.count > 0) {
         return staging_learn_topics(staging, err);
@@ -366,26 +369,31 @@ static bool staging_mend(struct staging *staging, struct err *err)
     if (!user_sql_lacks(job->sql)) {
         return false;
     }
-    if (job->database != NULL) {
-        return database_create_lacking(job->database, err);
+    if (create != NULL) {
+        return create(job, err);
     }
     return user_sql_create_lacking(job->sql, clock_wall_ms(&job->runtime.clock), err);
 }
 
-/* Until the transaction is committed. */
-static bool run_until_committed(struct staging *staging, struct err *err)
+static bool staging_commit(struct staging *staging, sql_table_creator *create, struct err *err)
 {
     struct job *job = staging->job;
-    struct runtime *runtime = &job->runtime;
-    bool ahead = client_can_hold_sending();
+    /* The disk may still be writing when this returns, if the producer can hold records back. */
+    bool syncs_later = client_can_hold_sending();
 
-    while (!(ahead ? runtime_transaction_unsynced(runtime, steps, staging, err)
-                   : runtime_transaction(runtime, steps, staging, err))) {
-        if (!staging_mend(staging, err)) {
+    for (;;) {
+        bool is_committed = syncs_later
+                                ? runtime_transaction_unsynced(&job->runtime, steps, staging, err)
+                                : runtime_transaction(&job->runtime, steps, staging, err);
+
+        if (is_committed) {
+            break;
+        }
+        if (!staging_mend(staging, create, err)) {
             return false;
         }
     }
-    job->delivery.unsynced |= ahead;
+    job->delivery.unsynced |= syncs_later;
     return failpoint("stage-after-commit", err);
 }
 
@@ -404,14 +412,16 @@ static void staging_finish(struct staging *staging)
     staging_free(staging);
 }
 
-bool sql_stage(struct job *job, struct err *err)
+bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
 {
     if (job->staging == NULL) {
         job->staging = staging_new(job);
     }
-    if ((job->database != NULL && !database_prepare(job->database, err)) ||
-        (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) ||
-        !run_until_committed(job->staging, err)) {
+    /* An idle run has no input, and a retry has brought its own. */
+    if (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) {
+        return false;
+    }
+    if (!staging_commit(job->staging, create, err)) {
         return false;
     }
     staging_finish(job->staging);
@@ -422,8 +432,6 @@ void sql_close(struct job *job)
 {
     staging_free(job->staging);
     job->staging = NULL;
-    database_free(job->database);
-    job->database = NULL;
     translator_close(job->translator);
     job->translator = NULL;
     batch_deinit(&job->next.plan);

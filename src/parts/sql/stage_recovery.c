@@ -30,11 +30,13 @@ bool sql_load_outbox(struct job *job, struct err *err)
     ok = outbox_unpack(blob, size, &active->plan, &active->outbox) &&
          outbox_find_outputs(&active->outbox, &job->topics.outputs);
     free(blob);
-    return ok ? ledger_database_rows(job->runtime.ledger, &active->outbox.rows, err)
-              : err_set(err, ERR_LEDGER, 0,
-                        "the outbox of batch %" PRId64
-                        " in the ledger is damaged; see oncesink-recover verify",
-                        active->plan.number);
+    if (!ok) {
+        return err_set(err, ERR_LEDGER, 0,
+                       "the outbox of batch %" PRId64
+                       " in the ledger is damaged; see oncesink-recover verify",
+                       active->plan.number);
+    }
+    return ledger_database_rows(job->runtime.ledger, &active->outbox.rows, err);
 }
 
 /* The input partition that a range of the batch reads, as the ledger has it. */
@@ -45,7 +47,7 @@ static const struct ledger_input *input_of(const struct job *job, const struct r
     return topics_inputs_find(&job->topics, topic, range->partition);
 }
 
-/* A person has accepted that every input record is gone that an output record lacks. */
+/* True: oncesink-recover accept-loss has covered all input records that the outbox lacks. */
 static bool is_loss_accepted(const struct job *job)
 {
     const struct outbox *outbox = &job->active.outbox;

@@ -208,7 +208,7 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
 {
     const struct batch *from = &loading->retry->from;
     struct records *records = loading->records;
-    struct patience patience = staging_patience(job);
+    struct patience patience = sql_patience(job);
     const struct batch_loader loader = {
         .records = records,
         .bytes_max = loading->bytes_max,
@@ -237,9 +237,11 @@ static bool loading_run(struct loading *loading, struct job *job, struct err *er
         return false;
     }
     loading->retry->has_rows = loading->retry->count > 0;
-    return loading->retry->has_rows ||
-           (ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
-            loading_translate(loading, job, err));
+    if (loading->retry->has_rows) {
+        return true; /* rows have a batch of their own */
+    }
+    return ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
+           loading_translate(loading, job, err);
 }
 
 bool sql_plan_retry(struct job *job, struct err *err)

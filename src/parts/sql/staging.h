@@ -32,9 +32,6 @@ struct staging {
 /* job->active has its plan. sql_stage frees the result. */
 struct staging *staging_new(struct job *job);
 
-/* For what a batch waits for before it is staged: any stop ends that. */
-struct patience staging_patience(struct job *job);
-
 /* ---- stage_retry.c ---- */
 
 /* The ranges that its records came from. */

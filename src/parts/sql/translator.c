@@ -329,14 +329,17 @@ static bool write_part(struct translator *translator, const char *topic, enum pa
     struct subject *subject = subject_of(translator, topic, part);
     const struct buffer *room = &translator->rooms[part];
     const struct user_sql_run *run = translator->run;
+    bool fits;
 
     if (subject->schema == NULL) {
         subject->is_wanted = true;
         return true;
     }
-    if (encode_part(translator, subject, bytes, &run->records->choices, err) ||
-        (run->records->scan.is_straight &&
-         encode_as_input(translator, subject, bytes, input, err))) {
+    fits = encode_part(translator, subject, bytes, &run->records->choices, err);
+    if (!fits && run->records->scan.is_straight) {
+        fits = encode_as_input(translator, subject, bytes, input, err);
+    }
+    if (fits) {
         if (!translator->is_trial) {
             *bytes = (struct bytes){.at = room->at, .size = (int64_t)room->size};
         }
@@ -350,16 +353,20 @@ static bool write_part(struct translator *translator, const char *topic, enum pa
                     topic, PART_NAMES[part]);
 }
 
-/* The id that a header names belongs to the input's bytes. */
+/* True: an unchanged key or value leaves with the input's own bytes. */
 static bool keeps_own(const struct translator *translator, enum part part,
                       const struct input_record *input, const struct outbox_record *record)
 {
     struct bytes header;
 
-    return translator->in[part].kind == FORMAT_REGISTRY &&
-           translator->out[part] == OUTPUT_REGISTRY &&
-           ((record->same & OUTBOX_HEADERS) != 0 || input->headers.size <= 0 ||
-            !find_header(input->headers, ID_HEADERS[part], &header));
+    if (translator->in[part].kind != FORMAT_REGISTRY || translator->out[part] != OUTPUT_REGISTRY) {
+        return false;
+    }
+    if ((record->same & OUTBOX_HEADERS) != 0) {
+        return true;
+    }
+    /* If a header names the schema, the bytes can't be read without the input's headers. */
+    return input->headers.size <= 0 || !find_header(input->headers, ID_HEADERS[part], &header);
 }
 
 static void drop_header(struct outbox_record *record, const char *name, char **made)

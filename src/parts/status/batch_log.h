@@ -26,9 +26,8 @@ void batch_log_turn(struct batch_log *log, const struct active_batch *active, in
 /* At the end: says what has no line yet. */
 void batch_log_end(struct batch_log *log, int64_t now_ms);
 
-/* How long fetch.max.records records take at the rate that is measured, for the relation with
- * session.timeout.ms (an advice of those who know Kafka's groups: what one poll gives should be
- * worked off within a session). */
+/* Measures how long fetch.max.records records take. The usual advice for consumer groups is that
+ * one poll's records should be done within session.timeout.ms. */
 struct session_pace {
     int64_t records; /* of the last batches that took a while */
     int64_t ms;      /* and their processing */

@@ -1,16 +1,15 @@
-/* How far the job is behind, also while it makes no plan, and which records it can't read yet.
+/* The job's lag, also while it makes no plan, and which records it can't read yet.
  *
- * A plan asks where its inputs end, and that is mostly enough. It isn't
- *   - while something keeps the job from planning: outputs that are away, a full disk, long SQL;
- *   - for topics that stand still, which no plan reads;
- *   - with isolation.level=read_committed: a plan asks for the last stable offset, and records may
- *     wait behind it for the end of a transaction.
+ * Each plan asks for the inputs' end offsets, and that is mostly enough. This file asks
  *
- * What goes wrong here is of no consequence: the job meets it itself, and tells.
+ * - while the job makes no plans: outputs are away, the disk is full, or SQL takes long;
+ * - for paused topics, which no plan reads;
+ * - with isolation.level=read_committed, where a plan asks only for the last stable offset.
  *
- * With isolation.level=read_committed an input ends, for the job, where its oldest open transaction
- * begins. So a transaction that never ends looks as if nothing came any more. What was in the log a
- * minute ago and still can't be read waits for such a transaction. */
+ * In the last case a transaction that never ends looks as if no more records came. Records that
+ * were in the log a minute ago and still can't be read wait for such a transaction.
+ *
+ * Errors are ignored here: the job meets them itself, and tells of them. */
 #include "parts/status/input_lag.h"
 
 #include "base/log.h"
@@ -37,9 +36,10 @@ static bool lag_is_due(const struct input_lag *lag, const struct planner *planne
     int64_t age_ms =
         left_out || now_ms - planner->ends.asked_ms >= LOOK_MS ? LOOK_MS : LOOK_STABLE_MS;
 
-    return now_ms - planner->runtime->clock_began_ms >= age_ms &&
-           now_ms - lag->asked_ms >= age_ms &&
-           (left_out || now_ms - planner->log_ends_ms >= age_ms);
+    if (now_ms - planner->runtime->clock_began_ms < age_ms || now_ms - lag->asked_ms < age_ms) {
+        return false; /* the job has just begun, or we have just asked */
+    }
+    return left_out || now_ms - planner->log_ends_ms >= age_ms;
 }
 
 /* Every partition that is ours, of the topics in the settings. The names are copies: the topics'

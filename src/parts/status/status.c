@@ -402,8 +402,8 @@ void status_ended(struct job *job, bool ok, const struct err *err)
     sd_notify_close(notify);
     http_close(status->http);
     status->http = NULL;
-    /* A file that was there before is that of the ledger's owner. That of a process that ends in
-     * order is removed: nobody is to be called because of it. */
+    /* Touch the file only if this process has written it: otherwise it belongs to the ledger's
+     * owner. After an orderly stop remove it, so that it raises no alert. */
     if (status->metrics_path != NULL && status->written_ms > 0) {
         if (ok) {
             metrics_remove(status->metrics_path);

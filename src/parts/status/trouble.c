@@ -54,16 +54,19 @@ static bool stands_still(const struct job *job)
            wait_now_ms() - job->status->still.since_ms >= STILL_MS;
 }
 
-/* They give or take nothing, or a call that asks them hasn't let the loop turn for long. While a
- * batch is PLANNED, its SQL may be what takes so long. */
 static bool waits_for_brokers(const struct job *job)
 {
-    return stands_still(job) || job->reader.silent_count > 0 ||
-           (job->status->started && job->active.phase != PHASE_PLANNED &&
-            wait_now_ms() - job->status->turned_ms >= STILL_MS);
+    if (stands_still(job) || job->reader.silent_count > 0) {
+        return true; /* they take nothing, or give nothing */
+    }
+    if (!job->status->started || job->active.phase == PHASE_PLANNED) {
+        return false; /* the start or the SQL may be what takes so long */
+    }
+    /* A call that asks them hasn't let the loop turn. */
+    return wait_now_ms() - job->status->turned_ms >= STILL_MS;
 }
 
-/* Of a quota client_quota.c tells. */
+/* Slowness that a quota causes isn't counted: client_quota.c tells of that. */
 static bool is_slow(const struct job *job)
 {
     return producer_in_flight(job->delivery.producer) > 0 &&
@@ -186,7 +189,7 @@ void trouble_log(struct job *job)
                     cause[0] != '\0' ? ": " : "", cause);
         source_fetch_slowly(job->reader.source); /* while outputs take nothing */
     }
-    if (!still->slowness_told && is_slow(job)) { /* once: a line stays as it is for long */
+    if (!still->slowness_told && is_slow(job)) { /* once: a slow network stays slow */
         still->slowness_told = true;
         log_warning("the outputs take records slowly, because of the line to the brokers or of the "
                     "brokers themselves; the copy goes on at their pace. With "

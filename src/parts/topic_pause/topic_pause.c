@@ -18,35 +18,9 @@ enum {
     LEADERLESS_MS = 30000, /* an election takes less */
 };
 
-struct topic_pause {
-    char *topic; /* an input's; owned, as the next */
-    char *why;
-    int cause;        /* struct err's */
-    bool is_former;   /* only the batch under way reads it */
-    int64_t pause_ms; /* how long it stands still, */
-    int64_t again_ms; /* … and until when (job clock) */
-};
-
-static struct topic_pause *topic_pause_find(const struct topics *topics, const char *input)
-{
-    for (size_t i = 0; i < topics->paused_count; i++) {
-        if (strcmp(topics->held[i].topic, input) == 0) {
-            return &topics->held[i];
-        }
-    }
-    return NULL;
-}
-
-bool topic_pause_has(const struct topics *topics, const char *input)
-{
-    const struct topic_pause *held = topic_pause_find(topics, input);
-
-    return held != NULL && clock_now_ms(&topics->runtime->clock) < held->again_ms;
-}
-
 const char *topic_pause_why(const struct topics *topics, const char *input)
 {
-    const struct topic_pause *held = topic_pause_find(topics, input);
+    const struct topic_pause *held = topics_find_pause(topics, input);
 
     return held == NULL ? NULL : held->why;
 }
@@ -59,28 +33,37 @@ static bool topic_pause_concerns(const struct config *config, const char *input,
     return strcmp(input, topic) == 0 || create_feeds(config, input, topic);
 }
 
+/* True: the job can go on without the inputs that `topic` concerns. */
 static bool topic_pause_can_add(const struct topics *topics, const char *topic)
 {
     const struct config *config = topics->config;
-    bool can = false;
 
-    for (size_t i = 0; !can && i < config->input_topics.count; i++) {
+    if (topic[0] == '\0') {
+        return false; /* the error is about no topic */
+    }
+    if (topics->needs_all || topics->keeper->shares_inputs) {
+        return false; /* --until-end must read all, and so must the member that has a partition */
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        can = topics_is_there(topics, input) && !topic_pause_has(topics, input) &&
-              !topic_pause_concerns(config, input, topic);
+        if (topics_is_there(topics, input) && !topics_is_paused(topics, input) &&
+            !topic_pause_concerns(config, input, topic)) {
+            return true;
+        }
     }
-    return can && topic[0] != '\0' && !topics->needs_all && !topics->keeper->shares_inputs;
+    return false;
 }
 
 static void topic_pause_begin(struct topics *topics, const char *input, const struct err *why)
 {
-    struct topic_pause *held = topic_pause_find(topics, input);
+    struct topic_pause *held = topics_find_pause(topics, input);
     struct err err;
 
     if (held == NULL) {
-        topics->held = mem_grow(topics->held, topics->paused_count + 1, sizeof(*topics->held));
-        held = &topics->held[topics->paused_count++];
+        topics->paused =
+            mem_grow(topics->paused, topics->paused_count + 1, sizeof(*topics->paused));
+        held = &topics->paused[topics->paused_count++];
         *held = (struct topic_pause){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
         /* A refusal: without another input the job would have stopped. */
         if (!runtime_event(topics->runtime, EVENT_REFUSAL, 0, &err, "input '%s' stands still: %s",
@@ -117,16 +100,16 @@ bool topic_pause_add_one(struct topics *topics, const struct err *why)
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
 
-        if (topic_pause_concerns(config, input, why->topic) && !topic_pause_has(topics, input)) {
+        if (topic_pause_concerns(config, input, why->topic) && !topics_is_paused(topics, input)) {
             topic_pause_begin(topics, input, why);
             is_one_more = true;
         }
     }
     /* A batch in doubt may have an input that today's settings lack. */
-    if (!topic_pause_has(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
+    if (!topics_is_paused(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
         definition_find_input(&topics->active->plan.definition, why->topic) >= 0) {
         topic_pause_begin(topics, why->topic, why);
-        topic_pause_find(topics, why->topic)->is_former = true;
+        topics_find_pause(topics, why->topic)->is_former = true;
         is_one_more = true;
     }
     topics->access_judged = false;
@@ -134,7 +117,7 @@ bool topic_pause_add_one(struct topics *topics, const struct err *why)
     return is_one_more;
 }
 
-/* ---- what others suffer, too ---- */
+/* ---- other inputs with the same trouble ---- */
 
 bool topic_pause_check_missing(const struct topics *topics, const char *input, int64_t missing_ms,
                                struct err *err)
@@ -174,9 +157,11 @@ bool topic_pause_add(struct topics *topics, const struct err *why)
         const char *input = definition->inputs[i].topic;
 
         loop_alive(&topics->runtime->loop);
-        if (!topic_pause_has(topics, input) &&
-            (!topic_pause_check_missing(topics, input, TOPIC_GONE_MS, &err) ||
-             !acls_check_input(topics, i, &err))) {
+        if (topics_is_paused(topics, input)) {
+            continue;
+        }
+        if (!topic_pause_check_missing(topics, input, TOPIC_GONE_MS, &err) ||
+            !acls_check_input(topics, i, &err)) {
             topic_pause_add_one(topics, &err);
         }
     }
@@ -207,7 +192,7 @@ void topic_pause_look(struct topics *topics)
     struct err why;
 
     for (size_t i = 0; i < topics->paused_count; i++) {
-        struct topic_pause *held = &topics->held[i];
+        struct topic_pause *held = &topics->paused[i];
         const struct topic_info *info =
             topic_sides_find(&topics->metadata, SIDE_INPUTS, held->topic);
 
@@ -217,7 +202,7 @@ void topic_pause_look(struct topics *topics)
         }
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        if (!topic_pause_has(topics, inputs->items[i]) &&
+        if (!topics_is_paused(topics, inputs->items[i]) &&
             !topic_pause_check_leader(topics, inputs->items[i], &why)) {
             topic_pause_add_one(topics, &why);
         }
@@ -246,14 +231,14 @@ static bool topic_pause_has_records(const struct batch *batch, const char *input
 void topic_pause_settled(struct topics *topics, const struct batch *batch)
 {
     for (size_t i = topics->paused_count; i-- > 0;) {
-        struct topic_pause *held = &topics->held[i];
+        struct topic_pause *held = &topics->paused[i];
 
-        if (held->is_former || (!topic_pause_has(topics, held->topic) &&
+        if (held->is_former || (!topics_is_paused(topics, held->topic) &&
                                 topic_pause_has_records(batch, held->topic))) {
             log_notice("input '%s' %s", held->topic,
                        held->is_former ? "is no input any more" : "is read again");
             topic_pause_free(held);
-            *held = topics->held[--topics->paused_count];
+            *held = topics->paused[--topics->paused_count];
         }
     }
 }
@@ -261,8 +246,8 @@ void topic_pause_settled(struct topics *topics, const struct batch *batch)
 void topic_pause_try_all(struct topics *topics)
 {
     for (size_t i = 0; i < topics->paused_count; i++) {
-        topics->held[i].again_ms = 0;
-        topics->held[i].pause_ms = PAUSE_MS_FIRST / 2;
+        topics->paused[i].again_ms = 0;
+        topics->paused[i].pause_ms = PAUSE_MS_FIRST / 2;
     }
     topics_recheck_soon(topics);
 }
@@ -270,9 +255,9 @@ void topic_pause_try_all(struct topics *topics)
 void topic_pause_close(struct topics *topics)
 {
     for (size_t i = 0; i < topics->paused_count; i++) {
-        topic_pause_free(&topics->held[i]);
+        topic_pause_free(&topics->paused[i]);
     }
-    free(topics->held);
-    topics->held = NULL;
+    free(topics->paused);
+    topics->paused = NULL;
     topics->paused_count = 0;
 }

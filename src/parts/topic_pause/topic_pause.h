@@ -1,4 +1,4 @@
-/* Inputs that stand still while the others go on (C5): one that can't be read, or whose records its
+/* Inputs that are paused while the others go on (C5): one that can't be read, or whose records its
  * output refuses. Each is tried again after 30 s, then after twice as long, up to 10 min. Main
  * thread.
  *
@@ -11,13 +11,12 @@
 
 struct delivery;
 
-/* `why` would stop the job, and is about one topic (err_about): holds the inputs that read it or
- * feed it, and tells. False: the job can't go on without them. It shares its partitions, it is to
- * end with --until-end, or no other input is there.
- * What one topic suffers, others often suffer too: somebody deleted a dozen, or took the rights to
- * them away. So if the topic is missing or forbidden, this asks brokers about all topics. It also
- * holds the other inputs that can't be read or copied. Else the job would meet them one after the
- * other, and begin anew each time. */
+/* `why` would stop the job, and is about one topic (err_about): pauses the inputs that read it or
+ * feed it, and logs that. False: the job can't go on without them, because it is shared, runs with
+ * --until-end, or has no other input.
+ *
+ * Topics are often deleted or forbidden by the dozen. So for these two reasons it checks all other
+ * inputs, too. Otherwise the job would replace its producer once for each. */
 bool topic_pause_add(struct topics *topics, const struct err *why);
 
 /* The same without a look at the others. */
@@ -26,16 +25,13 @@ bool topic_pause_add_one(struct topics *topics, const struct err *why);
 /* The batch under way has other inputs, and might go on with them. */
 bool topic_pause_may_add(const struct topics *topics);
 
-/* The input stands still now. */
-bool topic_pause_has(const struct topics *topics, const char *input);
-
-/* Why it stands still, or did so at the last try; NULL = it doesn't. */
+/* Why it is paused, or was at the last try; NULL = it isn't. */
 const char *topic_pause_why(const struct topics *topics, const char *input);
 
 /* The batch is settled: an input that was tried again, and of which it has records, is fine. */
 void topic_pause_settled(struct topics *topics, const struct batch *batch);
 
-/* Somebody may have mended them: the next plan has them all. */
+/* Somebody may have fixed the causes: the next plan tries all paused inputs. */
 void topic_pause_try_all(struct topics *topics);
 
 void topic_pause_close(struct topics *topics);
@@ -45,15 +41,14 @@ void topic_pause_close(struct topics *topics);
 MUST_CHECK bool topic_pause_check_missing(const struct topics *topics, const char *input,
                                           int64_t missing_ms, struct err *err);
 
-/* Whoever asks where the inputs end gets no answer before each partition has a leader again, for
- * none of them. So the topic stands still after a while.
- * ERR_DECISION, about the topic: it has had no leader in some partition for too long, and the
- * others can go on without it. */
+/* One partition without a leader holds up the question for all end offsets. So its topic is paused
+ * after a while. ERR_DECISION, about the topic: it has had no leader in some partition for too
+ * long, and the others can go on without it. */
 MUST_CHECK bool topic_pause_check_leader(const struct topics *topics, const char *input,
                                          struct err *err);
 
-/* Brokers have told who leads: holds the inputs that lack a leader, and tries those again that have
- * one now. */
+/* Brokers have told who leads: pauses the inputs that lack a leader, and tries those again that
+ * have one now. */
 void topic_pause_look(struct topics *topics);
 
 /* ── topic_pause_ranges.c: the batch under way goes on without them ──────────────────────────── */

@@ -43,7 +43,7 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
     struct range *range = &delivery->active->plan.ranges[r];
     const char *topic = delivery->active->plan.definition.inputs[range->input].topic;
 
-    if (until >= range->until || !topic_pause_has(delivery->topics, topic)) {
+    if (until >= range->until || !topics_is_paused(delivery->topics, topic)) {
         return true;
     }
     if (!may_end_at(delivery, r, until)) {
