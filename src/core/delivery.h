@@ -77,7 +77,7 @@ struct copying {
     struct refusal_view view; /* what is known of their output */
     struct refusal refusal;   /* what that says about the next record */
     struct refusal_clock clock;
-    int64_t *positions;  /* per range: behind the last record sent or skipped, */
+    int64_t *positions;  /* per range: after the last record sent or skipped, */
     int64_t *slice_from; /* … and where that was when the transaction began */
 };
 

@@ -72,7 +72,7 @@ void delivery_cut(struct delivery *delivery)
 
         if (until < batch->ranges[r].until) {
             batch->ranges[r].until = until;
-            delivery->reader->readings[r].epoch = -1; /* records behind it were read too */
+            delivery->reader->readings[r].epoch = -1; /* records after it were read too */
         }
     }
 }

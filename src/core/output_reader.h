@@ -33,7 +33,7 @@ void output_reader_expect(struct output_reader *output_reader, const char *topic
 void output_reader_free(struct output_reader *output_reader); /* accepts NULL */
 
 /* For each record found: index of its span, the record (borrowed during the call). false with `err`
- * filled ends the reading. It may set its span's `until` behind the record: then the span ends
+ * filled ends the reading. It may set its span's `until` after the record: then the span ends
  * there. */
 typedef bool (*output_reader_found)(void *arg, size_t span, const rd_kafka_message_t *message,
                                     struct err *err);

@@ -39,7 +39,7 @@ struct output_scan {
     size_t count;
     bool committed;       /* read_committed, with a reader of its own (transactional batches) */
     rd_kafka_t *consumer; /* for leader_ends_await; NULL = not needed yet */
-    /* After output_scan_extend: a span behind whose end the leader has records that nobody can read
+    /* After output_scan_extend: a span after whose end the leader has records that nobody can read
      * yet, since a replica is slow; −1 = none. */
     int64_t hidden;
     int64_t found;        /* records of the batch */

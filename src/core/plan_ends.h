@@ -24,7 +24,7 @@ int64_t plan_ends_of(const struct planner *planner, size_t input, size_t at);
 /* The input's range in the batch that is being delivered or settled, or −1. */
 int64_t plan_ends_range(const struct planner *planner, size_t input);
 
-/* The input's next offset; behind its range while a batch is being delivered or settled. */
+/* The input's next offset; after its range while a batch is being delivered or settled. */
 int64_t plan_ends_next(const struct planner *planner, size_t input);
 
 /* planner->ends are of the inputs that there are now. */

@@ -25,7 +25,7 @@ enum {
 /* ---- bundles ---- */
 
 /* librdkafka refuses it if the producer has failed or the partition is gone. Then the producer is
- * broken at once, so no later bundle is sent behind the hole. */
+ * broken at once, so no later bundle is sent after the hole. */
 static void send_bundle(struct producer *producer, struct bundle *bundle)
 {
     rd_kafka_error_t *error;

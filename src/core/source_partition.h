@@ -67,7 +67,7 @@ void source_partition_open_queue(struct source_partition *partition);
 
 /* ── told by those who assign it ─────────────────────────────────────────────────────────────── */
 
-/* It is assigned, and `next` is needed next, behind a record with that leader epoch. `compares`:
+/* It is assigned, and `next` is needed next, after a record with that leader epoch. `compares`:
  * the assignment begins with that record. Drops what was kept. */
 void source_partition_assigned(struct source_partition *partition, int64_t next, int32_t epoch,
                                bool compares);

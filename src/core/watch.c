@@ -123,7 +123,7 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
         topic, (int)message->partition, message->offset, recovery->active->plan.number + 1);
 }
 
-/* In each output topic the last record of the batch that was acknowledged: those behind it may be
+/* In each output topic the last record of the batch that was acknowledged: those after it may be
  * somebody else's. */
 static size_t choose(const struct outputs *outputs, struct output_span *spans)
 {

@@ -16,7 +16,7 @@ void watch_begin(struct recovery *recovery, int64_t after_ms);
 /* Nothing late can matter any more. */
 void watch_end(struct recovery *recovery);
 
-/* Looks at what stands between our records since the last look; with `ends` also at what is behind
+/* Looks at what stands between our records since the last look; with `ends` also at what is after
  * them. Nothing may be on its way then. */
 MUST_CHECK bool watch_look(struct recovery *recovery, bool ends, struct err *err);
 

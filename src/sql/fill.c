@@ -141,8 +141,8 @@ static bool filling_has_one_partition(const struct filling *filling, size_t reco
     return ranges == 1;
 }
 
-/* The insert that ends this change of a key comes soon after place `at` of the order. Its header
- * has the old key, perhaps inside Connect's envelope. */
+/* Debezium sends a change of a key as a delete and an insert. True: the insert for the delete at
+ * `at` of the order follows soon. Its header has the old key, perhaps inside Connect's envelope. */
 static bool filling_finds_new_key(const struct filling *filling, const struct change *change,
                                   size_t at)
 {
@@ -220,8 +220,8 @@ static void filling_note_extras(struct filling *filling, struct target *target,
     }
 }
 
-/* Where the table will be created, a delete has nothing to do, and a row without fields can't tell
- * its columns. */
+/* The table is missing: notes the columns that this record needs. While none is known, a delete is
+ * skipped, and a row without fields is set aside. */
 static bool filling_note_missing(struct filling *filling, struct target *target,
                                  const struct change *change, size_t record, struct err *err)
 {
@@ -232,8 +232,10 @@ static bool filling_note_missing(struct filling *filling, struct target *target,
         filling->lacks = target->is_lacking = true;
         return true;
     }
-    return change->op >= CHANGE_DELETE ||
-           filling_set_aside(filling, record,
+    if (change->op >= CHANGE_DELETE) {
+        return true;
+    }
+    return filling_set_aside(filling, record,
                              "value: no JSON object with fields, of which a table could be created",
                              err);
 }
@@ -289,8 +291,9 @@ static bool filling_take(struct filling *filling, struct change *change, size_t 
     return true;
 }
 
-/* The timestamp of a record that is set aside must not move the others in the order of time. It
- * can do so only if it is later than the next one of its partition, so only these are looked at. */
+/* A record that doesn't fit must not change the others' order of time. It could if its timestamp is
+ * later than that of the next record in its partition. So such records are tried first, and set
+ * aside before the order is made. */
 static bool filling_weed(struct filling *filling, struct err *err)
 {
     const struct user_sql_run *run = filling->run;
@@ -343,8 +346,10 @@ static bool filling_take_all(struct filling *filling, struct err *err)
         qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
               aside_compare);
     }
-    return ok && (!filling->lacks ||
-                  err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need"));
+    if (ok && filling->lacks) {
+        return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
+    }
+    return ok;
 }
 
 /* Finds each input's table. The database's were asked for before the run. */

@@ -117,7 +117,7 @@ static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct bu
     return ok;
 }
 
-/* Columns that the table has behind those of the text are left alone, unless the job adds some. */
+/* Columns that the table has after those of the text are left alone, unless the job adds some. */
 static bool catalog_describe(struct user_sql *sql, const char *table, struct table_def **def_out,
                              struct err *err)
 {
@@ -267,9 +267,11 @@ bool user_sql_define(struct user_sql *sql, struct target *target, const char *js
         return true;
     }
     ok = ledger_begin(ledger, err) &&
-         ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err) &&
-         (!target->is_lacking || target->def != NULL ||
-          ledger_origin_forget(ledger, target->name, true, err));
+         ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err);
+    /* A table that the job has just created gets today's rules, whoever had that name before. */
+    if (ok && target->is_lacking && target->def == NULL) {
+        ok = ledger_origin_forget(ledger, target->name, true, err);
+    }
     return ledger_finish(ledger, ok, err) && catalog_define(sql, target, table_def_new(json), err);
 }
 
@@ -310,7 +312,7 @@ static bool catalog_add_table(struct user_sql *sql, const struct target *target,
                     "output.table = %s meant?",
                     sql->file, other, target->name, other);
     }
-    /* A table that is made for its first record is new because its topic is. */
+    /* A table that is created for its first record has missed none, so it needs no warning. */
     ok = user_sql_make_table(sql, target->name, statement, !target->is_lacking, wall_ms, err);
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);

@@ -151,8 +151,8 @@ static void print_set_aside(struct buffer *sql, const struct printing *printing,
                script_text(&printing->value_checks), records);
 }
 
-/* SQLite judges by the first column of a list whether it can use the index for all of them; with a
- * constant there it can. */
+/* The "1, " before a list of key columns lets SQLite use the index: it decides by the list's first
+ * column, and a constant always fits. */
 static void print_changes(struct buffer *sql, const struct printing *printing, const char *records)
 {
     const char *value = printing->value_json;

@@ -363,6 +363,7 @@ static bool writing_write(const struct writing *writing, struct row *row, struct
     bool is_partial = false;
     bool may_lose = false;
     bool is_there = false;
+    bool needs_look;
 
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
         enum cell_kind kind = row->cells[i].kind;
@@ -372,8 +373,9 @@ static bool writing_write(const struct writing *writing, struct row *row, struct
         may_lose |= kind == CELL_MISSING && !was_warned(def->columns[i].warned, WARN_OF_DEFAULT);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
-    if ((is_partial || (may_lose && writing->table->looks++ < LOOKS_MAX)) &&
-        !writing_look(writing, row->cells, &is_there, err)) {
+    /* For the sake of a warning, only some rows of a run are looked for. */
+    needs_look = is_partial || (may_lose && writing->table->looks++ < LOOKS_MAX);
+    if (needs_look && !writing_look(writing, row->cells, &is_there, err)) {
         return false;
     }
     if (unavailable != NULL && !is_there) {
@@ -414,8 +416,10 @@ bool fill_write(struct user_sql *sql, const struct target *target, struct row *r
         return writing_run(&writing, FILL_MOVE, row->cells, row->others, err) &&
                writing_delete(&writing, row, row->cells, err);
     case ROW_REPLACE:
-        return writing_delete(&writing, row, row->others, err) &&
-               (row->fault[0] != '\0' || writing_write(&writing, row, err));
+        if (!writing_delete(&writing, row, row->others, err)) {
+            return false;
+        }
+        return row->fault[0] != '\0' || writing_write(&writing, row, err);
     }
     return true;
 }

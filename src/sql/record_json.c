@@ -27,7 +27,7 @@ static const char *const SQL[STATEMENTS] = {
 
 enum field { TOPIC, PARTITION, OFFSET, TIME, KEY, VALUE, HEADERS, SCHEMA, FIELDS };
 
-/* Behind ours come those that kcat writes, and that nobody needs. */
+/* After ours come those that kcat writes, and that nobody needs. */
 static const char *const FIELD_NAMES[] = {
     [TOPIC] = "topic",
     [PARTITION] = "partition",
@@ -100,7 +100,7 @@ static void let_go(struct record_json *json)
 
 /* ---- reading ---- */
 
-/* The four digits behind \u. */
+/* The four digits after \u. */
 static uint32_t read_hex(const char *at)
 {
     const char digits[] = {at[0], at[1], at[2], at[3], '\0'};
@@ -108,12 +108,12 @@ static uint32_t read_hex(const char *at)
     return (uint32_t)strtoul(digits, NULL, 16);
 }
 
-/* Writes the letter of the escape \u at *at as UTF-8, and moves both pointers behind it. */
+/* Writes the letter of the escape \u at *at as UTF-8, and moves both pointers after it. */
 static void read_letter(const char **at, char **to)
 {
     static const uint8_t FIRST[] = {0, 0xC0, 0xE0, 0xF0};
     uint32_t letter = read_hex(*at + 2);
-    int more; /* bytes behind the first */
+    int more; /* bytes after the first */
 
     *at += 6;
     if ((letter & 0xFC00) == 0xD800 && strncmp(*at, "\\u", 2) == 0 &&
@@ -159,7 +159,7 @@ static struct bytes json_value(struct record_json *json, struct bytes item)
 }
 
 /* The next name or value of a list or an object; size 0 = it has no more. *at is on the sign before
- * it, and moves to the sign behind it. SQLite has written the text: it is valid, without blanks. */
+ * it, and moves to the sign after it. SQLite has written the text: it is valid, without blanks. */
 static struct bytes take_item(const char **at)
 {
     const char *begin = *at + 1;

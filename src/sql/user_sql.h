@@ -3,7 +3,7 @@
  *
  *     user_sql_open → (ledger_begin → user_sql_run → … → ledger_commit)… → user_sql_close
  *
- * The statements see three tables that are none: they read `batch`, and insert into `output` and
+ * The statements see three virtual tables: they read `batch`, and insert into `output` and
  * `set_aside`. They may also insert into tables of a database, as db.TABLE. oncesink-sql(7) has the
  * rules. Main thread. */
 #ifndef USER_SQL_H
@@ -41,7 +41,7 @@ bool user_sql_sends(const struct user_sql *sql);
 /* The tables of the database that statements insert into, without rows. */
 const struct rows *user_sql_shape(const struct user_sql *sql);
 
-/* They fill nothing but these, and error topics. */
+/* True: the job writes only to tables of the database, and to dead-letter topics. */
 bool user_sql_is_for_database(const struct user_sql *sql);
 
 /* The names of the ledger's tables that statements read, for a message. The caller frees it; NULL =
@@ -120,12 +120,12 @@ bool user_sql_lacks(const struct user_sql *sql);
 /* Creates it in the ledger, in a transaction of its own. */
 MUST_CHECK bool user_sql_create_lacking(struct user_sql *sql, int64_t wall_ms, struct err *err);
 
-/* What a person needs to see of a record that doesn't fit its table, to stand behind the reason:
+/* What a person needs to see of a record that doesn't fit its table, to stand after the reason:
  * "; it is 7.5". The caller frees it. */
 char *user_sql_explain(struct user_sql *sql, struct user_sql_run *run,
                        const struct user_sql_aside *aside);
 
-/* The text, and SQL behind it that fills the ledger's tables much as the job does. The caller frees
+/* The text, and SQL after it that fills the ledger's tables much as the job does. The caller frees
  * it, also after a failure. */
 MUST_CHECK bool user_sql_print_fill(struct user_sql *sql, char **text_out, struct err *err);
 

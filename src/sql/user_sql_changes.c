@@ -19,7 +19,7 @@
 #include <string.h>
 #include <yyjson.h>
 
-/* Behind a record's topic, partition, offset and timestamp. */
+/* After a record's topic, partition, offset and timestamp. */
 enum { KEY = BATCH_KEY, VALUE, KAFKA_KEY, KAFKA_VALUE, IS_LAST, TYPED_KEY, TYPED_VALUE };
 
 struct changes_cursor {

@@ -104,14 +104,15 @@ static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqli
     }
     rows_close(rows);
     *row_out = (sqlite3_int64)rows->count;
-    return run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max
-               ? SQLITE_NOMEM /* as if SQLite had no room for the row */
-               : SQLITE_OK;
+    if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
+        return SQLITE_NOMEM; /* as if SQLite had no room for the row */
+    }
+    return SQLITE_OK;
 }
 
 /* ---- the text ---- */
 
-/* A name as PostgreSQL takes it, which the caller frees: without quotes it is in small letters.
+/* A name as PostgreSQL takes it, which the caller frees: without quotes it is in lower case.
  * NULL: the token is none. */
 static char *database_name(struct sql_piece token)
 {
@@ -132,7 +133,7 @@ static char *database_name(struct sql_piece token)
     return name;
 }
 
-/* Behind "db.": TABLE or SCHEMA.TABLE. *at moves behind it. NULL: there is none. */
+/* After "db.": TABLE or SCHEMA.TABLE. *at moves after it. NULL: there is none. */
 static char *database_read_table(const char **at)
 {
     char *first = database_name(sql_token(at));
@@ -170,7 +171,7 @@ static bool database_read_columns(const char **at, struct rows_table *table)
     return sql_is(token, ")");
 }
 
-/* `begin`: where "db" stands. *at: behind its dot, and then behind the columns. */
+/* `begin`: where "db" stands. *at: after its dot, and then after the columns. */
 static bool database_add_insert(struct user_sql *sql, const char *begin, const char **at,
                                 struct err *err)
 {

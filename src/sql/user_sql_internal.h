@@ -160,7 +160,7 @@ MUST_CHECK bool user_sql_make_table(struct user_sql *sql, const char *table, con
 MUST_CHECK bool user_sql_find(struct ledger *ledger, const char *name, char **type_out,
                               char **text_out, struct err *err);
 
-/* ---- user_sql.c ---- */
+/* ---- user_sql_error.c ---- */
 
 /* Fills `err` with file and line of `at`, and the words. Returns false. */
 bool user_sql_refuse(const struct user_sql *sql, const char *at, struct err *err,
@@ -173,6 +173,22 @@ const char *user_sql_hint(const char *words);
 bool user_sql_error(const struct user_sql *sql, enum err_kind kind, struct sql_piece statement,
                     struct err *err);
 
+/* ---- user_sql_access.c ---- */
+
+/* SQLite's authorizer, with the struct user_sql as `arg`. It also notes what the statements read
+ * and write. */
+int user_sql_authorize(void *arg, int action, const char *first, const char *second,
+                       const char *schema, const char *inner);
+
+/* ERR_SETTINGS: no statement of that kind may run over a batch. */
+MUST_CHECK bool user_sql_check_kind(const struct user_sql *sql, struct sql_piece statement,
+                                    struct err *err);
+
+/* A table of the ledger itself. */
+bool user_sql_is_ours(const char *table);
+
+/* ---- user_sql_run.c ---- */
+
 /* During a run: runs a statement to its end. Errors are those of user_sql_run. */
 MUST_CHECK bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,
                               struct err *err);
@@ -183,8 +199,5 @@ bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *state
 
 /* Adds a record to those set aside, and copies the reason. */
 void user_sql_add_aside(struct user_sql_run *run, size_t record, const char *reason);
-
-/* A table of the ledger itself. */
-bool user_sql_is_ours(const char *table);
 
 #endif

@@ -166,7 +166,7 @@ static bool step_to_item(const char **at, yyjson_val **value)
     return true;
 }
 
-/* A path begins with $. Behind an arrow it may be one name alone. */
+/* A path begins with $. After an arrow it may be one name alone. */
 static bool json_find(const struct json_function *function, yyjson_val *root, sqlite3_value *path,
                       yyjson_val **found_out)
 {
@@ -196,7 +196,7 @@ static bool json_find(const struct json_function *function, yyjson_val *root, sq
 }
 
 /* The path has found nothing. Maybe its writer meant a field whose name looks like a path, as
- * geo.lat does. That is the whole path, or its rest behind names that are there. */
+ * geo.lat does. That is the whole path, or its rest after names that are there. */
 static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
 {
     const char *whole;
@@ -236,7 +236,7 @@ static void json_warn_of_name(struct user_sql_json *json, sqlite3_value *path)
 
 static bool number_is_whole(yyjson_val *number)
 {
-    const char *at = yyjson_get_raw(number) + 1; /* behind the sign, or the first digit */
+    const char *at = yyjson_get_raw(number) + 1; /* after the sign, or the first digit */
 
     while (*at >= '0' && *at <= '9') {
         at++;
@@ -301,7 +301,7 @@ static bool give_as_sqlite(sqlite3_context *context, const char *text)
 }
 
 /* SQLite's builds round differently, so SQLite has to read a long fraction. Up to 15 digits with
- * three of them behind the point, all builds agree: no such number is near the middle between two
+ * three of them after the point, all builds agree: no such number is near the middle between two
  * doubles. */
 static bool give_real(sqlite3_context *context, const char *text)
 {
@@ -369,7 +369,7 @@ static bool give_value(sqlite3_context *context, yyjson_val *value)
     }
 }
 
-/* With a zero byte behind it. */
+/* With a zero byte after it. */
 static struct bytes value_text(sqlite3_value *value)
 {
     const char *text = (const char *)sqlite3_value_text(value);

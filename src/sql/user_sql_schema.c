@@ -275,10 +275,8 @@ static bool give_way(struct user_sql *sql, const char *name, int64_t wall_ms, st
 
 /* ---- new tables ---- */
 
-/* A table that was dropped is made again without a word from SQLite.
- *
- * Where the job has begun anew, the inputs' sums have what it read before, too, and only newer
- * batches are there. */
+/* Warns that a new table lacks the records that the job has read so far. It may have been dropped
+ * by accident, and SQLite creates it again in silence. */
 static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall_ms,
                            struct err *err)
 {
@@ -286,9 +284,15 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
     bool anew = false;
     bool ok;
 
-    ok = ledger_has_begun_anew(sql->ledger, &anew, err) &&
-         (anew ? ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_batch")
-               : ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_input"));
+    if (!ledger_has_begun_anew(sql->ledger, &anew, err)) {
+        return false;
+    }
+    /* After a restart from the beginning, the inputs' sums still count what was read before. */
+    if (anew) {
+        ok = ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_batch");
+    } else {
+        ok = ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_input");
+    }
     if (ok && records > 0) {
         log_warning("%s: the table %s is new and empty; the job has already read %" PRId64
                     " records, which won't come into it. To fill it from the beginning: "
@@ -304,7 +308,7 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
 
 /* ---- tables that grew ---- */
 
-/* The new definition has the old one's columns, and maybe more behind them; all else is the
+/* The new definition has the old one's columns, and maybe more after them; all else is the
  * same. */
 static bool has_grown(const struct sql_columns *old, const struct sql_columns *new)
 {
@@ -348,7 +352,7 @@ static bool add_columns(struct user_sql *sql, const char *table, const struct sq
     return ok;
 }
 
-/* Its first column behind those of the text that must have a value: fills `err`. */
+/* The table has a NOT NULL column that the text lacks. Fills `err`. */
 static bool refuse_column(struct user_sql *sql, struct sql_piece statement, const char *table,
                           const char *column, struct err *err)
 {
@@ -491,11 +495,15 @@ bool user_sql_create(struct user_sql *sql, struct user_sql_names *names, struct 
 
 bool user_sql_check_name(const char *table, bool is_new, struct err *err)
 {
-    return !(name_is_taken(table) || (is_new && strcasecmp(table, "batch_changes") == 0)) ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "output.table: '%s' is taken: batch, batch_changes, output, set_aside and names "
-                   "with oncesink_ are the program's",
-                   table);
+    /* An older table may have the name batch_changes, which came later. */
+    if (name_is_taken(table) || (is_new && strcasecmp(table, "batch_changes") == 0)) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "output.table: '%s' is taken: batch, batch_changes, output, set_aside and names "
+            "with oncesink_ are the program's",
+            table);
+    }
+    return true;
 }
 
 bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement, bool tell,

@@ -248,7 +248,7 @@ static int batch_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *row_out)
     return SQLITE_OK;
 }
 
-/* ---- output and set_aside: rows go in, and can't be read (user_sql.c refuses that) ---- */
+/* ---- output and set_aside: rows go in; user_sql_access.c refuses to read them ---- */
 
 /* In a call of xUpdate the new row's columns begin here. */
 enum { ROW = 2 };

@@ -38,7 +38,7 @@ static const char *blanks_end(const char *at)
     }
 }
 
-/* Behind the closing quote, or at the end of the text. Two of them in a row are one within. */
+/* After the closing quote, or at the end of the text. Two of them in a row are one within. */
 static const char *skip_quoted(const char *at)
 {
     char quote = (char)(*at == '[' ? ']' : *at);
@@ -195,7 +195,7 @@ void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
 {
     struct sql_create create = {0};
     const char *at = statement.at;
-    const char *behind;
+    const char *after;
     struct sql_piece token;
 
     (void)sql_token(&at); /* CREATE */
@@ -215,10 +215,10 @@ void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
         (void)sql_token(&at); /* EXISTS */
         token = sql_token(&at);
     }
-    behind = at;
-    if (sql_is(sql_token(&behind), ".")) { /* a schema's name was before it */
-        token = sql_token(&behind);
-        at = behind;
+    after = at;
+    if (sql_is(sql_token(&after), ".")) { /* a schema's name was before it */
+        token = sql_token(&after);
+        at = after;
     }
     create.name = token_name(token);
     create.rest = (struct sql_piece){.at = at, .end = statement.end};

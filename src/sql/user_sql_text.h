@@ -14,7 +14,7 @@ struct sql_piece {
 /* The line of `at` in the text, from 1 on. */
 int sql_line_of(const char *text, const char *at);
 
-/* The next token at or behind *at, which moves behind it. Blanks and comments are none. */
+/* The next token at or after *at, which moves after it. Blanks and comments are none. */
 struct sql_piece sql_token(const char **at);
 
 /* The first token that isn't UTF-8; at == end: there is none. Comments may be as they like. */
@@ -49,7 +49,7 @@ struct sql_create {
     bool unique;           /* an index */
     struct sql_piece kind; /* TABLE, VIEW, TRIGGER, INDEX, or another word */
     char *name;            /* without quotes; owned */
-    struct sql_piece rest; /* behind the name */
+    struct sql_piece rest; /* after the name */
 };
 
 /* `statement` begins with CREATE. */
@@ -60,7 +60,7 @@ struct sql_columns {
     struct sql_piece *items; /* owned */
     size_t count;
     size_t columns;        /* the first so many are columns */
-    struct sql_piece tail; /* behind the parentheses: STRICT, WITHOUT ROWID */
+    struct sql_piece tail; /* after the parentheses: STRICT, WITHOUT ROWID */
 };
 
 /* `rest` is a table's sql_create.rest. False: it doesn't begin with a parenthesis. */

@@ -21,7 +21,7 @@
 
 /* ---- Debezium's placeholder ---- */
 
-/* An array of numbers has a number for each of its letters. */
+/* In an array of numbers, Debezium writes the placeholder as the codes of its letters. */
 static bool is_placeholder_in_numbers(yyjson_val *list)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
@@ -165,9 +165,15 @@ static bool column_is_narrower(const struct column *column, const struct field_t
     if (column->kind == COLUMN_TIME && has_clock) {
         return true;
     }
-    /* Debezium counts a column of fewer than 3 digits in ms, and one of 4 or 5 in µs. */
-    return (has_clock || type->kind == FIELD_TIME) && type->digits > 3 && has_size &&
-           column->size < 4 && column->kind >= COLUMN_TIME && column->kind <= COLUMN_INSTANT;
+    if (!has_clock && type->kind != FIELD_TIME) {
+        return false;
+    }
+    if (column->kind < COLUMN_TIME || column->kind > COLUMN_INSTANT || !has_size) {
+        return false;
+    }
+    /* Debezium sends up to 3 digits as ms, and more as µs. So only a field in µs and a column of at
+     * most 3 digits surely differ. */
+    return type->digits > 3 && column->size <= 3;
 }
 
 static void warn_of_cut(const struct table_def *def, struct column *column,
@@ -185,7 +191,7 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
 
 /* ---- a field ---- */
 
-/* The cell's text is in its room, with a zero byte behind it. */
+/* The cell's text is in its room, with a zero byte after it. */
 static void cell_take_room(struct cell *cell, enum cell_kind kind)
 {
     *buffer_room(&cell->room, 1) = '\0';
@@ -224,7 +230,8 @@ static void cell_take_scalar(struct cell *cell, yyjson_val *json)
     };
 }
 
-/* The schema's type counts. output.table.types stands in for it where it doesn't tell. */
+/* The schema's type counts. Where that is missing or plain, output.table.types = debezium takes the
+ * type from the column. */
 static const struct field_type *type_for(const struct cell_rules *rules,
                                          const struct column *column, struct field field,
                                          struct field_type *room)
@@ -288,8 +295,10 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
     if (meaning == MEANING_SAME && (is_json || yyjson_is_ctn(field.json))) {
         /* Inside a list or an object that goes into one text, each value is JSON. */
         conversion.kind = is_json ? column->kind : COLUMN_JSON;
-        meaning = meaning_put_json(&conversion, type, field.json, &cell->room) ? MEANING_DOCUMENT
-                                                                               : MEANING_NONE;
+        if (!meaning_put_json(&conversion, type, field.json, &cell->room)) {
+            return conversion.fault;
+        }
+        meaning = MEANING_DOCUMENT;
     }
     if (meaning == MEANING_NONE) {
         return conversion.fault;

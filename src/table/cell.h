@@ -11,12 +11,12 @@
 #define CELL_PLACEHOLDER "__debezium_unavailable_value"
 
 enum cell_kind {
-    CELL_ABSENT, /* the column isn't written at all: the database makes it */
+    CELL_ABSENT, /* the column isn't written at all: the database fills it */
     CELL_NULL,
     CELL_DEFAULT,     /* the column's default, else NULL */
-    CELL_MISSING,     /* the same; where it replaces a value, the user may not expect that */
+    CELL_MISSING,     /* as CELL_DEFAULT, with a warning if it replaces a value */
     CELL_KEPT,        /* the row keeps what it has; a new row gets the default */
-    CELL_UNAVAILABLE, /* the same, but there must be a row */
+    CELL_UNAVAILABLE, /* as CELL_KEPT, but the row must exist */
     CELL_TEXT,
     CELL_NUMBER,  /* its digits */
     CELL_BOOLEAN, /* "true" or "false" */

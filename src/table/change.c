@@ -111,8 +111,8 @@ static struct known_schema *known_schema_new(struct bytes text)
     return schema;
 }
 
-static const struct known_schema *schema_cache_find(struct change_schemas *schemas,
-                                                    struct bytes text)
+static const struct known_schema *change_schemas_find(struct change_schemas *schemas,
+                                                      struct bytes text)
 {
     struct known_schema *found = NULL;
     size_t at = 0;
@@ -149,7 +149,7 @@ static bool part_read_known(struct change *change, struct change_schemas *schema
     size_t size;
 
     if (text.size <= 0 || strncmp(text.at, SCHEMA_BEGIN "{", strlen(SCHEMA_BEGIN) + 1) != 0 ||
-        (schema = schema_cache_find(schemas, text)) == NULL) {
+        (schema = change_schemas_find(schemas, text)) == NULL) {
         return false;
     }
     size = (size_t)text.size - schema->size;
@@ -162,8 +162,8 @@ static bool part_read_known(struct change *change, struct change_schemas *schema
     return true;
 }
 
-/* A row may have just these two fields. It is told by a `schema` that is none, beside a `payload`
- * that is no row. */
+/* An ordinary row may have just the fields `schema` and `payload`, too. We take it for a row if
+ * `schema` can't be a schema, and `payload` can't be a row. */
 static bool is_connect_envelope(yyjson_val *json, bool is_key)
 {
     yyjson_val *schema = yyjson_obj_size(json) == 2 ? yyjson_obj_get(json, "schema") : NULL;
@@ -272,9 +272,11 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
     struct bytes found;
 
     while (headers.size > 0 && packed_headers_take(&headers, &found, value_out)) {
-        if ((size_t)found.size >= prefix && memcmp(found.at, HEADER_PREFIX, prefix) == 0 &&
-            (size == 0 ||
-             ((size_t)found.size == prefix + size && memcmp(found.at + prefix, name, size) == 0))) {
+        if ((size_t)found.size < prefix || memcmp(found.at, HEADER_PREFIX, prefix) != 0) {
+            continue;
+        }
+        if (size == 0 ||
+            ((size_t)found.size == prefix + size && memcmp(found.at + prefix, name, size) == 0)) {
             return true;
         }
     }
@@ -382,8 +384,9 @@ enum change_connector change_connector(const struct change *change)
     if (name.size == (int64_t)strlen("mysql") && memcmp(name.at, "mysql", strlen("mysql")) == 0) {
         return CONNECTOR_MYSQL;
     }
-    return name.size == (int64_t)strlen("mariadb") &&
-                   memcmp(name.at, "mariadb", strlen("mariadb")) == 0
-               ? CONNECTOR_MARIADB
-               : CONNECTOR_OTHER;
+    if (name.size == (int64_t)strlen("mariadb") &&
+        memcmp(name.at, "mariadb", strlen("mariadb")) == 0) {
+        return CONNECTOR_MARIADB;
+    }
+    return CONNECTOR_OTHER;
 }

@@ -18,8 +18,8 @@ struct yyjson_val;
 
 enum change_op {
     CHANGE_WRITE,  /* a row, and nothing tells whether it is new */
-    CHANGE_UPDATE, /* an event that says so: `before` may have the old row */
-    CHANGE_DELETE, /* the same */
+    CHANGE_UPDATE, /* an update event; `before` may have the old row */
+    CHANGE_DELETE, /* a delete event; `before` may have the old row */
     CHANGE_TOMBSTONE,
     CHANGE_TRUNCATE,
 };
@@ -40,7 +40,7 @@ struct change {
     enum change_op op;
     struct change_part key, row, before;
     struct change_part new_key; /* of a delete that is half of a change of the key */
-    struct yyjson_val *event;   /* NULL = the value is none */
+    struct yyjson_val *event;   /* NULL = the value is no change event */
     bool has_lost_types;        /* its schema doesn't tell all that Debezium knew */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
 
@@ -81,10 +81,11 @@ bool change_is_envelope_name(const char *name, size_t size);
 
 enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 
-/* Which of Debezium's has written the record. */
+/* Which of Debezium's connectors has written the record. */
 enum change_connector change_connector(const struct change *change);
 
-/* Of the insert that ends a change of a key, the old key as JSON; null = the record is none. */
+/* Debezium sends a change of a key as a delete and an insert. Returns that insert's old key, as
+ * JSON; null for any other record. */
 struct bytes change_old_key(const struct input_record *record);
 
 /* ---- JSON as records have it ---- */
@@ -97,7 +98,7 @@ struct yyjson_doc *change_json_read(struct bytes text);
 /* The text of a field's name, which is never NULL. */
 const char *change_json_name(struct yyjson_val *name);
 
-/* A part of that as JSON; the caller frees it. `size_out` may be NULL. */
+/* A value of such a document as JSON; the caller frees it. `size_out` may be NULL. */
 char *change_json_write(struct yyjson_val *value, size_t *size_out);
 
 #endif

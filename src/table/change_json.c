@@ -6,7 +6,7 @@
 #include <string.h>
 #include <yyjson.h>
 
-/* An escape with a half of a UTF-16 pair begins here. `second`: what may stand behind its D. */
+/* True: a \uDxxx escape begins here, whose second hex digit is one of `second`. */
 static bool is_surrogate(const char *at, const char *second)
 {
     return at[0] == '\\' && at[1] == 'u' && (at[2] == 'd' || at[2] == 'D') && at[3] != '\0' &&
@@ -14,8 +14,8 @@ static bool is_surrogate(const char *at, const char *second)
            isxdigit((unsigned char)at[5]);
 }
 
-/* Writes each half without its other one as its three bytes, which yyjson lets pass. The text ends
- * at a zero byte, as it does for SQLite. NULL: a string has a control letter. */
+/* Replaces each lone surrogate by its three bytes, which yyjson lets pass. The text ends at a zero
+ * byte, as it does for SQLite. NULL: a string has a control character. */
 static char *json_mend(const char *at)
 {
     enum { ESCAPE_SIZE = 6 };

@@ -24,8 +24,8 @@ static size_t moments_run_end(const struct moment *moments, size_t at, size_t co
     return at < count ? at + 1 : count;
 }
 
-/* Each partition's are in order already, so neighbours are merged until one is left. Of equal
- * moments the earlier one stays first. Takes the array. */
+/* A stable merge sort. Each partition's moments are a sorted run already. Frees the array that it
+ * doesn't return. */
 static struct moment *moments_sort(struct moment *moments, size_t count)
 {
     while (moments_run_end(moments, 0, count) < count) {

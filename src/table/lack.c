@@ -105,7 +105,8 @@ static bool kind_widens(enum field_kind narrow, enum field_kind wide)
            (narrow == FIELD_DATE && wide == FIELD_TIMESTAMP);
 }
 
-/* Of two schemas the first counts, as it would in a batch of its own; unless the later is wider. */
+/* Learns a new column's type from one more field. A schema counts before a guess. Of two schemas
+ * the first counts, as it would in a batch of its own, unless the later type is wider. */
 static void column_learn(struct lacking_column *column, const struct change *change,
                          struct field field)
 {
@@ -140,7 +141,7 @@ static char *column_type(const struct lacking_column *column, bool in_database)
     if (in_database) {
         return mem_print("%s%s", TYPES[column->kind].postgres, column->is_list ? "[]" : "");
     }
-    /* A later value may be of another kind, and any number shall be one for SQL. */
+    /* A guessed type may be wrong for later values. ANY takes all, and keeps numbers as numbers. */
     if (column->is_guessed && !column->is_key && column->kind != FIELD_TEXT) {
         return mem_text("ANY");
     }

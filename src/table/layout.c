@@ -81,7 +81,7 @@ static void layout_note_delete(const struct layout *layout, struct layout_table 
     }
 }
 
-/* The row may not be written before the deletes that wait. */
+/* True: the table's waiting deletes must come before this row. */
 static bool layout_needs_deletes(const struct layout *layout, const struct layout_table *table,
                                  const struct row *row, const struct table_def *def)
 {

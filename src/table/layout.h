@@ -6,7 +6,7 @@
  *     orders   +1       -1 +2 +1          phase 1: orders +1 +2, lines +a -a, orders -1
  *     lines       +a -a          +b       phase 2: orders +1, lines +b
  *
- * So does a parent's change of its key, behind rows of children: these may refer to the old key.
+ * So does a parent's change of its key, after rows of children: these may refer to the old key.
  *
  *     layout_init → layout_add… → layout_finish
  *

@@ -58,7 +58,7 @@ static struct bytes without_zero_fraction(struct bytes value)
 
 /* ---- times ---- */
 
-/* The text has an offset from UTC that isn't zero, such as -04:00, behind its time of day. */
+/* The text has an offset from UTC that isn't zero, such as -04:00, after its time of day. */
 static bool has_offset(struct bytes text)
 {
     const char *end = text.at + text.size;
@@ -121,7 +121,7 @@ static struct bytes convert_timestamp(const struct plain *plain, struct buffer *
         warn_of_zone(plain);
         return plain->value;
     }
-    /* A text such as 20261224 is a day, which PostgreSQL reads. One with 14 digits has a time. */
+    /* PostgreSQL reads the string 20261224 as a day, and 14 digits as a day with a time. */
     if (plain->is_text && ((digits >= 6 && digits <= 10) || digits == 14)) {
         return plain->value;
     }
@@ -152,8 +152,10 @@ static void warn_of_number(const struct plain *plain)
     struct column *column = plain->column;
     bool is_day = column->kind == COLUMN_DATE && plain->value.size == (int64_t)strlen("20261224");
 
-    if (!plain->is_text && !is_day && !was_warned(column->warned, WARN_OF_FORM) &&
-        rows_looks_like_number(plain->value) && warn_once(&column->warned, WARN_OF_FORM)) {
+    if (plain->is_text || is_day || was_warned(column->warned, WARN_OF_FORM)) {
+        return;
+    }
+    if (rows_looks_like_number(plain->value) && warn_once(&column->warned, WARN_OF_FORM)) {
         log_warning("%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
                     "all. " DEBEZIUM_ADVICE,
                     plain->def->name, column->name, (int)plain->value.size, plain->value.at,
@@ -163,7 +165,7 @@ static void warn_of_number(const struct plain *plain)
 
 /* ---- bytes ---- */
 
-/* Only what an encoder would write, so that no two texts become the same bytes. */
+/* Decodes base64 only in its canonical form, so that no two texts become the same bytes. */
 static struct bytes convert_bytes(struct bytes value, struct buffer *room)
 {
     static const char DIGITS[] = "0123456789abcdef";

@@ -32,8 +32,8 @@ static inline bool released_keeps_times(const struct table_def *def)
     return def->release != RELEASE_NONE;
 }
 
-/* Neither knew a field's type. Where a key column took the value as it came, rows are found only by
- * that form. */
+/* Neither release knew a field's type. Where a key column took the value as it came, rows are found
+ * only by that form. */
 static inline bool released_takes_types(const struct table_def *def, const struct column *column,
                                         bool in_key)
 {

@@ -174,7 +174,7 @@ static bool making_is_copy(const struct making *making)
     return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
 }
 
-/* The database makes the column. An identity takes the field where the table is a source's copy. */
+/* True: the record gives the column nothing, and the database generates its value. */
 static bool making_leaves_out(const struct making *making, size_t index)
 {
     const struct column *column = &making->def->columns[index];
@@ -186,8 +186,9 @@ static bool making_leaves_out(const struct making *making, size_t index)
         return true;
     }
     if (column->source != FROM_FIELD) {
-        return false;
+        return false; /* kafka_offset and the like always come from the record */
     }
+    /* Unless the table is a copy, a primary key that can number the rows does so. */
     if (!is_copy && table_key_has(table_def_primary(making->def), index)) {
         return column->maker != MADE_NEVER ||
                (setting == TABLE_KEY_NONE && column->fallback != NULL);
@@ -195,7 +196,11 @@ static bool making_leaves_out(const struct making *making, size_t index)
     if (column->maker == MADE_NEVER) {
         return false;
     }
-    return json == NULL || yyjson_is_null(json) || !(is_copy || making->change->is_debezium);
+    /* It is an identity column. That takes the field only from a source's own row. */
+    if (json == NULL || yyjson_is_null(json)) {
+        return true;
+    }
+    return !is_copy && !making->change->is_debezium;
 }
 
 /* What a null becomes. */
@@ -237,7 +242,8 @@ static bool making_fill_field(struct making *making, struct cell *cell, struct c
     bool is_version = version != NULL && strcmp(version, column->name) == 0;
     const char *fault = NULL;
 
-    /* In a copy, a column such as `source` is one that the source's table has dropped. */
+    /* A column such as `op` or `source` gets that member of the envelope. Not in a copy: there it
+     * is a column that the source's table has dropped. */
     if (field.json == NULL && (is_version || !making_is_copy(making)) &&
         change_is_envelope_name(column->name, column->name_size)) {
         field.json = change_envelope_member(making->change, column->name);
@@ -262,7 +268,7 @@ static bool making_fill_field(struct making *making, struct cell *cell, struct c
     if (is_version) {
         return making_refuse(making, column->name, "missing, and it is output.table.version");
     }
-    /* PostgreSQL says so in its own words. */
+    /* NOT NULL. PostgreSQL checks that itself. */
     if (!making->def->in_database && column->is_required && column->fallback == NULL &&
         cell->kind < CELL_KEPT) {
         return making_refuse(making, making->change->row.json == NULL ? "value" : column->name,
@@ -298,8 +304,8 @@ static bool making_fill_values(struct making *making)
     return ok;
 }
 
-/* The cells of a delete that tell where its record is. A soft delete notes that in the row, and a
- * retry holds it against the row. */
+/* Fills kafka_offset and the like for a delete. A soft delete stores them in the row, and a retry
+ * compares them with the row's. */
 static bool making_fill_place(struct making *making, struct cell *cells)
 {
     bool ok = true;

@@ -84,8 +84,8 @@ static const char *key_surplus_field(const struct making *making, const struct t
     return NULL;
 }
 
-/* With `auto`, a single column that is none of the fields gets the whole key, and nothing is
- * lost. */
+/* With `auto`, warns of a key field that the primary key lacks. A single key column that matches no
+ * field gets the whole key, so nothing is lost there. */
 static void warn_of_surplus_field(const struct making *making, const struct table_key *key)
 {
     struct table_def *def = making->def;
@@ -110,9 +110,9 @@ static const struct table_key *key_only(const struct table_def *def)
     return table_def_primary(def) != NULL || def->key_count == 1 ? &def->keys[0] : NULL;
 }
 
-/* With kafka_offset in its primary key, each record is a row of its own. PostgreSQL may get a
- * record again after `rewind`, and then it takes the place of its own row. That is safe only if no
- * other record has the same key. */
+/* With kafka_offset in its primary key, each record is a row of its own. After `rewind` PostgreSQL
+ * gets a record again, which should replace its own row. Returns the key for that upsert; NULL if
+ * another record could have the same key. */
 static const struct table_key *key_of_a_record(const struct making *making,
                                                const struct table_key *primary)
 {
@@ -121,9 +121,10 @@ static const struct table_key *key_of_a_record(const struct making *making,
     bool tells_partition =
         making->source->is_one_partition || key_has_source(def, primary, FROM_PARTITION);
 
-    return def->in_database && tells_topic && tells_partition && !key_is_made(def, primary)
-               ? primary
-               : NULL;
+    if (!def->in_database || key_is_made(def, primary)) {
+        return NULL;
+    }
+    return tells_topic && tells_partition ? primary : NULL;
 }
 
 static bool choose_by_record_key(struct making *making)
@@ -224,8 +225,8 @@ static void warn_of_contradiction(const struct making *making, const struct colu
     }
 }
 
-/* A serial key is mostly meant to number the rows. That shows when another record has the same
- * key. The same record comes again whenever its batch is run once more. */
+/* A serial key is mostly meant to number the rows, and not to take the record's key. Warns when two
+ * records have the same key. The offset tells them from one record whose batch runs again. */
 static void warn_of_serial(const struct making *making, const struct column *column,
                            const char *said)
 {

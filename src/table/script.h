@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 
-/* Appends, and leaves a zero byte behind the text, which isn't counted. */
+/* Appends, and leaves a zero byte after the text, which isn't counted. */
 void script_add(struct buffer *script, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -51,15 +51,17 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     if (planning->order != ORDER_FREE || earlier->is_needed) {
         return false;
     }
-    /* Its refusal must show, so only a row that is refused as well may take its place. */
+    /* The earlier row may be refused, and that must show. Only a row that would be refused, too,
+     * may replace it. */
     if (earlier->may_need_row && (!later->writes || later->kept != earlier->kept)) {
         return false;
     }
     if (planning->may_reorder || later->erases) {
         return step_overwrites(later, earlier);
     }
-    /* Another text for this key may have come in between. The row would keep that text, unless
-     * PostgreSQL finds both in one statement. From another source, it is held against `earlier`. */
+    /* Keys aren't exact here: a row in between may have this key in another spelling. So leave
+     * `earlier` out only if all since are in its statement and from its source. Otherwise the table
+     * would keep that spelling, or miss the comparison with `earlier`. */
     if (earlier->round != planning->top || earlier < planning->source_first) {
         return false;
     }

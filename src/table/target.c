@@ -36,7 +36,7 @@ char *target_name_in_database(const char *schema, const char *table)
     return script_take(&name);
 }
 
-/* A dot in the setting itself stands behind a schema. One in a topic's name doesn't. */
+/* A dot in the setting separates schema and table. A dot in a topic's name doesn't. */
 static void target_name(struct target *target, const struct config *config, const char *topic)
 {
     const char *pattern = config->output_table;

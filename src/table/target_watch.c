@@ -12,7 +12,7 @@
 #include <yyjson.h>
 
 enum {
-    SAMPLE_RECORDS = 1000, /* of so many, one has an optional field */
+    SAMPLE_RECORDS = 1000, /* so many records should have each optional field once */
     SHOWN_MAX = 400,       /* bytes of names in a message */
     LEFT_OUT_MAX = 200,    /* fields: with more, their names are data */
 };
@@ -37,7 +37,7 @@ char *target_field_names(const struct change *change)
 
 /* ---- fields without a column ---- */
 
-/* Those of the first batch may be left out on purpose. */
+/* Fields of the first batch may be left out on purpose, so only later ones are a warning. */
 static void watch_tell_left_out(const struct target *target, const struct lack *lack)
 {
     char *statement =
@@ -115,7 +115,7 @@ void target_watch_row(struct target *target, const struct change *change, const 
 
 /* ---- columns without a field ---- */
 
-/* But for capitals and underscores. */
+/* The names are the same, apart from case and underscores. */
 static bool is_alike(const char *column, const char *field)
 {
     for (;; column++, field++) {
@@ -151,8 +151,8 @@ static bool is_for_field(const struct table_def *def, size_t index)
            !change_is_envelope_name(column->name, column->name_size);
 }
 
-/* A column with a default may be meant to get nothing else. A few records without an optional field
- * tell nothing; but a schema names all fields. */
+/* Warns of columns that no field fills. Those with a default may be meant so. It waits for many
+ * records, since a field may be optional, unless a schema names all fields. */
 static void watch_columns(struct target *target, const struct change *last)
 {
     struct table_def *def = target->def;

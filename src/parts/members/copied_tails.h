@@ -5,7 +5,7 @@
 #include "core/recovery.h"
 
 struct copied_tails {
-    /* Beside the topics' inputs: the offset behind the last record found; −1 = none. */
+    /* Beside the topics' inputs: the offset after the last record found; −1 = none. */
     int64_t *behind;
     bool by_us;     /* records of this ledger were found */
     bool by_others; /* … and of the job's other ledgers */

@@ -7,7 +7,7 @@
 #include "core/topics.h"
 
 /* Asks for all topics of the inputs' cluster, and puts those that the patterns choose into
- * config->input_topics, behind the named ones. Outputs that `ledger` knows are left out, unless
+ * config->input_topics, after the named ones. Outputs that `ledger` knows are left out, unless
  * they are on another cluster; NULL = there is no ledger. Warns of those whose outputs would have
  * names that are too long, and leaves them out. Does nothing without a pattern.
  * ERR_DECISION: they are too many. */

@@ -28,7 +28,7 @@ bool positions_apply(const struct topics *topics, const char *output);
 MUST_CHECK bool positions_check_topics(const struct topics *topics, struct err *err);
 
 /* At start, nothing being in doubt there: the output's log ends at `end`. ERR_DECISION: that isn't
- * behind our last record. */
+ * after our last record. */
 MUST_CHECK bool positions_check_end(const struct topics *topics, const struct output *output,
                                     int64_t end, struct err *err);
 
@@ -49,7 +49,7 @@ MUST_CHECK bool positions_leave_out(const struct topics *topics, struct output *
 /* The batch's input was read to its end. ERR_DECISION: an output has more records than that. */
 MUST_CHECK bool positions_check_rest(const struct topics *topics, struct err *err);
 
-/* Every record of the batch is acknowledged. ERR_DECISION: others stand between or behind them;
+/* Every record of the batch is acknowledged. ERR_DECISION: others stand between or after them;
  * settle the batch, then stop. */
 MUST_CHECK bool positions_check_gaps(struct topics *topics, struct err *err);
 

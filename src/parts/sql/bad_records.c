@@ -1,7 +1,7 @@
 /* Finds the records with which the SQL fails, in one pass over the batch.
  *
  *     a part of the batch fails ─► its shortest beginning that fails ends in a bad record ─► what
- *     comes before that record stays in the tables ─► the next part begins behind it
+ *     comes before that record stays in the tables ─► the next part begins after it
  *
  * So each part is like a batch of its own, and finds the tables as the good records before it have
  * left them: a record may need an earlier one, or must not repeat it. SQL has to work however the

@@ -37,7 +37,7 @@ struct registered {
     enum schema_kind kind;
     struct registered_file files[FILES_MAX]; /* as they were met: the schema itself is first */
     size_t count;
-    size_t order[FILES_MAX]; /* indexes of `files`, each behind those that it refers to */
+    size_t order[FILES_MAX]; /* indexes of `files`, each after those that it refers to */
     size_t ordered;
     size_t bytes;
     bool has_latest;        /* a reference means whichever version is the latest */
@@ -456,7 +456,7 @@ void registered_put_content(const struct registered *registered, struct buffer *
     }
 }
 
-/* The next letter that isn't white space. Moves *at behind it. */
+/* The next letter that isn't white space. Moves *at after it. */
 static char text_take_letter(const char **at)
 {
     *at += strspn(*at, " \t\r\n");

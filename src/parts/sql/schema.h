@@ -36,7 +36,7 @@ MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const st
  * settings must have named the message. */
 struct translated schema_describe(struct schema *schema, struct bytes text);
 
-/* Appends the record's data, behind the bytes that name the schema: with Protobuf there is also the
+/* Appends the record's data, after the bytes that name the schema: with Protobuf there is also the
  * message. ERR_CONTENT names the field that doesn't fit. */
 MUST_CHECK bool schema_encode(struct schema *schema, const struct bytes *text,
                               const struct avro_choices *choices, struct buffer *data,

@@ -24,7 +24,7 @@ enum {
 struct loading {
     const char *path;                          /* of the schema itself */
     size_t size;                               /* of all that was read */
-    struct schema_file files[IMPORTS_MAX + 1]; /* each behind its imports; owns the bytes */
+    struct schema_file files[IMPORTS_MAX + 1]; /* each after its imports; owns the bytes */
     size_t count;
     char *imports[IMPORTS_MAX]; /* that were looked for */
     size_t import_count;

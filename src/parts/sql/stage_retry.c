@@ -63,7 +63,7 @@ static void retry_note(struct retry *retry, int64_t row)
 
 /* ---- records ---- */
 
-/* The last range, or a new one behind it: the records are sorted. */
+/* The last range, or a new one after it: the records are sorted. */
 static struct range *range_for(struct batch *batch, uint32_t input, int32_t partition)
 {
     struct range *last = batch->range_count == 0 ? NULL : &batch->ranges[batch->range_count - 1];

@@ -122,7 +122,7 @@ void translator_close(struct translator *translator)
 
 /* ---- input ---- */
 
-/* The last one of that name counts, as for Confluent's clients: a serializer adds its header behind
+/* The last one of that name counts, as for Confluent's clients: a serializer adds its header after
  * those that a record has brought along. */
 static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
 {
