@@ -140,6 +140,9 @@ MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
  * another cluster than the ledger's, and the command doesn't take others. */
 MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
 
+/* Frees what survey_ask_topics has found. */
+void survey_forget_topics(struct survey *survey);
+
 /* Drops the other places of that side. */
 void survey_keep(struct survey *survey, enum side side,
                  bool (*is_wanted)(const void *arg, const struct survey_partition *place),

@@ -1,0 +1,345 @@
+/* The survey's topics, their partitions, and the clusters that have them. */
+#include "recover/survey.h"
+
+#include "base/mem.h"
+#include "config/config_inputs.h"
+#include "config/config_tools.h"
+#include "core/topics.h"
+#include "kafka/client_cluster.h"
+#include "kafka/route.h"
+#include "ledger/ledger_repair.h"
+#include "parts/clusters/clusters.h"
+#include "parts/patterns/patterns.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    ANSWER_MS = 10000,
+    SETTLE_MS = 1000,
+    SETTLE_REPLICATED_MS = 3000,
+};
+
+/* ---- topics ---- */
+
+void survey_forget_topics(struct survey *survey)
+{
+    topic_sides_close(&survey->metadata);
+    for (enum side side = 0; side < SIDES; side++) {
+        config_list_deinit(&survey->names[side]);
+        free(survey->places[side].items);
+        survey->places[side] = (struct survey_side){0};
+    }
+    config_list_deinit(&survey->errors);
+}
+
+/* Takes the name. */
+static void add_topic(struct survey *survey, enum side side, char *topic)
+{
+    if (config_list_has(&survey->names[side], topic)) {
+        free(topic);
+        return;
+    }
+    config_list_add(&survey->names[side], topic);
+    topic_sides_add(&survey->metadata, side, mem_text(topic));
+}
+
+/* Takes the name; the outputs of the settings are added already. With on.bad.record=stop nobody
+ * uses it: it may be too long for a topic, or be an output's name. `ask`: brokers are asked. */
+static void add_error_topic(struct survey *survey, char *topic, bool ask)
+{
+    if (config_topic_is_valid(topic) && !config_list_has(&survey->names[SIDE_OUTPUTS], topic)) {
+        config_list_add(&survey->errors, mem_text(topic));
+        if (ask) {
+            add_topic(survey, SIDE_OUTPUTS, mem_text(topic));
+        }
+    }
+    free(topic);
+}
+
+static void add_topics(struct survey *survey, bool errors)
+{
+    const struct config *config = survey->config;
+    const struct definition *definition = &survey->batch.definition;
+
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        const char *topic = config->input_topics.items[i];
+
+        add_topic(survey, SIDE_INPUTS, mem_text(topic));
+        add_topic(survey, SIDE_OUTPUTS, config_topic_name(config->output_topic, topic));
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        add_error_topic(
+            survey, config_topic_name(config->error_topic, config->input_topics.items[i]), errors);
+    }
+    for (size_t i = 0; i < definition->input_count; i++) {
+        add_topic(survey, SIDE_INPUTS, mem_text(definition->inputs[i].topic));
+        add_error_topic(survey, mem_text(definition->inputs[i].error_topic), errors);
+    }
+    for (size_t i = 0; i < definition->output_count; i++) {
+        add_topic(survey, SIDE_OUTPUTS, mem_text(definition->outputs[i].topic));
+    }
+    for (size_t i = 0; i < survey->outputs.count; i++) {
+        add_topic(survey, SIDE_OUTPUTS, mem_text(survey->outputs.items[i].topic));
+    }
+    if (survey->also != NULL) {
+        add_topic(survey, SIDE_OUTPUTS, mem_text(survey->also));
+    }
+}
+
+static bool ask_topics(struct survey *survey, bool errors, struct err *err)
+{
+    struct topic_sides *topics = &survey->metadata;
+
+    if (!patterns_find(survey->config, survey->admin[SIDE_INPUTS], survey->ledger,
+                       &survey->patience, err)) {
+        return false;
+    }
+    survey_forget_topics(survey);
+    add_topics(survey, errors);
+    topic_sides_open(topics, survey->admin);
+    if (!topic_sides_refresh(topics, &survey->patience, err)) {
+        return false;
+    }
+    topic_sides_ask(topics);
+    topic_sides_step(topics, ANSWER_MS);
+    return clusters_check_own(survey->config, survey->admin, &survey->patience, err) &&
+           (survey->ledger == NULL || survey->takes_others ||
+            clusters_check_ledger(survey->config, survey->admin, survey->ledger, err));
+}
+
+/* ---- places ---- */
+
+static int compare_places(const void *a, const void *b)
+{
+    const struct survey_partition *one = a;
+    const struct survey_partition *other = b;
+    int order = strcmp(one->topic, other->topic);
+
+    return order != 0 ? order
+                      : (one->partition > other->partition) - (one->partition < other->partition);
+}
+
+static void add_place(struct survey *survey, enum side side, const char *topic, int32_t partition)
+{
+    struct survey_side *places = &survey->places[side];
+    const struct topic_info *info = topic_sides_find(&survey->metadata, side, topic);
+    struct survey_partition place = {
+        .topic = topic,
+        .partition = partition,
+        .info = info,
+        .is_there = info != NULL && partition < info->partitions,
+        .is_named = side == SIDE_INPUTS && config_inputs_has(survey->config, topic),
+        .is_error = side == SIDE_OUTPUTS && config_list_has(&survey->errors, topic),
+        .to = -1,
+    };
+    const char *known = "";
+    int64_t at;
+
+    if (side == SIDE_INPUTS && (at = ledger_inputs_find(&survey->inputs, topic, partition)) >= 0) {
+        place.input = &survey->inputs.items[at];
+        known = place.input->topic_id;
+    }
+    if (side == SIDE_OUTPUTS &&
+        (at = ledger_outputs_find(&survey->outputs, topic, partition)) >= 0) {
+        place.output = &survey->outputs.items[at];
+        known = place.output->topic_id;
+    }
+    place.is_other = info != NULL && info->topic_id[0] != '\0' && known[0] != '\0' &&
+                     strcmp(info->topic_id, known) != 0;
+    places->items = mem_grow(places->items, places->count + 1, sizeof(*places->items));
+    places->items[places->count++] = place;
+}
+
+static void make_places(struct survey *survey)
+{
+    for (enum side side = 0; side < SIDES; side++) {
+        for (size_t i = 0; i < survey->names[side].count; i++) {
+            const char *topic = survey->names[side].items[i];
+
+            for (int32_t p = 0; p < survey_partitions(survey, side, topic); p++) {
+                add_place(survey, side, topic, p);
+            }
+        }
+    }
+    for (size_t i = 0; i < survey->inputs.count; i++) {
+        const struct ledger_input *row = &survey->inputs.items[i];
+
+        if (row->partition >= survey_partitions(survey, SIDE_INPUTS, row->topic)) {
+            add_place(survey, SIDE_INPUTS, row->topic, row->partition);
+        }
+    }
+    for (size_t i = 0; i < survey->outputs.count; i++) {
+        const struct ledger_output *row = &survey->outputs.items[i];
+
+        if (row->partition >= survey_partitions(survey, SIDE_OUTPUTS, row->topic)) {
+            add_place(survey, SIDE_OUTPUTS, row->topic, row->partition);
+        }
+    }
+    for (enum side side = 0; side < SIDES; side++) {
+        if (survey->places[side].count > 0) {
+            qsort(survey->places[side].items, survey->places[side].count,
+                  sizeof(struct survey_partition), compare_places);
+        }
+    }
+}
+
+/* The job's user may lack the rights for an error topic. Then no record of the job is in it. */
+bool survey_ask_topics(struct survey *survey, struct err *err)
+{
+    if (!ask_topics(survey, true, err) &&
+        (err->kind != ERR_DECISION || !ask_topics(survey, false, err))) {
+        return false;
+    }
+    make_places(survey);
+    return true;
+}
+
+void survey_keep(struct survey *survey, enum side side,
+                 bool (*is_wanted)(const void *arg, const struct survey_partition *place),
+                 const void *arg)
+{
+    struct survey_side *places = &survey->places[side];
+    size_t count = 0;
+
+    for (size_t i = 0; i < places->count; i++) {
+        if (is_wanted(arg, &places->items[i])) {
+            places->items[count++] = places->items[i];
+        }
+    }
+    places->count = count;
+}
+
+bool survey_is_read(const void *unused, const struct survey_partition *place)
+{
+    (void)unused;
+    return place->is_named && place->is_there;
+}
+
+struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
+                                     int32_t partition)
+{
+    const struct survey_partition wanted = {.topic = topic, .partition = partition};
+    const struct survey_side *places = &survey->places[side];
+
+    return places->count == 0
+               ? NULL
+               : bsearch(&wanted, places->items, places->count, sizeof(wanted), compare_places);
+}
+
+int32_t survey_partitions(const struct survey *survey, enum side side, const char *topic)
+{
+    const struct topic_info *info = topic_sides_find(&survey->metadata, side, topic);
+
+    return info == NULL ? 0 : info->partitions;
+}
+
+const char *survey_topic_id(const struct survey_partition *place)
+{
+    return place->info == NULL ? "" : place->info->topic_id;
+}
+
+struct ledger_input survey_input(const struct survey_partition *place)
+{
+    struct ledger_input input = {.topic = (char *)(uintptr_t)place->topic,
+                                 .partition = place->partition,
+                                 .next_offset = place->to,
+                                 .leader_epoch = -1};
+
+    memcpy(input.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)) + 1);
+    return input;
+}
+
+struct ledger_output survey_output(const struct survey_partition *place, int64_t next)
+{
+    struct ledger_output output = {.topic = (char *)(uintptr_t)place->topic,
+                                   .partition = place->partition,
+                                   .next_offset = next,
+                                   .refreshed_wall_ms = survey_wall_ms()};
+
+    memcpy(output.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)) + 1);
+    return output;
+}
+
+/* A SQL pipeline's rows name its outputs: the ledger knows those of its batches. */
+bool survey_define(const struct survey *survey, struct definition *definition_out, struct err *err)
+{
+    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    char **named = mem_array(outputs->count, sizeof(*named));
+    struct topics topics = {.config = survey->config, .metadata = survey->metadata, .named = named};
+    bool ok;
+
+    for (size_t i = 0; survey->is_sql && i < outputs->count; i++) {
+        const struct survey_partition *place = &outputs->items[i];
+
+        if (place->is_there && place->partition == 0 && !place->is_error) {
+            named[topics.named_count++] = (char *)(uintptr_t)place->topic;
+        }
+    }
+    ok = topics_definition_make(&topics, definition_out, err);
+    free(named);
+    return ok;
+}
+
+bool survey_reaches(const struct definition *definition, const char *topic, int32_t partition,
+                    const char *output, int32_t output_partition)
+{
+    int input = definition_find_input(definition, topic);
+    const struct definition_output *to =
+        input < 0 ? NULL : &definition->outputs[definition->inputs[input].output];
+
+    return to != NULL && strcmp(to->topic, output) == 0 &&
+           (definition->partitioner == PARTITIONER_KEY ||
+            route_partition(PARTITIONER_SAME, partition, NULL, 0, to->partitions) ==
+                output_partition);
+}
+
+bool survey_refuse_partitions(const struct survey *survey, const char *topic, int32_t before,
+                              struct err *err)
+{
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    char *command = config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before);
+
+    err_set(err, ERR_DECISION, 0,
+            "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Create them, then try again: %s",
+            topic, partitions, before, command);
+    free(command);
+    return false;
+}
+
+/* ---- clusters ---- */
+
+bool survey_has_moved(const struct survey *survey, enum side side, bool *moved_out, struct err *err)
+{
+    char before[CLUSTER_ID_SIZE];
+    char now[CLUSTER_ID_SIZE];
+
+    client_cluster_ask(survey->admin[side], now);
+    if (!ledger_cluster_load(survey->ledger, side, before, err)) {
+        return false;
+    }
+    *moved_out = before[0] != '\0' && now[0] != '\0' && strcmp(before, now) != 0;
+    return true;
+}
+
+bool survey_take_cluster(const struct survey *survey, enum side side, struct err *err)
+{
+    char id[CLUSTER_ID_SIZE];
+
+    client_cluster_ask(survey->admin[side], id);
+    return id[0] == '\0' || ledger_cluster_put(survey->ledger, side, id, err);
+}
+
+void survey_settle(const struct survey *survey)
+{
+    int64_t set_ms = survey->config->recovery_settle_ms;
+    int64_t usual_ms = topic_metadata_is_replicated(survey->metadata.known[SIDE_OUTPUTS])
+                           ? SETTLE_REPLICATED_MS
+                           : SETTLE_MS;
+    int64_t wait_ms = set_ms >= 0 ? set_ms : usual_ms;
+    struct timespec nap = {.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000};
+
+    nanosleep(&nap, NULL);
+}
