@@ -19,6 +19,8 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 os.environ.setdefault("ONCESINK_PRESET", "release")
@@ -38,11 +40,11 @@ GOALS = {"append": 0.8, "upsert": 0.8}
 
 
 class Bench:
-    def __init__(self, topics, database, folder, records):
+    def __init__(self, topics: Any, database: Any, folder: pathlib.Path, records: int) -> None:
         self.topics, self.database, self.folder, self.records = topics, database, folder, records
         self.runs = 0
 
-    def ours(self, kind, table):
+    def ours(self, kind: str, table: str) -> int:
         service = Service(self.folder / table, {
             "job.name": table, "bootstrap.servers": self.topics.bootstrap, "input.topics": "orders",
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
@@ -51,14 +53,14 @@ class Bench:
         assert service.run("--until-end", timeout_s=600) == 0, service.log_tail()
         ms, = service.one("SELECT max(ended_ms) - min(started_ms) FROM oncesink_batch")
         service.close()
-        return ms
+        return int(ms)
 
-    def plain(self, kind, table):
+    def plain(self, kind: str, table: str) -> int:
         return int(subprocess.run([program("bench/plain_rows"), self.topics.bootstrap, "orders", str(PARTITIONS),
                                    self.database.address, table, kind, str(BATCH)], check=True, stdout=subprocess.PIPE,
                                   timeout=600).stdout)
 
-    def run(self, who, kind):
+    def run(self, who: Callable[[str, str], int], kind: str) -> tuple[float, tuple[int, int]]:
         """(records a second, what the table holds)"""
         self.runs += 1
         table = f"t{self.runs}"
@@ -68,7 +70,7 @@ class Bench:
         self.database.run(f"DROP TABLE {table}")
         return self.records / ms * 1000, content
 
-    def pair(self, kind, ours_first):
+    def pair(self, kind: str, ours_first: bool) -> tuple[float, float]:
         both = [(self.ours, kind), (self.ours, "append") if kind == "bad" else (self.plain, kind)]
         turn = 1 if ours_first else -1
         (ours, our_rows), (other, other_rows) = [self.run(*each) for each in both[::turn]][::turn]
@@ -76,7 +78,7 @@ class Bench:
         return ours, other
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("kinds", nargs="*", choices=[*COLUMNS, []], default=[])
     parser.add_argument("--records", type=int, default=1_000_000, help="a multiple of 10,000")
@@ -90,7 +92,7 @@ def main():
         topics("feed_orders", topic="orders", partitions=PARTITIONS, count=asked.records, keys=KEYS)
         bench = Bench(topics, server.create("shop"), pathlib.Path(folder), asked.records)
         for kind in asked.kinds or COLUMNS:
-            ours, other = zip(*[bench.pair(kind, number % 2) for number in range(1 + asked.rounds)][1:])
+            ours, other = zip(*[bench.pair(kind, number % 2 == 1) for number in range(1 + asked.rounds)][1:])
             ratio = ratio_of_pairs(ours, other)
             print(f"{kind:7} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
                   f"{'append' if kind == 'bad' else 'the plain program'}; {statistics.median(ours) / 1000:.0f} and "

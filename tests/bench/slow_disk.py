@@ -14,6 +14,7 @@ import pathlib
 import statistics
 import sys
 import tempfile
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 
@@ -26,7 +27,7 @@ PARTITIONS, BATCH, BATCHES = 3, 48_000, 13
 DELAYS_MS = (0, 10, 40, 100)
 
 
-def batch_times(topics, folder, name, delay_ms):
+def batch_times(topics: Any, folder: pathlib.Path, name: str, delay_ms: int) -> list[int]:
     topics("create_topics", topics={name: {"partitions": PARTITIONS}})
     job = service.Service(folder / name, {
         "job.name": name, "bootstrap.servers": topics.bootstrap, "input.topics": "in", "output.topic": name,
@@ -40,12 +41,12 @@ def batch_times(topics, folder, name, delay_ms):
     return [end - before for before, end in itertools.pairwise(ends)]
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("builds", nargs="*", type=pathlib.Path, default=[ROOT / "build" / "release"])
     parser.add_argument("--rounds", type=int, default=3)
     asked = parser.parse_args()
-    found = {case: [] for case in itertools.product(DELAYS_MS, asked.builds)}
+    found: dict[tuple[int, pathlib.Path], list[int]] = {case: [] for case in itertools.product(DELAYS_MS, asked.builds)}
     peer = Peer().start()
     with Kafka() as kafka, tempfile.TemporaryDirectory() as folder:
         topics = peer.at(kafka.bootstrap)
