@@ -29,7 +29,7 @@ def refuse(error, execute):
 # In each of these the broker has written the records.
 FAILURES = {
     "cut": cut_after(),
-    "late": delay(answer_s=4),
+    "late": delay(answer_s=6),      # the time-out is 3 s, and librdkafka looks for time-outs once a second
     **{error.name: refuse(error, execute=True) for error in (
         Error.NOT_LEADER_OR_FOLLOWER, Error.REQUEST_TIMED_OUT, Error.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
         Error.KAFKA_STORAGE_ERROR)}}
