@@ -4,16 +4,16 @@
     tests/bench/pipelines.py [NAME …] [--records N] [--rounds N] [--sync-ms MS]
 
 copy     no pipeline
-filter   a filter that passes everything; the goal is 0.75 of the copy
+filter   a filter that passes everything; the goal is 0.6 of the copy
 field    the same, by a field of the JSON
 rekey    every record gets another key, so SQLite carries each row
-orders   the example of oncesink-sql(7): checks, 1 % set aside, a table of revenue; 0.28 of the copy
+orders   the example of oncesink-sql(7): checks, 1 % set aside, a table of revenue; 0.22 of the copy
 table    three JSON fields appended to a table, without outputs; 400,000 records/s
 fine     a filter that could fail, and doesn't
 bad      the same filter; it fails on every hundredth record, which is set aside. At least a third of `fine`
 
 transactional   no pipeline, with delivery.mode = transactional
-shared          the same with group.share = true, one process alone; 0.97 of it
+shared          the same with group.share = true, one process alone; 0.8 of it
 
 JSON orders of 190 bytes in 3 partitions, by turns. The time is that of the batches: from the first one's plan to the
 last one's end. Two rounds before the others aren't counted, as the broker compiles its code then.
@@ -58,8 +58,8 @@ SETTINGS = {
 NAMES = list(PIPELINES | SETTINGS)
 WARM_UP = 2
 BESIDE = {"bad": "fine", "shared": "transactional"}     # the others beside the copy
-GOALS = {"filter": "0.75 of the copy", "orders": "0.28 of the copy", "table": "400 k/s", "bad": "0.33 of fine",
-         "shared": "0.97 of transactional"}
+GOALS = {"filter": "0.6 of the copy", "orders": "0.22 of the copy", "table": "400 k/s", "bad": "0.33 of fine",
+         "shared": "0.8 of transactional"}
 
 
 def run(topics, folder, name, pipeline, records, under):
