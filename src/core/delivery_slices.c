@@ -11,6 +11,7 @@
 #include "core/copying.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -148,6 +149,30 @@ static bool check_hidden(const struct delivery *delivery, struct err *err)
     return true;
 }
 
+/* The commit was the first to meet a forbidden input, and `err` doesn't name it. If it is hidden,
+ * `err` is about it afterwards, so that the others can go on (C5). */
+static void name_hidden(struct delivery *delivery, struct err *err)
+{
+    struct topics *topics = delivery->topics;
+    const struct definition *definition = &delivery->active->plan.definition;
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+    struct err trouble;
+
+    if (!topic_pause_may_add(topics) ||
+        !topic_sides_refresh(&topics->metadata, &patience, &trouble)) {
+        return;
+    }
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const char *topic = definition->inputs[i].topic;
+        const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, topic);
+
+        if (info != NULL && info->is_hidden && !topics_is_paused(topics, topic)) {
+            (void)topic_metadata_refuse_hidden(topic, err);
+            return;
+        }
+    }
+}
+
 static bool commit(struct delivery *delivery, bool last, struct err *err)
 {
     const struct runtime *runtime = delivery->runtime;
@@ -172,6 +197,9 @@ static bool commit(struct delivery *delivery, bool last, struct err *err)
     memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);
     ok = transaction_commit(delivery->transaction, offsets, count, &text, &patience, err);
     free(offsets);
+    if (!ok && err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
+        name_hidden(delivery, err);
+    }
     return ok;
 }
 

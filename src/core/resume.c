@@ -414,39 +414,58 @@ static bool take_inputs(struct resume *resume, struct err *err)
 
 /* ---- the calls ---- */
 
-bool resume_begin(struct recovery *recovery, struct err *err)
+typedef bool resume_action(struct resume *resume, struct err *err);
+
+static bool resume_try(struct recovery *recovery, resume_action *action, struct err *err)
 {
     struct resume resume;
     bool ok;
 
     resume_init(&resume, recovery);
-    ok = take_inputs(&resume, err);
+    ok = action(&resume, err);
     resume_deinit(&resume);
     return ok;
+}
+
+/* The marks of a forbidden topic aren't read. But the reading may be the first to meet one. */
+static bool resume_run(struct recovery *recovery, resume_action *action, struct err *err)
+{
+    struct patience patience = loop_patience(&recovery->runtime->loop, -1);
+
+    if (resume_try(recovery, action, err)) {
+        return true;
+    }
+    if (err->cause != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
+        return false;
+    }
+    return topic_sides_refresh(&recovery->topics->metadata, &patience, err) &&
+           resume_try(recovery, action, err);
+}
+
+bool resume_begin(struct recovery *recovery, struct err *err)
+{
+    return resume_run(recovery, take_inputs, err);
+}
+
+static bool check_others(struct resume *resume, struct err *err)
+{
+    if (!resume_read(resume, resume->recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE,
+                     err)) {
+        return false;
+    }
+    /* Only the answers after TAKEOVER_MOVED tell of another process. */
+    if (resume->count > 0 && resume->answers[resume_worst(resume)] > TAKEOVER_MOVED) {
+        return resume_check(resume, err);
+    }
+    return true;
 }
 
 bool resume_check_others(struct recovery *recovery, struct err *err)
 {
-    struct resume resume;
-    bool ok;
-
-    resume_init(&resume, recovery);
-    ok = resume_read(&resume, recovery->runtime->config->group_id, OFFSETS_AS_THEY_ARE, err);
-    /* Only the answers after TAKEOVER_MOVED tell of another process. */
-    if (ok && resume.count > 0 && resume.answers[resume_worst(&resume)] > TAKEOVER_MOVED) {
-        ok = resume_check(&resume, err);
-    }
-    resume_deinit(&resume);
-    return ok;
+    return resume_run(recovery, check_others, err);
 }
 
 bool resume_renew_marks(struct recovery *recovery, struct err *err)
 {
-    struct resume resume;
-    bool ok;
-
-    resume_init(&resume, recovery);
-    ok = resume_write(&resume, err);
-    resume_deinit(&resume);
-    return ok;
+    return resume_try(recovery, resume_write, err);
 }

@@ -500,22 +500,28 @@ def test_an_input_that_comes_while_sql_runs_isnt_mixed_up_with_another(at, new_j
     assert [tuple(row) for row in rows] == [(a, COUNT // 2, COUNT // 2), (z, 3 * COUNT // 2, 3 * COUNT // 2)]
 
 
-@pytest.mark.parametrize("killed", [False, True])
-def test_a_topic_that_is_forbidden_between_two_transactions_of_a_batch(at, new_job, killed):
+@pytest.mark.parametrize("meanwhile", ["runs", "has read it all", "is killed", "is frozen"])
+def test_a_topic_that_is_forbidden_between_two_transactions_of_a_batch(at, new_job, meanwhile):
     """Its offset in the group can't be read then, but its records can."""
     job = new_job(inputs={"in": 1, "more": 1}, outputs={"in_out": 1, "more_out": 1}, route="{topic}_out",
                   settings={"delivery.mode": "transactional", "producer.transaction.timeout.ms": 4000,
                             "batch.max.records": 100_000, "memory.max.bytes": "4MiB"})
     at("acls", user=job.name, acls=rights(job))
-    job.feed(10 * COUNT, first=COUNT, size=8000, style="plain")     # more than the process holds
+    size = 10 if meanwhile == "has read it all" else 8000       # else more than the process holds
+    job.feed(10 * COUNT, first=COUNT, size=size, style="plain")
     taken = [["topic", f"{job.name}-in", "read"]]
     job.service.start(delay_us=3000)
     job.await_relayed(3 * COUNT)
+    if meanwhile == "is frozen":
+        job.service.signal(signal.SIGSTOP)
     at("acls", user=job.name, acls=taken, remove=True)
-    if killed:
+    if meanwhile == "is killed":
         job.service.kill()
         time.sleep(1)       # until the broker knows
         job.service.start()
+    if meanwhile == "is frozen":
+        time.sleep(8)       # its transaction expires: the new producer's reading of the marks is the first to be refused
+        job.service.signal(signal.SIGCONT)
     job.service.await_log(f"input '{job.name}-in' stands still", 30)
     job.service.await_log("batch 1 settled", 30)
     at("acls", user=job.name, acls=taken)
