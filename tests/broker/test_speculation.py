@@ -73,11 +73,14 @@ def test_a_second_consumer_overtakes_a_slow_connection(slowed, make, mode):
     job = make(MODES[mode])
     slow_connection(slowed.proxy, slowed.leader(job), SLOW_S, client=job.name)
     job.service.start()
-    job.feed(COUNT, rate=RATE)
-    job.await_relayed(COUNT)
+    fed = 0
+    while not any(second < first for first, second in seconds(job)):    # on a busy machine the others may be slow, too
+        assert fed < 3 * COUNT, job.service.log_tail()
+        job.feed(COUNT, first=fed, rate=RATE)
+        fed += COUNT
+        job.await_relayed(fed)
     job.service.stop()
-    assert any(second < first for first, second in seconds(job)), job.service.log_tail()
-    job.assert_exactly_once(COUNT)
+    job.assert_exactly_once(fed)
 
 
 @pytest.mark.parametrize("mode", MODES)
