@@ -25,7 +25,7 @@ if [ "$1" = --short ]; then
     leave_out=' # long # '
     shift
 fi
-models=$(echo "${*:-[a-z]*}" | tr ' ' '|')
+models=$(echo "${*:-[a-z_]*}" | tr ' ' '|')
 results=$(mktemp) || exit 2
 trap 'rm -f "$results"' EXIT
 chosen=$(grep -E "^(holds|fails) ($models)\.pml( |$)" cases | grep -v -- "$leave_out")
