@@ -22,6 +22,31 @@ struct checking {
     struct database_standing standing;
 };
 
+static bool checking_ask_shared(struct checking *it, struct err *err)
+{
+    struct database_shared state = {0};
+    bool ok = database_visit_ask_shared(it->visit, &state, err);
+    const char *name = database_visit_name(it->visit);
+
+    if (ok && state.job.is_shared) {
+        check_say(it->check, "database", name,
+                  "has the offsets of %zu partitions; %" PRId64 " wait in oncesink_set_aside",
+                  state.offsets.count, state.entries.waiting);
+        check_shared_offsets(it->check, &state.offsets);
+    } else if (ok && state.job.place.batch > 0) {
+        check_say(it->check, "database", name,
+                  "has the rows of batch %" PRId64
+                  " of one process: the first start shares the job",
+                  state.job.place.batch);
+    } else if (ok) {
+        check_say(it->check, "database", name, "answers");
+        check_shared_offsets(it->check, &state.offsets);
+    }
+    it->standing.found = state.job;
+    shared_offsets_deinit(&state.offsets);
+    return ok;
+}
+
 /* Without a ledger, the scratch stands for the new one. */
 static bool checking_compare(struct checking *it, struct err *err)
 {
@@ -124,20 +149,29 @@ static bool checking_write(struct checking *it, struct err *err)
     return ok;
 }
 
+static void checking_warn(void *check, const char *text)
+{
+    check_warn(check, "%s", text);
+}
+
 void check_database(struct check *check)
 {
     const struct config *config = check->config;
     struct checking it = {
         .check = check,
         .visit = database_visit_new(config, (struct patience){.timeout_ms = ANSWER_MS})};
+    bool is_shared = config_shares_database(config);
     struct err err;
 
     if (!ledger_scratch_open(config->ledger_path, config->job_name, false, &it.scratch, &err) ||
-        !pipeline_open(config, it.scratch, 0, &it.sql, &err) || !checking_compare(&it, &err)) {
+        !pipeline_open(config, it.scratch, 0, &it.sql, &err) ||
+        !(is_shared ? checking_ask_shared(&it, &err) : checking_compare(&it, &err))) {
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
     } else if (!database_visit_rehearse(it.visit, it.sql, &it.standing, &err) ||
-               !checking_write(&it, &err)) {
+               !checking_write(&it, &err) ||
+               (is_shared &&
+                !database_visit_find_orders(it.visit, it.sql, checking_warn, check, &err))) {
         check_fault(check, "%s", err.text);
     }
     user_sql_close(it.sql);

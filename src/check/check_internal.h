@@ -58,4 +58,8 @@ struct ledger *check_open_ledger(const struct config *config);
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);
 
+/* Holds the offsets that a shared job's database has against the topics and the group. */
+struct shared_offsets;
+void check_shared_offsets(struct check *check, const struct shared_offsets *offsets);
+
 #endif

@@ -6,6 +6,7 @@
 #include "kafka/group_offsets.h"
 #include "ledger/ledger.h"
 #include "parts/clusters/clusters.h"
+#include "protocol/shared_offsets.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -17,13 +18,13 @@
 
 enum { MIB = 1048576 };
 
-/* The newest mark that the group has for the inputs; false: none. */
-static bool find_mark(const struct check *check, struct mark_text *mark_out, struct err *err)
+/* What the group has for the inputs. The caller frees *items_out, also after an error. */
+static bool read_marks(const struct check *check, struct group_offset **items_out,
+                       size_t *count_out, struct err *err)
 {
     struct group_offset *items = NULL;
     size_t count = 0;
 
-    *mark_out = (struct mark_text){.batch = -1};
     for (size_t i = 0; i < check->config->input_topics.count; i++) {
         const struct topic_info *info =
             topic_sides_find(&check->metadata, SIDE_INPUTS, check->config->input_topics.items[i]);
@@ -33,19 +34,28 @@ static bool find_mark(const struct check *check, struct mark_text *mark_out, str
             items[count++] = (struct group_offset){.topic = info->topic, .partition = p};
         }
     }
-    if (count > 0 &&
-        !group_offsets_read(check->admin[SIDE_INPUTS], check->config->group_id, OFFSETS_AS_THEY_ARE,
-                            items, count, &check->patience, err)) {
-        free(items);
-        return false;
-    }
-    for (size_t i = 0; i < count; i++) {
+    *items_out = items;
+    *count_out = count;
+    return count == 0 ||
+           group_offsets_read(check->admin[SIDE_INPUTS], check->config->group_id,
+                              OFFSETS_AS_THEY_ARE, items, count, &check->patience, err);
+}
+
+/* The newest mark that the group has for the inputs; its batch is −1 if there is none. */
+static bool find_mark(const struct check *check, struct mark_text *mark_out, struct err *err)
+{
+    struct group_offset *items;
+    size_t count;
+    bool ok = read_marks(check, &items, &count, err);
+
+    *mark_out = (struct mark_text){.batch = -1};
+    for (size_t i = 0; ok && i < count; i++) {
         if (items[i].ours && items[i].text.batch > mark_out->batch) {
             *mark_out = items[i].text;
         }
     }
     free(items);
-    return true;
+    return ok;
 }
 
 static void check_folder(struct check *check, bool is_new)
@@ -73,6 +83,48 @@ static bool is_other_topic(const struct check *check, const char *topic, const c
 
     return info != NULL && info->topic_id[0] != '\0' && id[0] != '\0' &&
            strcmp(info->topic_id, id) != 0;
+}
+
+/* True: something was said of the topic. */
+static bool check_shared_offset(struct check *check, const struct shared_offsets *offsets,
+                                const struct group_offset *item)
+{
+    const struct shared_offset *row = shared_offsets_find(offsets, item->topic, item->partition);
+    bool is_alone = item->ours && item->text.hold == MARK_ALONE;
+    const char *path = config_path(check->config);
+
+    if (row != NULL && is_other_topic(check, item->topic, row->topic_id)) {
+        check_fault(check,
+                    "input '%s' was deleted and created again. To read it from its beginning: "
+                    "oncesink-recover forget %s --input %s",
+                    item->topic, path, item->topic);
+        return true;
+    }
+    if (item->offset >= 0 && !is_alone && !shared_offsets_have_topic(offsets, item->topic)) {
+        check_fault(check,
+                    "the group has offsets of '%s', and the database has nothing of it: it may be "
+                    "another database. If it is the right one: oncesink-recover mend %s",
+                    item->topic, path);
+        return true;
+    }
+    return false;
+}
+
+/* If the group can't be read, check_ledger says so. */
+void check_shared_offsets(struct check *check, const struct shared_offsets *offsets)
+{
+    const char *told = "";
+    struct group_offset *items;
+    size_t count;
+    struct err err;
+    bool ok = read_marks(check, &items, &count, &err);
+
+    for (size_t i = 0; ok && i < count; i++) {
+        if (strcmp(items[i].topic, told) != 0 && check_shared_offset(check, offsets, &items[i])) {
+            told = items[i].topic;
+        }
+    }
+    free(items);
 }
 
 /* Inputs that were deleted and created again since the ledger's last batch. */

@@ -49,6 +49,10 @@ bool delivery_slice_full(const struct delivery *delivery)
     if (delivery->transaction == NULL) {
         return false;
     }
+    /* G10: a part of a member's outbox has no input offsets, from which others could go on. */
+    if (delivery->active->plan.is_staged && delivery->topics->keeper->shares_inputs) {
+        return false;
+    }
     if (delivery->interrupted || sent >= SLICE_RECORDS_MAX) {
         return true;
     }

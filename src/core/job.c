@@ -141,6 +141,8 @@ static bool open_ledger(struct job *job, struct err *err)
         return false;
     }
     job->database = database_new(job);
+    job->recovery.database = job->database;
+    job->recovery.sql = job->sql;
     return reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
 }
 
@@ -257,8 +259,12 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
 /* Other processes have the batch's partitions now, or its topics are paused. */
 static bool has_lost_all(const struct job *job)
 {
-    return !job_kind_of(&job->active.plan.definition)->stages_batches &&
-           batch_planned(&job->active.plan) == 0;
+    const struct batch *plan = &job->active.plan;
+
+    if (job_kind_of(&plan->definition)->stages_batches && plan->range_count == 0) {
+        return false; /* a retry and an idle run never had any */
+    }
+    return batch_planned(plan) == 0;
 }
 
 /* `err` has ended the delivery. True: the batch goes on, with a new producer or without a topic. */
@@ -281,6 +287,10 @@ static bool can_go_on(struct job *job, struct err *err)
 /* After a recovery: decides what is left to be sent. */
 static bool prepare_rest(struct job *job, struct err *err)
 {
+    if (job->active.plan.is_staged && job->topics.keeper->shares_inputs) {
+        members_shrink_batches(job); /* memory has all of it */
+        return true;
+    }
     if (job->active.plan.is_staged) {
         return sql_refill(job, err);
     }
@@ -331,6 +341,8 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
     bool kept;
 
     if (has_lost_all(job)) {
+        log_info("nothing is left of this batch: others have its partitions, they are paused, or "
+                 "the settings have changed");
         settle_nothing(job);
         return true;
     }
@@ -432,7 +444,19 @@ static bool prepare_batch(struct job *job, struct err *err)
     return true;
 }
 
-/* An error that is about one topic only pauses that topic (topic_pause_add). */
+static bool run_batch(struct job *job, struct err *err)
+{
+    if (!prepare_batch(job, err) || !deliver_batch(job, err) || !check_and_settle(job, true, err)) {
+        return false;
+    }
+    if (job->database != NULL && !database_note_sent(job->database, err)) {
+        return false;
+    }
+    return job_keep_ledger_small(job, err);
+}
+
+/* An error that is about one topic only pauses that topic (topic_pause_add). After trouble that
+ * passes, a member takes its partitions again (members_begin_again). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;
@@ -443,12 +467,11 @@ static bool loop(struct job *job, struct err *err)
         return false;
     }
     while (!done) {
-        if (job->active.phase == PHASE_IDLE) {
-            if (!job_idle(job, &done, err) && !topic_pause_add(&job->topics, err)) {
-                return false;
-            }
-        } else if (!prepare_batch(job, err) || !deliver_batch(job, err) ||
-                   !check_and_settle(job, true, err) || !job_keep_ledger_small(job, err)) {
+        bool ok = job->active.phase == PHASE_IDLE
+                      ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
+                      : run_batch(job, err);
+
+        if (!ok && !members_begin_again(job, err)) {
             return false;
         }
     }

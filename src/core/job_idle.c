@@ -5,6 +5,7 @@
 #include "core/keeper.h"
 #include "core/plan_ends.h"
 #include "core/watch.h"
+#include "parts/database/database.h"
 #include "parts/members/members.h"
 #include "parts/until_end/until_end.h"
 
@@ -95,12 +96,24 @@ static bool plan(struct job *job, struct err *err)
     if (!job->topics.keeper->ready(&job->recovery, err)) {
         return false;
     }
+    if (job->database != NULL) {
+        database_plan_follow(job->database);
+    }
     /* Records that wait for a retry go before new ones. */
-    if (job->retries && !sql_plan_retry(job, err)) {
+    if (job->active.phase == PHASE_IDLE && job->retries &&
+        !sql_plan_retry(job, database_retry_source(job->database), err)) {
         return false;
     }
     return job->active.phase != PHASE_IDLE ||
            plan_make(&job->planner, &job->delivery.unsynced, err);
+}
+
+static bool is_at_end(struct job *job)
+{
+    if (!job->planner.until_end || job->retries || !until_end_is_reached(&job->planner)) {
+        return false;
+    }
+    return job->database == NULL || database_is_at_end(job->database);
 }
 
 bool job_idle(struct job *job, bool *done_out, struct err *err)
@@ -112,8 +125,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     if (!loop_turn(&runtime->loop, err)) {
         return false;
     }
-    *done_out = stop_requested(&runtime->loop.stop) ||
-                (job->planner.until_end && !job->retries && until_end_is_reached(&job->planner));
+    *done_out = stop_requested(&runtime->loop.stop) || is_at_end(job);
     if (*done_out) {
         return true;
     }

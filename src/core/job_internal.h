@@ -25,7 +25,7 @@ struct job {
     struct user_sql *sql;          /* the pipeline; NULL = records are relayed as they are */
     struct translator *translator; /* of keys and values; NULL = SQL sees them as they are */
     struct database *database;     /* NULL = output.database isn't set */
-    struct staging *staging;       /* its batch that isn't staged yet; NULL = none */
+    struct staging *staging;       /* its batch that the ledger hasn't got yet; NULL = none */
     struct next_batch next;        /* planned while the batch before is delivered */
     struct read_ahead ahead;       /* reads its input */
     bool retries;                  /* stage_retry.c: records wait to go through the SQL again */
@@ -38,6 +38,9 @@ struct job {
     int64_t member_looked_ms; /* CLOCK_MONOTONIC: the last check whether we are in the group */
     int64_t outside_ms;       /* CLOCK_MONOTONIC: since when we aren't in it; 0 = we are */
     int64_t outside_told_ms;  /* CLOCK_MONOTONIC: when the log last said so */
+    int64_t drops;            /* SQL batches that were given up in a row (M6), */
+    int64_t dropped_ms;       /* … CLOCK_MONOTONIC: when the last one was, */
+    char dropped_for[ERR_TEXT_MAX]; /* … and why */
 
     struct patience thread_patience; /* while a limit allows too few threads for a client */
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */
@@ -84,8 +87,9 @@ MUST_CHECK bool start_refresh(struct job *job, struct err *err);
  * (delivery->unsynced). */
 MUST_CHECK bool settle_batch(struct job *job, bool join, struct err *err);
 
-/* Phase DELIVERED: the batch has no ranges left. Other processes have them, or their topics are
- * paused. The ledger has no plan of it. */
+/* The batch is dropped, and the ledger has no plan of it. Either it has no ranges left: other
+ * processes have them, or their topics are paused. Or a member gives its SQL batch up, and then
+ * takes its partitions over again. */
 void settle_nothing(struct job *job);
 
 /* The mark of the last settled batch, if it is owed: begun when the one before is 100 ms old, or

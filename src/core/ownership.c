@@ -196,9 +196,9 @@ bool ownership_check(struct recovery *recovery, struct err *err)
             items[count++] = (struct group_offset){.topic = topic, .partition = p, .offset = -1};
         }
     }
-    ok = runtime_read_marks(recovery->runtime, OFFSETS_AS_THEY_ARE, items, count, err) &&
-         (!was_member(recovery, items, count) ||
-          members_follow_group(recovery, items, count, err)) &&
+    ok = runtime_read_marks(recovery->runtime, OFFSETS_AS_THEY_ARE, items, count, err);
+    recovery->was_member = ok && was_member(recovery, items, count);
+    ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
     free(items);
     return ok;

@@ -83,8 +83,7 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
 {
     const struct config *config = planner->runtime->config;
     bool stale = config->backpressure && rates_is_stale(planner, estimate, started_ms);
-
-    return (struct rate_split){
+    struct rate_split split = {
         .interval_ms = planner->tick.interval_ms > 0 ? planner->tick.interval_ms
                                                      : started_ms - planner->planned_ms,
         .backpressure = config->backpressure,
@@ -94,6 +93,13 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
         .records_max = config->batch_max_records,
         .records_max_yields = !config_row_is_set(config, "batch.max.records"),
     };
+
+    if (planner->records_max > 0 &&
+        (split.records_max == 0 || planner->records_max < split.records_max)) {
+        split.records_max = planner->records_max;
+        split.records_max_yields = false;
+    }
+    return split;
 }
 
 bool plan_ranges(const struct planner *planner, const struct rate_split *split, struct batch *batch)

@@ -31,6 +31,9 @@ struct planner {
     bool compared;      /* the settings with those of the last process's last batch */
     int64_t quiet_ms;   /* job clock: since when no record has come; −1 = SQL has run since */
     bool found_nothing; /* to read, when the ends were last looked at */
+    /* A member's SQL batch took too long for one transaction: so many records at most; 0 = none
+     * did (G10). */
+    int64_t records_max;
 
     /* plan_ends.c */
     struct ends ends;              /* as last asked */

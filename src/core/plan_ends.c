@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/wait.h"
+#include "core/keeper.h"
 #include "core/topics_inputs.h"
 #include "parts/until_end/until_end.h"
 
@@ -30,9 +31,11 @@ int64_t plan_ends_range(const struct planner *planner, size_t input)
 {
     const struct ledger_input *known = &planner->topics->inputs.items[input];
 
-    /* A staged batch has moved the inputs already. */
-    if (planner->active->phase == PHASE_IDLE || planner->active->plan.is_staged) {
+    if (planner->active->phase == PHASE_IDLE) {
         return -1;
+    }
+    if (planner->active->plan.is_staged && planner->topics->keeper->stores_plans) {
+        return -1; /* its staging has moved the inputs already */
     }
     return batch_find_range(&planner->active->plan, known->topic, known->partition);
 }

@@ -10,17 +10,23 @@
 #include "core/delivery.h"
 #include "core/output_reader.h"
 
+struct database;
+struct user_sql;
+
 struct recovery {
     struct runtime *runtime;
     struct topics *topics;
     struct active_batch *active;
     struct delivery *delivery;
+    struct database *database;    /* the job's; NULL = it has none */
+    const struct user_sql *sql;   /* the same */
     struct output_reader *reader; /* made when it is needed, ended when it isn't */
     struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
     int64_t headers_checked;      /* watch.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
     bool is_told;
+    bool was_member;    /* ownership.c: the ledger's last process shared the job */
     bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
 
     /* watch.c */

@@ -14,6 +14,7 @@
 #include "core/keeper.h"
 #include "core/topics_outputs.h"
 #include "kafka/client.h"
+#include "parts/members/members.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +29,7 @@ struct settlement {
     struct rate_estimate estimate; /* the rate's state with this batch */
 };
 
-/* Its inputs were settled when it was staged. */
+/* Its inputs move when the ledger stages it. */
 static void fill_staged(struct ledger_settlement *row, const struct active_batch *active)
 {
     row->was_staged = true;
@@ -137,9 +138,12 @@ static bool settle_steps(void *arg, struct err *err)
         batch_deinit(&settling->next); /* the stop came while somebody's lock was waited for */
     }
     /* A member of a shared job stores the plan only now, with its outcome. */
-    if (job->active.plan.number != runtime->identity->batch &&
-        !plan_store(&job->planner, &job->active.plan, err)) {
-        return false;
+    if (job->active.plan.number != runtime->identity->batch) {
+        ok = job->active.plan.is_staged ? sql_store(job, err)
+                                        : plan_store(&job->planner, &job->active.plan, err);
+        if (!ok) {
+            return false;
+        }
     }
     if (!ledger_settle(runtime->ledger, &settling->settlement.row, err)) {
         return false;
@@ -206,8 +210,10 @@ static void end_batch(struct job *job, enum batch_move move)
 
 void settle_nothing(struct job *job)
 {
-    log_info("nothing is left of this batch: others have its partitions, they are paused, or "
-             "the settings have changed");
+    if (job->sql != NULL && job->topics.keeper->shares_inputs) {
+        sql_give_up(job);
+        shards_give_again(&job->topics.shards); /* some of the batch may be committed (G7) */
+    }
     end_batch(job, MOVE_DROP);
 }
 
@@ -215,7 +221,11 @@ void settle_nothing(struct job *job)
 static void apply(struct job *job, const struct settlement *settlement)
 {
     if (!job->topics.keeper->stores_plans) {
-        plan_stored(&job->planner);
+        if (job->active.plan.is_staged) {
+            sql_stored(job);
+        } else {
+            plan_stored(&job->planner);
+        }
     }
     if (!job->active.plan.is_staged) {
         topics_settled(&job->topics, &job->active.plan, settlement->inputs);
@@ -266,6 +276,9 @@ bool settle_batch(struct job *job, bool join, struct err *err)
         ok = !job->mark.owed || failpoint("mark-before", err);
         settle_write_mark(job, false);
         status_settled(job, &settling.settlement.row);
+        if (job->topics.keeper->shares_inputs) {
+            members_settled(job);
+        }
         if (job->sql != NULL) {
             sql_begin_next(job);
         }

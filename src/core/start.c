@@ -17,6 +17,7 @@
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
+#include "parts/database/database.h"
 #include "parts/lost/lost.h"
 #include "parts/reconfigure/reconfigure.h"
 #include "parts/topic_pause/topic_pause.h"
@@ -102,6 +103,10 @@ static bool ask(struct job *job, struct err *err)
     }
     log_debug("start: topics are known");
     if (!topics->keeper->check(&job->recovery, err)) {
+        return false;
+    }
+    if (job->recovery.was_member && job->database != NULL &&
+        !database_end_sharing(job->database, err)) {
         return false;
     }
     log_debug("start: the mark is judged");

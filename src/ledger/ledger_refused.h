@@ -18,6 +18,8 @@ struct ledger_row_origin {
     int32_t partition;
     int64_t offset;
     char *error_topic;
+    /* Of a member's row: index into the definition's inputs, also without `topic`. */
+    uint32_t input;
 };
 
 void ledger_row_origin_deinit(struct ledger_row_origin *origin);

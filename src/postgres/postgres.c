@@ -282,6 +282,11 @@ const char *postgres_text(const struct postgres *postgres, int row, int column)
     return text == NULL ? "" : text;
 }
 
+int64_t postgres_number(const struct postgres *postgres, int row, int column)
+{
+    return strtoll(postgres_text(postgres, row, column), NULL, 10);
+}
+
 bool postgres_is_true(const struct postgres *postgres, int row, int column)
 {
     return postgres_text(postgres, row, column)[0] == 't';

@@ -44,6 +44,7 @@ const char *postgres_name(const struct postgres *postgres);
 MUST_CHECK bool postgres_run(struct postgres *postgres, char *sql, struct err *err);
 int postgres_row_count(const struct postgres *postgres);
 const char *postgres_text(const struct postgres *postgres, int row, int column); /* null is "" */
+int64_t postgres_number(const struct postgres *postgres, int row, int column);   /* null is 0 */
 bool postgres_is_true(const struct postgres *postgres, int row, int column);
 
 /* After postgres_run with a COPY … FROM STDIN as its last statement: the lines, and their end. */

@@ -11,20 +11,10 @@
     "stamp text NOT NULL DEFAULT '', incarnation text NOT NULL DEFAULT '', "                       \
     "offsets jsonb NOT NULL DEFAULT '[]', written timestamptz NOT NULL DEFAULT now())"
 
-#define PLACE "ledger, batch, stamp, incarnation"
+#define SHARED "shared" /* in place of a ledger's uuid */
+#define PLACE  "ledger, batch, stamp, incarnation"
 
-/* All settings end with the transaction, so a pooler may give the connection to others.
- *
- * - A commit that the disk doesn't have would look like a restored database after a crash.
- * - The server notices within a minute that the job's machine is gone, and frees the row.
- * - The rows of a batch are joined in memory, and aren't worth compiling for. */
-#define BEGIN_SQL                                                                                  \
-    "BEGIN ISOLATION LEVEL READ COMMITTED; "                                                       \
-    "SELECT set_config('synchronous_commit', 'on', true) "                                         \
-    "WHERE current_setting('synchronous_commit') = 'off'; "                                        \
-    "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; "                  \
-    "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
-    "SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "                                           \
+#define LOCK_SQL                                                                                   \
     "INSERT INTO oncesink_job (job) VALUES (%s) "                                                  \
     "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE
 
@@ -36,16 +26,16 @@ static void job_take_row(const struct postgres *postgres, struct postgres_job *f
     *found = (struct postgres_job){.has_table = true};
     if (postgres_row_count(postgres) > 0) {
         snprintf(place->ledger, sizeof(place->ledger), "%s", postgres_text(postgres, 0, LEDGER));
-        place->batch = strtoll(postgres_text(postgres, 0, BATCH), NULL, 10);
+        place->batch = postgres_number(postgres, 0, BATCH);
         snprintf(place->stamp, sizeof(place->stamp), "%s", postgres_text(postgres, 0, STAMP));
         snprintf(found->incarnation, sizeof(found->incarnation), "%s",
                  postgres_text(postgres, 0, INCARNATION));
+        found->is_shared = strcmp(place->ledger, SHARED) == 0;
     }
 }
 
-/* Runs a statement that ends with the job's name, and then with `rest`. */
-static bool job_run_for(struct postgres *postgres, const char *sql, const char *job,
-                        const char *rest, struct err *err)
+bool postgres_job_run(struct postgres *postgres, const char *sql, const char *job, const char *rest,
+                      struct err *err)
 {
     char *name = postgres_quote_text(job);
     bool ok = postgres_run(postgres, mem_print("%s WHERE job = %s%s", sql, name, rest), err);
@@ -64,8 +54,8 @@ bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
     if (!postgres_is_true(postgres, 0, 0)) {
         return true;
     }
-    if (!job_run_for(postgres, "SELECT " PLACE " FROM oncesink_job", job, wait ? " FOR UPDATE" : "",
-                     err)) {
+    if (!postgres_job_run(postgres, "SELECT " PLACE " FROM oncesink_job", job,
+                          wait ? " FOR UPDATE" : "", err)) {
         return false;
     }
     job_take_row(postgres, found_out);
@@ -83,13 +73,13 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
     if (found->place.batch == 0) {
         return true; /* the table may be missing, too */
     }
-    if (!job_run_for(postgres,
-                     "SELECT topic, partition, \"offset\", topic_id, coalesce(began, -1), "
-                     "coalesce(max(retried) OVER (), batch), coalesce(max(reread) OVER (), 0) "
-                     "FROM oncesink_job, jsonb_to_recordset(offsets) "
-                     "AS i (topic text, partition int, \"offset\" bigint, topic_id text, "
-                     "began bigint, retried bigint, reread bigint)",
-                     job, " ORDER BY topic COLLATE \"C\", partition", err)) {
+    if (!postgres_job_run(postgres,
+                          "SELECT topic, partition, \"offset\", topic_id, coalesce(began, -1), "
+                          "coalesce(max(retried) OVER (), batch), coalesce(max(reread) OVER (), 0) "
+                          "FROM oncesink_job, jsonb_to_recordset(offsets) "
+                          "AS i (topic text, partition int, \"offset\" bigint, topic_id text, "
+                          "began bigint, retried bigint, reread bigint)",
+                          job, " ORDER BY topic COLLATE \"C\", partition", err)) {
         return false;
     }
     inputs_out->count = (size_t)postgres_row_count(postgres);
@@ -98,23 +88,19 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
         struct ledger_input *input = &inputs_out->items[i];
 
         input->topic = mem_text(postgres_text(postgres, i, TOPIC));
-        input->partition = (int32_t)strtol(postgres_text(postgres, i, PARTITION), NULL, 10);
-        input->next_offset = strtoll(postgres_text(postgres, i, OFFSET), NULL, 10);
+        input->partition = (int32_t)postgres_number(postgres, i, PARTITION);
+        input->next_offset = postgres_number(postgres, i, OFFSET);
         snprintf(input->topic_id, TOPIC_ID_SIZE, "%s", postgres_text(postgres, i, TOPIC_ID));
-        input->began_offset = strtoll(postgres_text(postgres, i, BEGAN), NULL, 10);
-        found->repeats.retried = strtoll(postgres_text(postgres, i, RETRIED), NULL, 10);
-        found->repeats.reread = strtoll(postgres_text(postgres, i, REREAD), NULL, 10);
+        input->began_offset = postgres_number(postgres, i, BEGAN);
+        found->repeats.retried = postgres_number(postgres, i, RETRIED);
+        found->repeats.reread = postgres_number(postgres, i, REREAD);
     }
     return true;
 }
 
-/* Two jobs may begin at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
 bool postgres_job_make_table(struct postgres *postgres, struct err *err)
 {
-    return postgres_run(
-               postgres,
-               mem_text("SELECT pg_advisory_xact_lock(hashtext('oncesink_job')); " TABLE_SQL),
-               err) ||
+    return postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
            (err->kind == ERR_DECISION &&
             err_wrap(err, "the job can't make its table oncesink_job; oncesink-postgres(7), "
                           "Permissions, has the statement for somebody who may"));
@@ -129,11 +115,13 @@ bool postgres_job_try(struct postgres *postgres, struct err *err)
         err);
 }
 
-bool postgres_job_begin(struct postgres *postgres, const char *job, struct postgres_job *found_out,
-                        struct err *err)
+bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_member,
+                        struct postgres_job *found_out, struct err *err)
 {
     char *name = postgres_quote_text(job);
-    bool ok = postgres_run(postgres, mem_print(BEGIN_SQL, name), err);
+    bool ok = postgres_run(
+        postgres,
+        mem_print(POSTGRES_BEGIN "%s" LOCK_SQL, is_member ? POSTGRES_MEMBER_LOCKS : "", name), err);
 
     free(name);
     if (ok) {
@@ -175,9 +163,20 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     }
     fputs("]'", out);
     fclose(out);
-    ok = job_run_for(postgres, sql, job, "; COMMIT", err);
+    ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
     free(sql);
     return ok;
+}
+
+/* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their
+ * oncesink-recover can't read these offsets, so it doesn't go on from them either. */
+bool postgres_job_commit_shared(struct postgres *postgres, const char *job, struct err *err)
+{
+    return postgres_job_run(postgres,
+                            "UPDATE oncesink_job SET ledger = '" SHARED
+                            "', batch = greatest(batch, 1), "
+                            "stamp = '', incarnation = '', offsets = '{}', written = now()",
+                            job, "; COMMIT", err);
 }
 
 bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err)
@@ -185,5 +184,6 @@ bool postgres_job_delete(struct postgres *postgres, const char *job, struct err 
     struct postgres_job found;
 
     return postgres_job_read(postgres, job, false, &found, err) &&
-           (!found.has_table || job_run_for(postgres, "DELETE FROM oncesink_job", job, "", err));
+           (!found.has_table ||
+            postgres_job_run(postgres, "DELETE FROM oncesink_job", job, "", err));
 }

@@ -6,12 +6,35 @@
 #include "ledger/ledger_database.h"
 #include "postgres/postgres.h"
 
+/* Begins a transaction of the job. All settings end with it, so a pooler may give the connection to
+ * others.
+ *
+ * - A commit that the disk doesn't have would look like a restored database after a crash.
+ * - The server notices within a minute that the job's machine is gone, and frees the row.
+ * - The rows of a batch are joined in memory, and aren't worth compiling for. */
+#define POSTGRES_BEGIN                                                                             \
+    "BEGIN ISOLATION LEVEL READ COMMITTED; "                                                       \
+    "SELECT set_config('synchronous_commit', 'on', true) "                                         \
+    "WHERE current_setting('synchronous_commit') = 'off'; "                                        \
+    "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; "                  \
+    "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
+    "SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "
+
+/* M6: a member of a shared job must not wait for ever for one that hangs, and that it should
+ * replace. */
+#define POSTGRES_MEMBER_LOCKS "SET LOCAL lock_timeout = '5s'; "
+
+/* Two processes may create a table at the same moment, and IF NOT EXISTS alone doesn't cope with
+ * that. */
+#define POSTGRES_CREATE_LOCK "SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"
+
 /* What the row says. Without a row, all is zero. */
 struct postgres_job {
     struct rows_written place;
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     bool has_table;
+    bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
 
 /* `wait`: for a transaction that is still changing it. */
@@ -30,8 +53,8 @@ MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *e
 MUST_CHECK bool postgres_job_try(struct postgres *postgres, struct err *err);
 
 /* Begins a batch's transaction: locks the row, and then reads it. So it waits for an earlier
- * transaction, even if that one's process is gone. */
-MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job,
+ * transaction, even if that one's process is gone. `is_member`: as POSTGRES_MEMBER_LOCKS allows. */
+MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_member,
                                    struct postgres_job *found_out, struct err *err);
 
 /* Stores the batch in the row, with the repeats and the inputs' offsets, and commits. When this
@@ -40,7 +63,15 @@ MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);
 
+/* Instead of that: the job is shared from now on. A process that runs alone stops at the row. */
+MUST_CHECK bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
+                                           struct err *err);
+
 /* The job begins anew: its row goes, if there is one. */
 MUST_CHECK bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err);
+
+/* Runs `sql`, then " WHERE job = " with the job's name, then `rest`. */
+MUST_CHECK bool postgres_job_run(struct postgres *postgres, const char *sql, const char *job,
+                                 const char *rest, struct err *err);
 
 #endif

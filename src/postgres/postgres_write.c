@@ -10,6 +10,7 @@
  * So a row is refused only by its own error, with the rows before it in the table. */
 #include "postgres/postgres_writing.h"
 
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "table/row.h"
@@ -111,7 +112,8 @@ static bool part_copy(struct part *part, size_t from, size_t until, struct err *
     for (size_t at = from; ok && at < until; at++) {
         writing_add_to_copy(writing, writing->lines[writing->steps[at].row], &text);
         if (text.size >= COPY_BYTES || at + 1 == until) {
-            ok = postgres_copy_put(writing->postgres, text.at, text.size, err);
+            ok = postgres_copy_put(writing->postgres, text.at, text.size, err) &&
+                 failpoint("database-in-copy", err);
             text.size = 0;
         }
     }

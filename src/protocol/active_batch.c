@@ -24,7 +24,9 @@
  * it: a crash leaves no trace of it.
  *
  * When several processes share the job, a batch can lose its partitions to others. One that has
- * lost all of them before anything of it was committed is dropped.
+ * lost all of them before anything of it was committed is dropped. A member's SQL batch is dropped
+ * when it has lost one. It is also dropped after trouble with the database, from PLANNED or STAGED
+ * (M6).
  *
  * There is no other way from one phase to another. A crash is no move: the next process begins with
  * `find`. */
@@ -53,6 +55,8 @@ static const struct {
     {PHASE_READ_BACK, MOVE_DELIVER, PHASE_DELIVERING},
     {PHASE_DELIVERED, MOVE_SETTLE, PHASE_IDLE},
     {PHASE_DELIVERED, MOVE_DROP, PHASE_IDLE},
+    {PHASE_PLANNED, MOVE_DROP, PHASE_IDLE},
+    {PHASE_STAGED, MOVE_DROP, PHASE_IDLE},
 };
 
 enum { MOVE_ROWS = sizeof(MOVES) / sizeof(MOVES[0]), NO_ROW = -1 };

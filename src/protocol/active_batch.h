@@ -7,7 +7,8 @@
  *                                             nothing was sent. A SQL pipeline's or a shared job's
  *                                             plan is only here
  *     STAGED      active_batch_stage          the ledger has plan, places, outbox, the user's
- *                                             tables and the inputs' next offsets
+ *                                             tables and the inputs' next offsets. In a shared job
+ *                                             only memory has the outbox
  *     DELIVERING  the delivery's begin        `delivered` grows with each acknowledgement
  *     BROKEN      a producer that failed      the outcome of some records is unknown, and the old
  *                                             producer may still live
@@ -48,7 +49,7 @@ enum batch_move {
     MOVE_READ_BACK,
     MOVE_ACKNOWLEDGE, /* the last acknowledgement came */
     MOVE_SETTLE,      /* the settlement was committed */
-    MOVE_DROP,        /* it has no ranges left, and has delivered nothing of them */
+    MOVE_DROP, /* it has no ranges left, or a member gives it up: the ledger never hears of it */
     MOVE_COUNT,
 };
 

@@ -176,6 +176,9 @@ void batch_cut_set_aside(struct batch *batch, size_t range, int64_t until);
 const struct set_aside_record *batch_find_set_aside(const struct batch *batch, size_t range,
                                                     int64_t offset);
 
+/* Each range ends where it begins. */
+void batch_empty(struct batch *batch);
+
 /* Σ (until − from) */
 int64_t batch_planned(const struct batch *batch);
 

@@ -88,5 +88,21 @@ bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out)
     if (is_read) { /* another process may have read on */
         return found->by_us && !found->by_others;
     }
-    return !(found->forgotten && found->is_cut && (found->by_us || found->by_others));
+    if (!found->forgotten) {
+        return true;
+    }
+    return !found->is_untold && !(found->is_cut && (found->by_us || found->by_others));
+}
+
+enum takeover_range takeover_judge_range(const char *uuid, int64_t batch, const struct range *range,
+                                         int64_t offset, const struct mark_text *mark)
+{
+    if (offset == range->from) {
+        return RANGE_UNSENT;
+    }
+    if (offset == range->until && mark != NULL && mark->batch == batch &&
+        strcmp(mark->uuid, uuid) == 0) {
+        return RANGE_COMMITTED;
+    }
+    return RANGE_LOST;
 }

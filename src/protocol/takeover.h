@@ -62,9 +62,22 @@ struct takeover_unmarked {
     bool by_others;      /* … and of the job's other ledgers */
     bool is_cut;         /* they have older records that weren't looked at */
     bool forgotten;      /* the group has no offset for any partition */
+    bool is_untold;      /* the outputs may have records of a SQL job, which name no input offset */
 };
 
 /* Where to begin. False: it can't be told. */
 bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out);
+
+/* ── a member's SQL batch, after its producer was replaced (G10) ─────────────────────────────── */
+
+enum takeover_range {
+    RANGE_UNSENT,    /* the group's offset is at its beginning */
+    RANGE_COMMITTED, /* … at its end, with the batch's mark */
+    RANGE_LOST,      /* another process has gone on there */
+};
+
+/* `uuid`: of this process' ledger. `mark`: beside the group's `offset`; NULL = it has none. */
+enum takeover_range takeover_judge_range(const char *uuid, int64_t batch, const struct range *range,
+                                         int64_t offset, const struct mark_text *mark);
 
 #endif

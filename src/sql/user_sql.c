@@ -14,6 +14,31 @@
 
 enum { LOOK_EVERY = 20000 }; /* steps of SQLite's machine between two looks at the clock */
 
+/* The statement was prepared last, so what is wrong now is its doing. */
+static bool check_shared(const struct user_sql *sql, struct sql_piece statement, struct err *err)
+{
+    char *tables =
+        sql->filled.count > 0 ? mem_text(sql->filled.items[0]) : user_sql_read_tables(sql);
+
+    if (tables != NULL) {
+        user_sql_refuse(sql, statement.at, err,
+                        "group.share = true can't go with a table of the ledger (%s): each process "
+                        "has its own ledger. Put constants into CREATE TEMP VIEW name (column, …) "
+                        "AS VALUES …, and results into a topic or db.TABLE; or run one process",
+                        tables);
+        free(tables);
+        return false;
+    }
+    if (sql->sends && sql->shape.table_count > 0) {
+        return user_sql_refuse(sql, statement.at, err,
+                               "group.share = true can't go with SQL that inserts both into output "
+                               "and into db.%s: Kafka and PostgreSQL don't commit together. Make "
+                               "two jobs of it, or run one process",
+                               sql->shape.tables[0].name);
+    }
+    return true;
+}
+
 static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, struct err *err)
 {
     sqlite3_stmt *prepared = NULL;
@@ -46,7 +71,7 @@ static bool prepare_statement(struct user_sql *sql, struct sql_piece statement, 
     sql->statements = mem_grow(sql->statements, sql->count + 1, sizeof(*sql->statements));
     sql->statements[sql->count++] = (struct user_statement){
         .prepared = prepared, .text = statement, .changes_tables = sql->changes_tables};
-    return true;
+    return !sql->is_shared || check_shared(sql, statement, err);
 }
 
 /* Release 0.2 took any bytes. Its jobs go on, also if 0.3 has refused them in between. */
@@ -112,6 +137,7 @@ bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int6
     sql->text = mem_text(text->text);
     sql->settings = text->settings;
     sql->only_creates = text->fills != NULL;
+    sql->is_shared = text->is_shared;
     if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err) ||
         !ledger_begin(ledger, err)) {
         user_sql_close(sql);
@@ -138,6 +164,12 @@ const char *user_sql_source(const struct user_sql *sql)
 bool user_sql_sends(const struct user_sql *sql)
 {
     return sql->sends;
+}
+
+/* SQLite doesn't tell which columns an INSERT names, so the text is read. */
+bool user_sql_names_topics(const struct user_sql *sql)
+{
+    return sql->sends && sql_inserts_column(sql->text, "output", "topic");
 }
 
 const struct rows *user_sql_shape(const struct user_sql *sql)

@@ -24,6 +24,9 @@ struct user_sql_text {
     /* Has output.table: each run fills those tables, and the text has CREATE statements only.
      * Borrowed; NULL = the text does all. */
     const struct config *fills;
+    /* Several processes run it, each with a ledger that may be lost. So it may use no table of the
+     * ledger, and may write either to `output` or to the database. */
+    bool is_shared;
 };
 
 /* Runs the CREATE statements, in a transaction of its own, and prepares the others. Tables that are
@@ -37,6 +40,9 @@ const char *user_sql_source(const struct user_sql *sql);
 
 /* A statement inserts into `output`. */
 bool user_sql_sends(const struct user_sql *sql);
+
+/* Rows for `output` may name their topic. */
+bool user_sql_names_topics(const struct user_sql *sql);
 
 /* The tables of the database that statements insert into, without rows. */
 const struct rows *user_sql_shape(const struct user_sql *sql);

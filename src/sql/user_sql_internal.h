@@ -33,6 +33,7 @@ struct user_sql {
     size_t count;
     struct fill *fill; /* of output.table, in place of statements; NULL = none */
     bool only_creates; /* the text does, since it will have that */
+    bool is_shared;    /* as in struct user_sql_text */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */

@@ -111,6 +111,59 @@ bool sql_begins(struct sql_piece statement, const char *word)
     return sql_is(sql_token(&statement.at), word);
 }
 
+static bool token_is_name(struct sql_piece token, const char *name)
+{
+    if (token.end - token.at >= 2 && strchr("'\"`[", *token.at) != NULL) {
+        token.at++;
+        token.end--;
+    }
+    return sql_is(token, name);
+}
+
+/* `at`: after the table's name. */
+static bool insert_has_column(const char *at, const char *column)
+{
+    struct sql_piece token = sql_token(&at);
+
+    if (sql_is(token, "AS")) {
+        (void)sql_token(&at);
+        token = sql_token(&at);
+    }
+    if (!sql_is(token, "(")) {
+        return true;
+    }
+    while (token.at < token.end && !sql_is(token, ")")) {
+        if (token_is_name(token, column)) {
+            return true;
+        }
+        token = sql_token(&at);
+    }
+    return false;
+}
+
+bool sql_inserts_column(const char *text, const char *table, const char *column)
+{
+    struct sql_piece token;
+
+    while (token = sql_token(&text), token.at < token.end) {
+        const char *ahead;
+
+        if (!sql_is(token, "INTO")) {
+            continue;
+        }
+        token = sql_token(&text);
+        ahead = text;
+        if (sql_is(sql_token(&ahead), ".")) { /* that was the schema */
+            token = sql_token(&ahead);
+            text = ahead;
+        }
+        if (token_is_name(token, table) && insert_has_column(text, column)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct sql_piece sql_statement(const char **at)
 {
     struct sql_piece statement = {.at = blanks_end(*at)};

@@ -43,6 +43,10 @@ bool sql_same(struct sql_piece a, struct sql_piece b);
 /* The piece as it was written, but on one line and without comments. The caller's to free. */
 char *sql_line(struct sql_piece piece);
 
+/* Does some INSERT of the text give that column of that table a value? One without a list of
+ * columns does. */
+bool sql_inserts_column(const char *text, const char *table, const char *column);
+
 /* What a CREATE statement makes. */
 struct sql_create {
     bool temporary;

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from service import program
+from shared_sql import POD
 from sql_case import encoded
 
 LARGE = "__debezium_unavailable_value"
@@ -66,13 +67,15 @@ def new_copy_job(new_case, database):
     return make
 
 
-@pytest.fixture
-def play(new_copy_job, database):
+@pytest.fixture(params=["alone", "shared"])
+def play(new_copy_job, database, request):
+    is_shared = request.param == "shared"
+
     def run(scenes, **settings):
         database.run("CREATE SCHEMA s;" + "".join(f"CREATE TABLE s.{name} ({scene.columns});"
                                                   for name, scene in scenes.items() if scene.columns))
         case = new_copy_job({f"s.{name}": scene.partitions for name, scene in scenes.items()},
-                            **{"on.bad.record": "set-aside", **settings})
+                            **{"on.bad.record": "set-aside", **(POD if is_shared else {}), **settings})
         count = produce(case, {f"db.s.{name}": scene.records for name, scene in scenes.items()})
         settled = "SELECT sum(records) FROM batches WHERE state = 'settled'"
         case.service.start()
@@ -81,7 +84,8 @@ def play(new_copy_job, database):
         case.await_rows(settled, [(count,)])
         case.service.stop()
         warnings = [line for line in case.service.log().splitlines() if " warning: " in line and "set aside" not in line]
-        aside = case.rows("SELECT topic, reason FROM set_aside_records")
+        aside = (database.rows("SELECT topic, reason FROM oncesink_set_aside") if is_shared
+                 else case.rows("SELECT topic, reason FROM set_aside_records"))
         found = {name: (database.rows(f"SELECT * FROM s.{name} ORDER BY 1"),
                         as_expected([line for line in warnings if re.search(rf"\bs\.{name}\b", line)], scene.warnings),
                         as_expected([reason for topic, reason in aside if topic.endswith(f".{name}")], scene.refused))

@@ -560,3 +560,23 @@ FORMATS
     [ "${lines[1]}" = '{"table":"t","is":{"id":2,"a":null,"b":"x"}}' ]
     [ ! -e orders.db ]
 }
+
+@test "what several processes can't share is refused, with what to change" {
+    printf '%s = %s\n' delivery.mode transactional group.share true >>job.conf
+    : >sample
+    while IFS='|' read -r sql setting words; do
+        echo "$sql" >p.sql
+        run_it --check ${setting:+-X "$setting"}
+        [ "$status" -eq 78 ] && [[ $complaints == *"group.share = true can't go"*"$words"* ]] ||
+            { echo "$sql: $status, $complaints"; return 1; }
+    done <<'END'
+CREATE TABLE sums (n); INSERT INTO sums SELECT count(*) FROM batch||(sums): each process has its own ledger. Put constants into CREATE TEMP VIEW
+CREATE TABLE rates (n); INSERT INTO output (value) SELECT n FROM batch, rates||(rates)
+INSERT INTO output (value) SELECT 1; INSERT INTO db.t (n) SELECT 1|output.database=postgresql://nowhere/d|Make two jobs
+INSERT INTO output (value) SELECT 1|pipeline.idle.ms=1000|Leave the setting out
+CREATE TABLE t (n)|output.table=t|Set output.database
+END
+    echo "CREATE TEMP VIEW rates (n) AS VALUES (2); INSERT INTO output (value) SELECT n FROM batch, rates" >p.sql
+    run_it --check
+    [ "$status" -eq 0 ]
+}

@@ -1,5 +1,5 @@
 """The job that the guide begins with copies a database with foreign keys, behind a real Debezium, while pgbench changes
-the database and the job is killed. In the end the copy equals its source.
+the database and the job is killed. In the end the copy equals its source. The same with three processes that share the job.
 
 CI: 4 kills and 5,000 accounts. ONCESINK_FULL=1: 20 kills and pgbench's 100,000 accounts. ONCESINK_SEED=N draws the
 same moments and changes again.
@@ -17,6 +17,7 @@ from copies import await_equal, guide_settings
 from kafka import die_with_parent
 from postgres import postgres_program
 from service import SLOWNESS
+from shared_sql import Crew, holders
 
 TRANSACTIONS_PER_S = 50
 LOAD_S_MAX = 600 * SLOWNESS
@@ -130,3 +131,36 @@ def test_kills_under_load_leave_a_copy_that_equals_its_source(source, new_captur
     service.stop()
     print(f"{tables}: {len(met)} kills, {sum(met)} of them in a batch; "
           f"{sum(sum(ends.values()) for ends in capture.ends().values())} records")
+
+
+def test_three_members_leave_a_copy_that_equals_its_source(source, new_capture, database, whole_database_job, topics,
+                                                           tmp_path, full):
+    """They create the tables together. Each kill deletes a ledger."""
+    kills, accounts = (20, 100_000) if full else (3, 5000)
+    seed = int(os.environ.get("ONCESINK_SEED", random.randrange(1_000_000)))
+    print(f"\nONCESINK_SEED={seed}")
+    draw, service = random.Random(seed), whole_database_job
+    initialize(source, "tGpf")
+    source.run(f"DELETE FROM pgbench_accounts WHERE aid > {accounts}")
+    capture = new_capture(source, partitions=PARTITIONS)
+    capture.catch_up()
+    with load(source, tmp_path, accounts, seed):
+        while len(capture.ends()) < len(source.types()):    # a shared job names its topics
+            time.sleep(0.2)
+        service.settings["input.topics"] = ",".join(capture.ends())
+        with Crew(service, 3) as crew:
+            crew.start()
+            for number in range(kills):
+                crew[number % 3].await_log("are this process' now")
+                time.sleep(draw.uniform(0, 2))
+                crew.kill(number % 3)
+                crew.start(number % 3)
+                if number == kills // 2:
+                    source.run("ALTER TABLE notes ADD COLUMN title text; UPDATE notes SET title = id")
+            crew.await_true("three have partitions", lambda: len(holders(topics, service)) == 3)
+            crew.stop()
+    capture.catch_up()
+    with Crew(service, 3) as crew:
+        crew.start()
+        await_equal(service, source, database)
+        crew.stop()

@@ -2,14 +2,22 @@
 without waiting for any time-out of the dead one: request.timeout.ms is 30 s, transaction.timeout.ms 60 s.
 
 Idempotent: first new output. Transactional: a reader of what is committed sees new output, and reads past what the
-dead process left open. bench/relay.py measures how long it takes (kill-idempotent, kill-transactional)."""
+dead process left open. bench/relay.py measures how long it takes (kill-idempotent, kill-transactional).
 
+In a shared job with SQL or a database, the others go on when the dead member's session has ended."""
+
+import signal
 import time
 
 import pytest
 
+from members import SESSION_S
+from orders import PARTITIONS
+from shared_sql import TO_TABLE, TO_TOPIC, Crew, group_offsets, holders
+
 SOON_S = 15
 KILLS = 2
+TAKEOVER_S_MAX = SESSION_S + 3
 
 
 def high(topics, job):
@@ -90,3 +98,25 @@ def test_the_first_committed_output_comes_in_time(new_job, topics, count):
     print(f"\nbatch of {count}: first committed output {[round(1000 * each) for each in seen_s]} ms"
           f" after the start, readers held up for {[round(1000 * each) for each in freed_s]} ms")
     assert max(seen_s + freed_s) < SOON_S, f"{seen_s} s, {freed_s} s\n{job.service.log_tail()}"
+
+
+@pytest.mark.parametrize("pipeline, moment", [(TO_TOPIC, "deliver-last-acked"), (TO_TABLE, "database-before-commit")],
+                         ids=["to_kafka", "to_postgres"])
+def test_the_others_go_on_in_time_after_a_members_death(new_orders, topics, database, pipeline, moment):
+    """Its machine is gone, so its connections and its transaction stay open."""
+    database.run("CREATE TABLE orders (id text, cents int)")
+    job = new_orders(pipeline=pipeline, **{"on.bad.record": "set-aside", "batch.interval.ms": 100},
+                     **({"output.database": database.address} if pipeline == TO_TABLE else {}))
+    with Crew(job.service, 3) as crew:
+        crew.start(0, failpoint=f"{moment}:hang")
+        crew.start(1, 2)
+        crew.await_true("each has a partition", lambda: len(holders(topics, job.service)) == 3)
+        job.feed(1000 * PARTITIONS)
+        crew.await_true("one hangs", lambda: sum(group_offsets(topics, job.service).values()) == 1000 * (PARTITIONS - 1))
+        time.sleep(0.5)
+        crew[0].signal(signal.SIGSTOP)
+        took_s = crew.await_true("they go on", lambda: sum(group_offsets(topics, job.service).values()) == 1000 * PARTITIONS)
+        crew.kill(0)
+        crew.stop()
+    print(f"\nfirst new output {1000 * took_s:.0f} ms after a member's death")
+    assert took_s < TAKEOVER_S_MAX, crew.stories()

@@ -80,6 +80,9 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
           .forgotten = true},
          CANT_BE_TOLD},
         {{.first = 0, .next = 0, .copied = -1, .by_others = true, .forgotten = true}, 0},
+        /* A SQL job whose outputs have had records: only an added partition may begin. */
+        {{.copied = -1, .forgotten = true, .is_untold = true}, CANT_BE_TOLD},
+        {{.copied = -1, .is_untold = true}, 0},
     };
 
     (void)state;
@@ -89,6 +92,23 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
 
         assert_int_equal(told ? offset : CANT_BE_TOLD, ROWS[i].offset);
     }
+}
+
+static void a_sql_batch_is_committed_only_by_its_own_mark(void **state)
+{
+    const struct range range = {.from = 100, .until = 200};
+    const struct mark_text ours = {.uuid = SELF, .batch = 8};
+    const struct mark_text earlier = {.uuid = SELF, .batch = 7};
+    const struct mark_text others = {.uuid = OTHER, .batch = 8};
+
+    (void)state;
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 100, &earlier), RANGE_UNSENT);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 100, &others), RANGE_UNSENT);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 200, &ours), RANGE_COMMITTED);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 200, &earlier), RANGE_LOST);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 200, &others), RANGE_LOST);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 200, NULL), RANGE_LOST);
+    assert_int_equal(takeover_judge_range(SELF, 8, &range, 150, &ours), RANGE_LOST);
 }
 
 /* ---- a job that runs alone ---- */
@@ -225,6 +245,7 @@ int main(void)
         cmocka_unit_test(after_idempotent_batches_the_ledger_decides),
         cmocka_unit_test(the_mark_tells_whose_transaction_may_be_open),
         cmocka_unit_test(without_an_offset_the_outputs_tell_where_to_begin),
+        cmocka_unit_test(a_sql_batch_is_committed_only_by_its_own_mark),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,13 +6,18 @@
  * topic. If it had no others, it is settled. But a staged batch is finished by the service first.
  *
  * In transactional mode the next start compares the group's offsets with the ledger, so they are
- * written first. If we are killed between the two, the same command does the rest. */
+ * written first. If we are killed between the two, the same command does the rest.
+ *
+ * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
+ * the group's offsets themselves. */
 #include "recover/moved_inputs.h"
+#include "recover/shared_database.h"
 
 #include "config/config_inputs.h"
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 static const struct command_line_usage USAGE = {
     .doc =
@@ -75,29 +80,46 @@ static bool begin_anew(struct survey *survey, struct err *err)
         places->items[i].is_other = true; /* the person says so, if the brokers don't */
     }
     ok = (!ledger_identity(survey->ledger)->batch_by_mark ||
-          survey_write_marks(survey, &mark, err)) &&
+          config_shares_database(survey->config) || survey_write_marks(survey, &mark, err)) &&
          ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
          survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
     return ledger_finish(survey->ledger, ok, err);
 }
 
-bool run_forget(struct survey *survey, struct err *err)
+/* *is_old_out: the ledger has read the old topic. */
+static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *err)
 {
-    bool same;
-
-    survey->takes_others = true;
     if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
         !find_old(survey, err)) {
         return false;
     }
-    same = survey->places[SIDE_INPUTS].count == 0;
+    *is_old_out = survey->places[SIDE_INPUTS].count > 0;
+    return true;
+}
+
+bool run_forget(struct survey *survey, struct err *err)
+{
+    bool has_database = config_shares_database(survey->config);
+    bool in_database = false;
+    bool in_ledger = false;
+    bool same;
+
+    survey->takes_others = true;
+    if (has_database && !shared_forget(survey, &in_database, err)) {
+        return false;
+    }
+    if ((!has_database || access(survey->config->ledger_path, F_OK) == 0) &&
+        !look_in_ledger(survey, &in_ledger, err)) {
+        return false;
+    }
+    same = !in_database && !in_ledger;
     answer_add(&survey->answer,
                same ? "%s is still the topic that the job has read."
                     : "%s was created again: the job reads it from its beginning, and goes on with "
                       "its other topics.%s",
                survey->line.input,
                survey->is_sql ? " The tables keep what the old topic's records have changed." : "");
-    if (!same && survey->line.yes && !begin_anew(survey, err)) {
+    if (in_ledger && survey->line.yes && !begin_anew(survey, err)) {
         return false;
     }
     survey->nothing = same;

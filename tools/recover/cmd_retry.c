@@ -13,7 +13,7 @@
  *
  * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
  * offsets). Such records are left out, unless a person says that their rows are missing. */
-#include "recover/survey.h"
+#include "recover/shared_database.h"
 
 #include "base/mem.h"
 #include "config/config_inputs.h"
@@ -29,7 +29,8 @@ static const struct command_line_usage USAGE = {
            "has, or those of --record, which also takes older ones from a dead-letter topic. What "
            "fails "
            "again is set aside again. The same goes for rows that the database has refused. FILE "
-           "is the job's settings. The service must not run.\v"
+           "is the job's settings. The service must not run, unless several processes share it and "
+           "fill a database.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 there is no such record; "
            "75 the service runs, or no broker answers; 77 the job has no SQL, or the dead-letter "
            "topic "
@@ -459,10 +460,15 @@ static void tell_retry(const struct retrying *it)
 
 static bool retry_records(struct survey *survey, struct err *err)
 {
-    struct retrying it = {.survey = survey,
-                          .in_errors = mem_array(survey->line.place_count, sizeof(bool))};
-    bool ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
-              (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
+    struct retrying it = {.survey = survey};
+    bool ok;
+
+    if (survey->config->group_share && config_is_sql(survey->config)) {
+        return shared_retry(survey, err);
+    }
+    it.in_errors = mem_array(survey->line.place_count, sizeof(bool));
+    ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
+         (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
 
     if (ok) {
         tell_retry(&it);

@@ -5,7 +5,7 @@
  * Only the decision is stored. The next start meets the record again, and then does with it what
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
  * known here of what was delivered, and a record that can be processed by then is. */
-#include "recover/survey.h"
+#include "recover/shared_database.h"
 
 #include "ledger/ledger_refused.h"
 #include "ledger/ledger_repair.h"
@@ -17,7 +17,8 @@
 static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
            "it doesn't fit the table, or the database refuses its row. The next start sends it to "
-           "its dead-letter topic instead. FILE is the job's settings. The service must not run.\v"
+           "its dead-letter topic instead. FILE is the job's settings. The service must not run, "
+           "unless several processes share it and fill a database.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job isn't at this "
            "record; 75 the service runs; 65, 78 ledger or settings can't be used.",
     .takes = TAKES_YES | TAKES_RECORD,
@@ -146,6 +147,9 @@ static bool skip_record(struct survey *survey, struct err *err)
 
 static bool skip_one(struct survey *survey, struct err *err)
 {
+    if (config_shares_database(survey->config)) {
+        return shared_skip(survey, err);
+    }
     if (!survey_open_ledger(survey, err)) {
         return false;
     }

@@ -13,7 +13,10 @@
  * the output partitions show.
  *
  * The proof: the first input record behind that one must not have been copied. Its own output
- * partition tells. It doesn't if retention or compaction may have deleted the copy. */
+ * partition tells. It doesn't if retention or compaction may have deleted the copy.
+ *
+ * The records of a SQL job name no input, so nothing tells where it was. If it fills a database,
+ * that does: shared_database.c. */
 #include "recover/reconcile_shared.h"
 
 #include "base/mem.h"
@@ -21,6 +24,8 @@
 #include "core/transaction.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
+#include "core/topics_inputs.h"
+#include "recover/shared_database.h"
 #include "runtime/runtime.h"
 
 #include <inttypes.h>
@@ -237,6 +242,15 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
     struct last_search it = {.survey = survey, .doubts = doubts};
     bool ok;
 
+    if (config_is_sql(survey->config)) {
+        for (size_t i = 0; i < inputs; i++) {
+            const struct ledger_input *input = survey->places[SIDE_INPUTS].items[i].input;
+
+            survey->places[SIDE_INPUTS].items[i].to = input == NULL ? -1 : input->next_offset;
+            doubts[i] = mem_text("the records of SQL don't name their input");
+        }
+        return true;
+    }
     for (size_t i = 0; survey->config->provenance != PROVENANCE_HEADERS && i < inputs; i++) {
         doubts[i] = mem_text("records have no header (output.provenance)");
     }
@@ -312,12 +326,13 @@ static bool end_transactions(const struct survey *survey, struct err *err)
 
 /* ---- the command ---- */
 
-/* An offset without a mark; for --to-last-copied also one that isn't there. */
+/* An offset without a mark. Also one that isn't there, for --to-last-copied and for a SQL job. */
 static bool is_unmarked(const void *arg, const struct survey_partition *place)
 {
     const struct survey *survey = arg;
 
-    return place->mark.offset >= 0 ? !place->mark.ours : survey->line.to_last_copied;
+    return place->mark.offset >= 0 ? !place->mark.ours
+                                   : survey->line.to_last_copied || config_is_sql(survey->config);
 }
 
 /* What becomes of the input. `untold`: why nothing tells where it was. */
@@ -329,7 +344,13 @@ static void tell_input(const struct survey_partition *place, const char *untold,
     if (place->mark.offset >= 0) {
         snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64, place->mark.offset);
     }
-    if (!last_copied) {
+    if (!last_copied && place->mark.offset < 0) {
+        answer_add(answer,
+                   "%s[%" PRId32 "]: %s. The job begins at %" PRId64
+                   ", by auto.offset.reset. If it "
+                   "has read this partition before, records come twice or are skipped.",
+                   place->topic, place->partition, now, place->to);
+    } else if (!last_copied) {
         answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", place->topic,
                    place->partition, now);
     } else if (untold == NULL) {
@@ -352,13 +373,20 @@ static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *unt
     const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     bool last_copied = survey->line.to_last_copied;
     char **doubts = mem_array(inputs->count, sizeof(*doubts));
-    bool ok = !last_copied || inputs->count == 0 || find_last_copied(survey, doubts, err);
+    enum offset_kind first = topics_inputs_first(survey->config);
+    bool ok = true;
+
+    survey->time_ms = survey->config->start_ms;
+    if (inputs->count > 0) {
+        ok = last_copied ? find_last_copied(survey, doubts, err)
+                         : survey_ask_log(survey, SIDE_INPUTS, first, err);
+    }
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *place = &inputs->items[i];
 
         if (!last_copied) {
-            place->to = place->mark.offset;
+            place->to = place->mark.offset >= 0 ? place->mark.offset : place->log[first];
         } else if (place->to < 0 && doubts[i] == NULL) {
             if (place->mark.offset < 0) {
                 continue; /* nobody has read it yet */
@@ -416,23 +444,24 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
 }
 
 /* A lost ledger loses nothing here. */
-static bool find_unmarked(struct survey *survey, struct err *err)
+static bool find_marks(struct survey *survey, struct err *err)
 {
     const char *path = survey->config->ledger_path;
+    /* The database's offsets must not move under a member. */
+    bool needs_rest =
+        survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
 
     survey->takes_others = true;
     if (!command_line_finds(path, err) ||
         (access(path, F_OK) == 0 && !survey_open_ledger(survey, err)) ||
-        !survey_ask_topics(survey, err) ||
-        (survey->line.to_last_copied && !await_empty_group(survey, err))) {
+        !survey_ask_topics(survey, err) || (needs_rest && !await_empty_group(survey, err))) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
     if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
-        (survey->line.to_last_copied && !end_transactions(survey, err))) {
+        (needs_rest && !end_transactions(survey, err))) {
         return false;
     }
-    survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
     return true;
 }
 
@@ -440,9 +469,18 @@ bool reconcile_shared(struct survey *survey, struct err *err)
 {
     size_t count = 0;
     size_t untold = 0;
+    bool ok;
 
-    if (!find_unmarked(survey, err) || !choose_offsets(survey, &count, &untold, err) ||
-        (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
+    if (!find_marks(survey, err)) {
+        return false;
+    }
+    if (config_shares_database(survey->config)) {
+        ok = shared_reconcile(survey, &count, err);
+    } else {
+        survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
+        ok = choose_offsets(survey, &count, &untold, err);
+    }
+    if (!ok || (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
         return false;
     }
     survey->nothing = count + untold == 0;

@@ -45,6 +45,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
     database_visit_free(survey.visit);
+    shared_offsets_deinit(&survey.shared.offsets);
     free(survey.read_tables);
     output_reader_free(survey.reader);
     survey_forget_topics(&survey);

@@ -72,6 +72,7 @@ struct survey {
 
     struct database_visit *visit;      /* NULL = not asked, or the job has no database */
     struct database_standing database; /* without one, it is ROWS_LEVEL */
+    struct database_shared shared;     /* survey_ask_shared */
     char *read_tables;                 /* of user_sql_read_tables */
 
     struct survey_side places[SIDES];
@@ -116,9 +117,12 @@ const struct range *survey_range(const struct survey *survey, const char *topic,
 
 /* ---- the database ---- */
 
-/* Does nothing without the setting. `beside`: the service may run. Without a ledger, only what the
- * database has is filled. */
+/* Does nothing without the setting, or in a shared job. `beside`: the service may run. Without a
+ * ledger, only what the database has is filled. */
 MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct err *err);
+
+/* Of a shared job with a database: fills `shared`. */
+MUST_CHECK bool survey_ask_shared(struct survey *survey, struct err *err);
 
 /* Sets database.is_alone and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);

@@ -23,7 +23,7 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
     struct ledger *scratch = NULL;
     bool ok;
 
-    if (survey->config->database == NULL) {
+    if (survey->config->database == NULL || survey->config->group_share) {
         return true;
     }
     if (survey->visit == NULL) {
@@ -33,7 +33,18 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
          database_visit_ask(survey->visit, survey->ledger != NULL ? survey->ledger : scratch,
                             beside, &survey->database, err);
     ledger_close(scratch);
-    return ok;
+    /* No ledger can be mended by a row that says nothing of the offsets. */
+    return ok && (!survey->database.found.is_shared || survey_check_database(survey, err));
+}
+
+bool survey_ask_shared(struct survey *survey, struct err *err)
+{
+    if (survey->visit == NULL) {
+        survey->visit = database_visit_new(survey->config, survey->patience);
+    }
+    shared_offsets_deinit(&survey->shared.offsets);
+    survey->shared = (struct database_shared){0};
+    return database_visit_ask_shared(survey->visit, &survey->shared, err);
 }
 
 bool survey_ask_sql(struct survey *survey, struct err *err)

@@ -1,4 +1,4 @@
-/* One batch is one transaction of PostgreSQL:
+/* A job that runs alone. One batch is one transaction of PostgreSQL:
  *
  *     the job's row is locked and read (D1)
  *       ├─ it has this batch: COMMIT, which waits until the standbys have it, too
@@ -8,18 +8,16 @@
  *
  * Whatever goes wrong, the connection is ended, and all begins again at the top. So a COMMIT
  * without an answer is like a kill: the job's row tells what became of it. */
-#include "parts/database/database.h"
+#include "parts/database/database_internal.h"
 
 #include "base/failpoint.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/delivery_producer.h"
-#include "core/job_internal.h"
+#include "core/keeper.h"
 #include "ledger/ledger_database.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_refused.h"
 #include "parts/database/database_standing.h"
-#include "parts/sql/sql.h"
-#include "postgres/postgres_write.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -27,13 +25,6 @@
 enum {
     PAUSE_MS = 200,
     DOUBTS_MAX = 10, /* tries after an error that may pass (postgres_may_pass) */
-};
-
-struct database {
-    struct job *job;
-    struct postgres *postgres;
-    struct postgres_tables tables;
-    struct postgres_moment begun; /* of the last transaction for a batch */
 };
 
 struct database *database_new(struct job *job)
@@ -46,6 +37,8 @@ struct database *database_new(struct job *job)
     database = mem_zero(sizeof(*database));
     database->job = job;
     database->postgres = postgres_new(job->runtime.config);
+    database->is_shared = job->topics.keeper->shares_inputs;
+    database->waiting = -1;
     return database;
 }
 
@@ -54,6 +47,9 @@ void database_free(struct database *database)
     if (database != NULL) {
         postgres_tables_deinit(&database->tables);
         postgres_free(database->postgres);
+        shared_offsets_deinit(&database->held);
+        shared_offsets_deinit(&database->sent);
+        database_entries_forget_retried(database);
         free(database);
     }
 }
@@ -84,30 +80,41 @@ static bool database_note_name(void *arg, struct err *err)
                                 err);
 }
 
-static bool database_connect(struct database *database, struct err *err)
+/* A member compares nothing here: it does so in each transaction (M3). */
+static bool database_greet(struct database *database, struct err *err)
 {
-    struct runtime *runtime = &database->job->runtime;
     struct postgres *postgres = database->postgres;
-    const char *job = runtime->config->job_name;
-    char *before = mem_text(postgres_name(postgres));
+    const char *job = database->job->runtime.config->job_name;
     struct postgres_job found;
     bool is_there;
-    bool ok = postgres_connect(postgres, err) &&
-              postgres_job_read(postgres, job, false, &found, err) &&
-              database_compare(database, &found, &is_there, err);
 
-    if (ok && !found.has_table) {
-        ok = postgres_job_make_table(postgres, err);
+    if (!postgres_job_read(postgres, job, false, &found, err)) {
+        return false;
     }
-    ok = ok && postgres_write_end_old(postgres, job, &database->begun, err);
+    if (!database->is_shared && !database_compare(database, &found, &is_there, err)) {
+        return false;
+    }
+    if (!found.has_table && !postgres_job_make_table(postgres, err)) {
+        return false;
+    }
+    return database->is_shared ? postgres_offset_make_tables(postgres, err)
+                               : postgres_write_end_old(postgres, job, &database->begun, err);
+}
+
+static bool database_connect(struct database *database, struct err *err)
+{
+    struct postgres *postgres = database->postgres;
+    char *before = mem_text(postgres_name(postgres));
+    bool ok = postgres_connect(postgres, err) && database_greet(database, err);
+
     if (ok && strcmp(before, postgres_name(postgres)) != 0) {
-        ok = runtime_transaction(runtime, database_note_name, database, err);
+        ok = runtime_transaction(&database->job->runtime, database_note_name, database, err);
     }
     free(before);
     return ok;
 }
 
-static bool database_reach(struct database *database, struct err *err)
+bool database_reach(struct database *database, struct err *err)
 {
     return postgres_is_connected(database->postgres) || database_connect(database, err);
 }
@@ -117,24 +124,30 @@ static struct database_columns database_columns(struct database *database)
     return (struct database_columns){.postgres = database->postgres,
                                      .tables = &database->tables,
                                      .sql = database->job->sql,
+                                     .is_shared = database->is_shared,
                                      .wall_ms = clock_wall_ms(&database->job->runtime.clock)};
 }
 
-static bool database_persist(struct database *database,
-                             bool (*attempt)(struct database *database, struct err *err),
-                             const struct patience *patience, struct err *err)
+/* After a failed attempt. */
+static void database_let_go(struct database *database, struct err *err)
+{
+    postgres_disconnect(database->postgres);
+    postgres_tables_doubt(&database->tables);
+    if (err->kind == ERR_CONTENT) {
+        err->kind = ERR_DECISION; /* no row has caused it, so none can be set aside */
+    }
+}
+
+bool database_persist(struct database *database, database_attempt *attempt, void *arg,
+                      const struct patience *patience, struct err *err)
 {
     bool is_stale = postgres_is_connected(database->postgres);
     int doubts = 0;
     struct wait wait;
 
     wait_init(&wait, patience);
-    for (; !attempt(database, err); is_stale = false) {
-        postgres_disconnect(database->postgres);
-        postgres_tables_doubt(&database->tables);
-        if (err->kind == ERR_CONTENT) {
-            err->kind = ERR_DECISION; /* no row has caused it, so none can be set aside */
-        }
+    for (; !attempt(database, arg, err); is_stale = false) {
+        database_let_go(database, err);
         /* An old connection may be dead, or its columns stale: try once more at once. */
         if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
             continue;
@@ -152,12 +165,43 @@ static bool database_persist(struct database *database,
     return true;
 }
 
-static bool database_meet(struct database *database, struct err *err)
+bool database_try(struct database *database, database_attempt *attempt, void *arg, struct err *err)
+{
+    int doubts_max;
+
+    if (attempt(database, arg, err)) {
+        return true;
+    }
+    database_let_go(database, err);
+    /* The rows may be made for columns that have changed since. Then the next batch succeeds. */
+    doubts_max = postgres_may_pass(database->postgres) ? DOUBTS_MAX : 1;
+    if ((err->kind == ERR_DECISION || err->kind == ERR_SETTINGS) &&
+        database->doubts++ < doubts_max) {
+        err->kind = ERR_TEMPORARY;
+    }
+    return false;
+}
+
+static void database_warn(void *arg, const char *text)
+{
+    (void)arg;
+    log_warning("%s", text);
+}
+
+static bool database_meet(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
 
-    return database_reach(database, err) &&
-           database_columns_meet(&columns, &database->job->active.plan, err);
+    (void)arg;
+    if (!database_reach(database, err) ||
+        !database_columns_meet(&columns, &database->job->active.plan, err)) {
+        return false;
+    }
+    if (database->is_shared && !database->has_warned) {
+        database->has_warned = database_columns_find_orders(&columns, database_warn, NULL, err);
+        return database->has_warned;
+    }
+    return true;
 }
 
 bool database_prepare(struct database *database, struct err *err)
@@ -165,22 +209,30 @@ bool database_prepare(struct database *database, struct err *err)
     struct patience patience = sql_patience(database->job);
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    return database_persist(database, database_meet, &patience, err);
+    return database_persist(database, database_meet, NULL, &patience, err);
 }
 
-static bool database_create(struct database *database, struct err *err)
+static bool database_create(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
 
+    (void)arg;
     return database_reach(database, err) && database_columns_create(&columns, err);
 }
 
 bool database_create_lacking(struct job *job, struct err *err)
 {
+    struct database *database = job->database;
     struct patience patience = sql_patience(job);
 
-    postgres_wait_with(job->database->postgres, patience, NULL, NULL);
-    return database_persist(job->database, database_create, &patience, err);
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    return database->is_shared ? database_try(database, database_create, NULL, err)
+                               : database_persist(database, database_create, NULL, &patience, err);
+}
+
+const struct retry_source *database_retry_source(const struct database *database)
+{
+    return database != NULL && database->is_shared ? &RETRY_FROM_DATABASE : &RETRY_FROM_LEDGER;
 }
 
 /* ---- a batch ---- */
@@ -205,7 +257,8 @@ static bool database_write_tables(struct database *database, struct database_ref
     const struct rows *rows = &database->job->active.outbox.rows;
     size_t count = rows_count(rows);
     bool *left_out = mem_array(count, sizeof(*left_out));
-    bool ok = ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
+    bool ok = database->is_shared ||
+              ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
 
     for (size_t i = 0; ok && i < rows->table_count; i++) {
         const struct postgres_rows part = {.rows = &rows->tables[i],
@@ -215,7 +268,8 @@ static bool database_write_tables(struct database *database, struct database_ref
 
         refused->table = part.rows;
         ok = part.rows->count == 0 || database_write_table(database, &part, refused, err);
-        if (!ok && err->kind == ERR_SETTINGS) { /* these rows were made for the table as it was */
+        /* These rows were made for the table as it was. A member can make them again. */
+        if (!ok && err->kind == ERR_SETTINGS && !database->is_shared) {
             err->kind = ERR_DECISION;
             err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
                      database->job->active.plan.number);
@@ -241,15 +295,15 @@ static bool database_commit(struct database *database, struct err *err)
            failpoint("database-after-commit", err);
 }
 
-static int database_read_next(void *job)
+int database_read_next(void *job)
 {
     return sql_read_next(job);
 }
 
 /* Deferred constraints are checked after the last row. If one is broken, nobody knows by which
  * row: so the batch is written once more, and then they are checked at once. */
-static bool database_write_rows(struct database *database, struct database_refused *refused,
-                                struct err *err)
+bool database_write_rows(struct database *database, struct database_refused *refused,
+                         struct err *err)
 {
     struct postgres *postgres = database->postgres;
 
@@ -262,26 +316,26 @@ static bool database_write_rows(struct database *database, struct database_refus
     if (err->kind != ERR_CONTENT) {
         return false;
     }
-    database_refused_deinit(refused);
-    *refused = (struct database_refused){.job = database->job};
+    database_refused_reset(refused);
     return postgres_write_anew(postgres, err) && database_write_tables(database, refused, err);
 }
 
 /* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
  * has them (delivery_await_disk). The next batch is read while PostgreSQL is at work. */
-static bool database_write(struct database *database, struct err *err)
+static bool database_write(struct database *database, void *arg, struct err *err)
 {
     struct job *job = database->job;
     struct postgres *postgres = database->postgres;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
-    struct database_refused refused = {.job = job};
+    struct database_refused refused;
     struct postgres_job found;
     bool is_there = false;
     bool ok;
 
+    (void)arg;
     postgres_wait_with(postgres, patience, database_read_next, job);
     if (!database_reach(database, err) ||
-        !postgres_job_begin(postgres, job->runtime.config->job_name, &found, err) ||
+        !postgres_job_begin(postgres, job->runtime.config->job_name, false, &found, err) ||
         !postgres_write_begin(postgres, &database->begun, err) ||
         !database_compare(database, &found, &is_there, err)) {
         return false;
@@ -291,6 +345,7 @@ static bool database_write(struct database *database, struct err *err)
     if (is_there) {
         return postgres_run(postgres, mem_text("COMMIT"), err);
     }
+    database_refused_init(&refused, job);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
          database_commit(database, err);
@@ -308,5 +363,8 @@ bool database_deliver(struct job *job, struct err *err)
                        "more with output.database and the SQL that made them",
                        job->active.plan.number);
     }
-    return database_persist(job->database, database_write, &patience, err);
+    if (job->database->is_shared) {
+        return database_deliver_shared(job->database, err);
+    }
+    return database_persist(job->database, database_write, NULL, &patience, err);
 }

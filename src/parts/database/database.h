@@ -4,16 +4,23 @@
  *     database_prepare → the SQL runs, and the batch is staged → database_deliver → Kafka
  *                          └ database_create_lacking ─► it runs again
  *
+ * In a shared job the database also has the offsets, and what is set aside:
+ *
+ *     database_begin_inputs → database_take → database_plan_follow
+ *                                               └─► each batch as above → database_note_sent
+ *
  * All wait for a database that is away. ERR_DECISION: it has other batches than the ledger says
  * (D3), or a permission is missing. ERR_SETTINGS: log-in, tables or columns aren't as the job needs
- * them. */
+ * them. But a member's batch doesn't wait: after ERR_TEMPORARY it is given up (M6). */
 #ifndef DATABASE_H
 #define DATABASE_H
 
 #include "base/err.h"
 
 struct database;
+struct group_offset;
 struct job;
+struct retry_source;
 
 /* Doesn't connect. NULL without the setting. */
 struct database *database_new(struct job *job);
@@ -30,5 +37,41 @@ MUST_CHECK bool database_create_lacking(struct job *job, struct err *err);
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,
  * and the outbox has a record for each that it refuses. */
 MUST_CHECK bool database_deliver(struct job *job, struct err *err);
+
+/* Where records wait for a retry. Accepts NULL. */
+const struct retry_source *database_retry_source(const struct database *database);
+
+/* ── a member of a shared job ────────────────────────────────────────────────────────────────── */
+
+/* M8: before a take, gives each input partition its row, if one lacks it. ERR_DECISION: the job
+ * must finish a batch alone first, or this may be another database. */
+MUST_CHECK bool database_begin_inputs(struct database *database, struct err *err);
+
+/* M2, the take. `items`: what the group has, by a stable reading. Each gets the offset to claim. */
+MUST_CHECK bool database_take(struct database *database, struct group_offset *items, size_t count,
+                              struct err *err);
+
+/* M7, the look, if it is due. Between two batches. Sets job->retries if some are wanted. */
+MUST_CHECK bool database_look(struct database *database, struct err *err);
+
+/* M9: the ledger's last process was a member, and this one runs alone. ERR_DECISION: the ledger
+ * isn't level with the database. */
+MUST_CHECK bool database_end_sharing(struct database *database, struct err *err);
+
+/* The next four also accept a job that runs alone, and have nothing to do then. */
+
+/* M4: the tick is due. If the group is behind the database, plans the batch that lets it follow:
+ * phase PLANNED. */
+void database_plan_follow(struct database *database);
+
+/* M5, the note: after a batch. */
+MUST_CHECK bool database_note_sent(struct database *database, struct err *err);
+
+/* --until-end: the database has all that the job shall read, and nothing waits for a dead letter or
+ * a retry. False also if it doesn't answer. */
+bool database_is_at_end(struct database *database);
+
+/* How many records waited in oncesink_set_aside at the last count; −1 = unknown. Accepts NULL. */
+int64_t database_waiting(const struct database *database);
 
 #endif

@@ -1,6 +1,7 @@
 #include "parts/database/database_columns.h"
 
 #include "base/log.h"
+#include "postgres/postgres_job.h"
 #include "table/target.h"
 
 enum { ANSWER_MS = 10000 };
@@ -26,9 +27,20 @@ static bool columns_meet_target(const struct database_columns *columns, struct t
                     "it had",
                     target->name);
     }
-    return user_sql_define(columns->sql, target, def == NULL ? NULL : def->text, columns->wall_ms,
-                           err) &&
-           target_check(user_sql_targets(columns->sql), target, err);
+    if (!user_sql_define(columns->sql, target, def == NULL ? NULL : def->text, columns->wall_ms,
+                         err)) {
+        return false;
+    }
+    if (columns->is_shared && target->def != NULL && target->def->release != RELEASE_NONE) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "group.share = true can't go with the table %s: it is filled by the rules of "
+            "an earlier release, which only this ledger knows. Other processes might "
+            "write its keys in another form. Fill a new table, or run one process; see "
+            "oncesinkd(8), Upgrade",
+            target->def->name);
+    }
+    return target_check(user_sql_targets(columns->sql), target, err);
 }
 
 static bool columns_meet_targets(const struct database_columns *columns, const struct batch *batch,
@@ -73,6 +85,65 @@ bool database_columns_meet(const struct database_columns *columns, const struct 
     return ok;
 }
 
+/* ---- what needs one order ---- */
+
+/* Adds copies of the job's tables that are there. `defs` has room for all. */
+static bool columns_copy_defs(const struct database_columns *columns, struct table_def **defs,
+                              size_t *count, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(columns->sql);
+    const struct rows *shape = user_sql_shape(columns->sql);
+
+    for (size_t i = 0; i < (targets != NULL ? targets->count : shape->table_count); i++) {
+        const char *name = targets != NULL ? targets->items[i]->name : shape->tables[i].name;
+        struct table_def *def;
+
+        if (!postgres_tables_find(columns->tables, columns->postgres, name, &def, err)) {
+            return false;
+        }
+        if (def != NULL) {
+            defs[(*count)++] = table_def_new(def->text);
+        }
+    }
+    return true;
+}
+
+bool database_columns_find_orders(const struct database_columns *columns,
+                                  void (*warn)(void *arg, const char *text), void *arg,
+                                  struct err *err)
+{
+    const struct targets *targets = user_sql_targets(columns->sql);
+    size_t room = targets != NULL ? targets->count : user_sql_shape(columns->sql)->table_count;
+    struct table_def **defs = mem_array(room, sizeof(struct table_def *));
+    size_t count = 0;
+    bool ok = columns_copy_defs(columns, defs, &count, err) &&
+              postgres_run(
+                  columns->postgres,
+                  mem_text("SELECT current_setting('session_replication_role') <> 'replica'"), err);
+    bool are_checked = ok && postgres_is_true(columns->postgres, 0, 0);
+
+    for (size_t i = 0; are_checked && i < count * count; i++) {
+        const struct table_def *child = defs[i / count];
+        const struct table_def *parent = defs[i % count];
+
+        if (table_def_refers_to(child, parent)) {
+            char *text = mem_print(
+                "the table %s has a foreign key to %s, and several processes fill them. A row is "
+                "refused if another process hasn't written its parent yet. See "
+                "oncesink-sharing(7), What needs one order",
+                child->name, parent->name);
+
+            warn(arg, text);
+            free(text);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        table_def_free(defs[i]);
+    }
+    free((void *)defs);
+    return ok;
+}
+
 /* ---- what they lack ---- */
 
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
@@ -94,14 +165,12 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
     return false;
 }
 
-/* CREATE SCHEMA needs its permission even if the schema is there. Two jobs may create the same
- * thing at the same moment, and IF NOT EXISTS alone doesn't cope with that. */
+/* CREATE SCHEMA needs its permission even if the schema is there. */
 bool database_columns_run(struct postgres *postgres, const struct target *target,
                           const char *statement, struct err *err)
 {
     char *schema = target->def == NULL ? target->schema : NULL;
-    bool ok = postgres_run(postgres,
-                           mem_text("SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"), err);
+    bool ok = postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK), err);
 
     if (ok && schema != NULL) {
         char *name = postgres_quote_text(schema);
@@ -114,10 +183,31 @@ bool database_columns_run(struct postgres *postgres, const struct target *target
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
 
-/* A batch is staged for the new table, so a crash of the server must not take the table back. */
-#define CREATE_BEGIN_SQL                                                                           \
-    "BEGIN; SELECT set_config('synchronous_commit', 'on', true) "                                  \
-    "WHERE current_setting('synchronous_commit') = 'off'"
+/* Begins the transaction. *is_done_out: another member has changed the table since this one looked,
+ * so the records must be held against it again. Then the transaction has ended. */
+static bool columns_begin_creating(const struct database_columns *columns,
+                                   const struct target *target, bool *is_done_out, struct err *err)
+{
+    struct postgres *postgres = columns->postgres;
+    struct table_def *def;
+
+    *is_done_out = false;
+    if (!columns->is_shared) {
+        return postgres_run(postgres, mem_text(POSTGRES_BEGIN), err);
+    }
+    postgres_tables_doubt(columns->tables);
+    if (!postgres_run(postgres, mem_text(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS POSTGRES_CREATE_LOCK),
+                      err) ||
+        !postgres_tables_find(columns->tables, postgres, target->name, &def, err)) {
+        return false;
+    }
+    if (def == NULL || target->def == NULL) {
+        *is_done_out = def != target->def;
+    } else {
+        *is_done_out = strcmp(def->text, target->def->text) != 0;
+    }
+    return !*is_done_out || postgres_run(postgres, mem_text("COMMIT"), err);
+}
 
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
                                struct err *err)
@@ -125,14 +215,20 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     const struct targets *targets = user_sql_targets(columns->sql);
     const char *setting = target->def == NULL ? "output.create.tables" : "output.create.columns";
     char *statement;
+    bool is_done;
     bool ok;
 
     if (target->def == NULL && !targets->config->table.create_tables) {
         return database_columns_refuse(targets, target, err);
     }
+    if (!columns_begin_creating(columns, target, &is_done, err)) {
+        return false;
+    }
+    if (is_done) {
+        return columns_meet_target(columns, target, err);
+    }
     statement = target_statement(targets, target);
-    ok = postgres_run(columns->postgres, mem_text(CREATE_BEGIN_SQL), err) &&
-         database_columns_run(columns->postgres, target, statement, err) &&
+    ok = database_columns_run(columns->postgres, target, statement, err) &&
          postgres_run(columns->postgres, mem_text("COMMIT"), err);
     if (ok) {
         log_notice("%s: %s", setting, statement);

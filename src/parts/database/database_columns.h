@@ -9,6 +9,7 @@ struct database_columns {
     struct postgres *postgres; /* is connected */
     struct postgres_tables *tables;
     struct user_sql *sql;
+    bool is_shared; /* other processes fill the same tables */
     int64_t wall_ms;
 };
 
@@ -17,6 +18,12 @@ struct database_columns {
  * be NULL. A table that is missing is no error yet: its records tell how it can be created. */
 MUST_CHECK bool database_columns_meet(const struct database_columns *columns,
                                       const struct batch *batch, struct err *err);
+
+/* Calls `warn` for each of the job's tables that has a foreign key to another one of them. Only one
+ * process can write a parent before its child. */
+MUST_CHECK bool database_columns_find_orders(const struct database_columns *columns,
+                                             void (*warn)(void *arg, const char *text), void *arg,
+                                             struct err *err);
 
 /* After user_sql_lacks: creates what is lacking, and commits that. ERR_SETTINGS: a table is
  * missing, and output.create.tables isn't set. */

@@ -17,7 +17,21 @@
 /* Bytes of a row, and of PostgreSQL's words, in a message. The command at its end must fit, too. */
 enum { ROW_SHOWN = 200, REASON_SHOWN = 300 };
 
-void database_refused_deinit(struct database_refused *refused)
+void database_refused_init(struct database_refused *refused, struct job *job)
+{
+    *refused = (struct database_refused){.job = job};
+}
+
+void database_refused_in_member(struct database_refused *refused, struct ledger_row_origin *earlier,
+                                size_t earlier_count)
+{
+    refused->is_member = refused->knows_batch = true;
+    refused->is_retry = sql_last_run(refused->job)->is_retry;
+    refused->earlier = earlier;
+    refused->earlier_count = earlier_count;
+}
+
+void database_refused_reset(struct database_refused *refused)
 {
     for (size_t i = 0; i < refused->count; i++) {
         ledger_row_origin_deinit(&refused->rows[i].origin);
@@ -25,11 +39,19 @@ void database_refused_deinit(struct database_refused *refused)
         free(refused->rows[i].reason);
         free(refused->rows[i].packed);
     }
-    for (size_t i = 0; i < refused->earlier_count; i++) {
-        ledger_row_origin_deinit(&refused->earlier[i]);
-    }
+    refused->count = refused->first = 0;
+}
+
+void database_refused_deinit(struct database_refused *refused)
+{
+    database_refused_reset(refused);
     free(refused->rows);
-    free(refused->earlier);
+    if (!refused->is_member) {
+        for (size_t i = 0; i < refused->earlier_count; i++) {
+            ledger_row_origin_deinit(&refused->earlier[i]);
+        }
+        free(refused->earlier);
+    }
 }
 
 /* ---- a row is refused ---- */
@@ -64,6 +86,7 @@ static struct ledger_row_origin refused_earlier_origin(const struct definition *
         .partition = earlier->partition,
         .offset = earlier->offset,
         .error_topic = mem_text(definition->inputs[input].error_topic),
+        .input = earlier->input,
     };
 }
 
@@ -73,14 +96,15 @@ static struct ledger_row_origin refused_line_origin(const struct definition *def
                                                     struct bytes line)
 {
     const struct rows_origin origin = rows_origin(line);
-    const struct definition_input *input =
-        &definition->inputs[origin.input < definition->input_count ? origin.input : 0];
+    uint32_t index = origin.input < definition->input_count ? origin.input : 0;
+    const struct definition_input *input = &definition->inputs[index];
 
     return (struct ledger_row_origin){
         .topic = rows_follow_topic(table) ? mem_text(input->topic) : NULL,
         .partition = origin.partition,
         .offset = origin.offset,
         .error_topic = mem_text(input->error_topic),
+        .input = index,
     };
 }
 
@@ -119,6 +143,26 @@ static bool refused_is_record(const struct database_refused *refused,
            refused->earlier_count == 0;
 }
 
+struct ledger_record database_refused_place(const struct database_refused *refused,
+                                            const struct ledger_refused_row *row)
+{
+    const struct batch *batch = sql_last_run(refused->job)->batch;
+    struct ledger_record place = {.topic = batch->definition.inputs[row->origin.input].topic,
+                                  .partition = row->origin.partition,
+                                  .offset = row->origin.offset};
+    int64_t r = batch_find_range(batch, place.topic, place.partition);
+
+    if (batch->range_count == 0) {
+        return place; /* the row is retried as a row, and keeps its place */
+    }
+    if (r >= 0 && place.offset >= batch->ranges[r].from && place.offset < batch->ranges[r].until) {
+        return place;
+    }
+    return (struct ledger_record){.topic = batch->definition.inputs[batch->ranges[0].input].topic,
+                                  .partition = batch->ranges[0].partition,
+                                  .offset = batch->ranges[0].from};
+}
+
 /* May the row be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool refused_may_go(const struct database_refused *refused,
                            const struct ledger_refused_row *row, bool *may_out, struct err *err)
@@ -132,6 +176,11 @@ static bool refused_may_go(const struct database_refused *refused,
     if (active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE || refused->is_retry) {
         *may_out = true;
         return true;
+    }
+    if (refused->is_member) { /* its rows have no lasting position */
+        const struct ledger_record place = database_refused_place(refused, row);
+
+        return ledger_is_skipped(ledger, &place, may_out, err);
     }
     if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
         return false;
@@ -153,6 +202,12 @@ static char *refused_advice(const struct database_refused *refused,
 
     if (job->active.complete) {
         return mem_text(", then start again");
+    }
+    if (refused->is_member) {
+        const struct ledger_record place = database_refused_place(refused, row);
+
+        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, place.topic,
+                         (int)place.partition, place.offset);
     }
     if (refused_is_record(refused, row)) {
         return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, row->origin.topic,
@@ -239,8 +294,8 @@ static int64_t refused_range(const struct database_refused *refused,
 }
 
 /* The rows borrow their records' bytes. */
-static void refused_take_records(struct database_refused *refused, const struct batch *batch,
-                                 const struct records *records)
+void database_refused_take_records(struct database_refused *refused, const struct batch *batch,
+                                   const struct records *records)
 {
     for (size_t i = 0; i < refused->count; i++) {
         struct ledger_refused_row *row = &refused->rows[i];
@@ -293,17 +348,17 @@ static bool refused_find_records(struct database_refused *refused, struct reload
         if (!sql_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
             return false;
         }
-        refused_take_records(refused, &reloaded->from, &reloaded->records);
+        database_refused_take_records(refused, &reloaded->from, &reloaded->records);
         return true;
     }
     if (active->records.count > 0) {
-        refused_take_records(refused, &active->plan, &active->records);
+        database_refused_take_records(refused, &active->plan, &active->records);
         return true;
     }
     if (!refused_read_again(refused, &reloaded->records, err)) {
         return false;
     }
-    refused_take_records(refused, &active->plan, &reloaded->records);
+    database_refused_take_records(refused, &active->plan, &reloaded->records);
     return true;
 }
 
@@ -367,11 +422,22 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     }
     are_found = outbox_find_outputs(outbox, &job->topics.outputs);
     assert(are_found);
-    job->active.plan.sql.set_aside += (int64_t)refused->count;
-    log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The "
-                "ledger's view set_aside_records has them. Once the table takes them: "
-                "oncesink-recover retry %s",
-                job->active.plan.number, refused->count, refused->rows[0].reason,
-                config_path(job->runtime.config));
+    database_refused_tell(refused);
     return true;
+}
+
+void database_refused_tell(const struct database_refused *refused)
+{
+    struct batch *plan = &refused->job->active.plan;
+
+    if (refused->count == 0) {
+        return;
+    }
+    plan->sql.set_aside += (int64_t)refused->count;
+    log_warning("batch %" PRId64
+                ": %zu rows are refused, and set aside; the first by %s. The %s has "
+                "them. Once the table takes them: oncesink-recover retry %s",
+                plan->number, refused->count, refused->rows[0].reason,
+                refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
+                config_path(refused->job->runtime.config));
 }

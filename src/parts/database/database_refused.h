@@ -2,7 +2,8 @@
  *
  *     database_refused_add… → database_refused_store → COMMIT → database_refused_deinit
  *
- * Only database_refused_store changes the ledger or the batch. Until then all can be dropped. */
+ * Only database_refused_store changes the ledger or the batch. Until then all can be dropped. A
+ * member of a shared job stores them in the database instead (database_entries.c). */
 #ifndef DATABASE_REFUSED_H
 #define DATABASE_REFUSED_H
 
@@ -10,7 +11,6 @@
 
 struct job;
 
-/* Zero at first, but for the job. */
 struct database_refused {
     struct job *job;
     const struct rows_table *table; /* that is being written, */
@@ -18,11 +18,21 @@ struct database_refused {
     struct ledger_refused_row *rows;
     size_t count;
 
+    bool is_member;   /* `earlier` is borrowed then */
     bool knows_batch; /* these are filled at the first row: */
     bool is_retry;
     struct ledger_row_origin *earlier; /* beside the batch's rows, if it retries rows as rows */
     size_t earlier_count;
 };
+
+void database_refused_init(struct database_refused *refused, struct job *job);
+
+/* The batch is a member's, so no ledger knows it. `earlier`: as in the struct. */
+void database_refused_in_member(struct database_refused *refused, struct ledger_row_origin *earlier,
+                                size_t earlier_count);
+
+/* Forgets the rows: the batch is written once more. */
+void database_refused_reset(struct database_refused *refused);
 
 /* For postgres_rows.refused. ERR_DECISION: the job may not go on without the row. */
 MUST_CHECK bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *err);
@@ -35,6 +45,18 @@ MUST_CHECK bool database_refused_add_table(struct database_refused *refused, con
 /* When this returns true, the ledger's disk has them, with what a retry needs, and the outbox their
  * error records. */
 MUST_CHECK bool database_refused_store(struct database_refused *refused, struct err *err);
+
+/* Gives each row of output.table its record. `batch` has the ranges of `records`. */
+void database_refused_take_records(struct database_refused *refused, const struct batch *batch,
+                                   const struct records *records);
+
+/* Topic, partition and offset under which a member keeps the row: those of the record that the SQL
+ * had read last, or else of another one of the batch. */
+struct ledger_record database_refused_place(const struct database_refused *refused,
+                                            const struct ledger_refused_row *row);
+
+/* They are stored: the batch counts them, and the log tells of them. */
+void database_refused_tell(const struct database_refused *refused);
 
 void database_refused_deinit(struct database_refused *refused);
 

@@ -88,6 +88,12 @@ static bool place_refuse_behind(const struct database_standing *place, const str
 bool database_standing_check(const struct database_standing *place, const struct config *config,
                              struct ledger *ledger, const char *name, struct err *err)
 {
+    if (place->found.is_shared) {
+        return err_set(err, ERR_DECISION, 0,
+                       "several processes share the job '%s' in the database %s: set group.share = "
+                       "true here, too. How one goes on alone: oncesink-sharing(7)",
+                       config->job_name, name);
+    }
     switch (place->verdict) {
     case ROWS_LEVEL:
     case ROWS_THERE:

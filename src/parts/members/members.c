@@ -9,6 +9,7 @@
 #include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_metadata.h"
+#include "parts/database/database_visit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -108,6 +109,25 @@ static void print_row(const struct look *look, size_t row, FILE *out)
     }
 }
 
+static bool print_database(const struct config *config, FILE *out, struct err *err)
+{
+    struct database_visit *visit =
+        database_visit_new(config, (struct patience){.timeout_ms = ASK_MS});
+    struct database_shared state = {0};
+    bool ok = database_visit_ask_shared(visit, &state, err);
+
+    if (ok) {
+        fprintf(out,
+                "\nset aside    %" PRId64 " wait in oncesink_set_aside of %s: %" PRId64
+                " of them for their dead letter, %" PRId64 " for a retry\n",
+                state.entries.waiting, database_visit_name(visit), state.entries.unsent,
+                state.entries.wanted);
+    }
+    shared_offsets_deinit(&state.offsets);
+    database_visit_free(visit);
+    return ok;
+}
+
 bool members_print(const struct config *config, FILE *out, struct err *err)
 {
     struct look look = {.config = config, .patience = {.timeout_ms = ASK_MS}};
@@ -121,5 +141,5 @@ bool members_print(const struct config *config, FILE *out, struct err *err)
         }
     }
     look_deinit(&look);
-    return ok;
+    return ok && (config->database == NULL || print_database(config, out, err));
 }

@@ -27,6 +27,23 @@ void members_release(struct job *job);
 /* After that, with group.leave.on.stop: others get the partitions at once. */
 void members_leave(struct job *job);
 
+/* ── shared_sql.c: a member's SQL batch ──────────────────────────────────────────────────────── */
+
+/* `err` has ended the work between two batches, or a batch of which Kafka has got nothing. True: it
+ * was trouble with the database that may pass. The batch is given up, and the partitions are taken
+ * over again (M6). */
+MUST_CHECK bool members_begin_again(struct job *job, struct err *err);
+
+/* That keeps happening, for this reason; NULL = it doesn't. */
+const char *members_why_dropping(const struct job *job);
+
+/* Phase READ_BACK: if the batch's transaction has expired, its ranges are emptied, and the next
+ * batches are half as large. */
+void members_shrink_batches(struct job *job);
+
+/* A batch is settled. If it was quick, batches may grow again. */
+void members_settled(struct job *job);
+
 /* ── who knows what has arrived: KEEPER_MEMBERS ──────────────────────────────────────────────── */
 
 /* ERR_DECISION: a batch that a process has begun alone is in doubt. */
@@ -37,7 +54,8 @@ MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err)
  * tells more.
  *
  * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours
- * any more: they are empty then. In doubt before, it is READ_BACK afterwards.
+ * any more: they are empty then. A SQL batch loses all or none. In doubt before, it is READ_BACK
+ * afterwards.
  *
  * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
 MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
@@ -55,7 +73,8 @@ MUST_CHECK bool members_take_batch(struct recovery *recovery, struct err *err);
 /* ── for people ──────────────────────────────────────────────────────────────────────────────── */
 
 /* Which of them has which input partition, and how far each is, as the brokers tell: the same on
- * every machine. Prints a table. Asks the brokers, and waits for some seconds. */
+ * every machine. Prints a table, and how many records wait in the job's database. Waits for some
+ * seconds. */
 MUST_CHECK bool members_print(const struct config *config, FILE *out, struct err *err);
 
 #endif

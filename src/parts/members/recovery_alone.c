@@ -72,6 +72,22 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
     return ok;
 }
 
+static bool check_whole(const struct recovery *recovery, const struct group_offset *items,
+                        size_t count, struct err *err)
+{
+    for (size_t i = 0; recovery->sql != NULL && i < count; i++) {
+        if (items[i].ours && verdict_mark_is_of_lone_part(&items[i].text)) {
+            return err_set(
+                err, ERR_DECISION, 0,
+                "a process without group.share has sent only a part of its batch %" PRId64
+                ". Finish that first, with its ledger (%.12s): oncesinkd --until-end "
+                "--set group.share=false %s",
+                items[i].text.batch, items[i].text.uuid, config_path(recovery->runtime->config));
+        }
+    }
+    return true;
+}
+
 static bool try_to_end(struct recovery *recovery, struct group_offset *items, size_t count,
                        struct err *err)
 {
@@ -89,6 +105,7 @@ static bool try_to_end(struct recovery *recovery, struct group_offset *items, si
     transaction = transaction_new(producer, config->group_id);
     ok = transaction_init(transaction, &patience, err) &&
          runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) &&
+         check_whole(recovery, items, count, err) &&
          mark_free(recovery, transaction, items, count, err);
     transaction_free(transaction);
     producer_free(producer);
@@ -215,7 +232,8 @@ bool members_take_batch(struct recovery *recovery, struct err *err)
 {
     const struct active_batch *active = recovery->active;
 
-    /* Members can only have taken over a transactional copy. */
+    /* Members can only have taken over a transactional job, and a staged batch has moved the
+     * ledger's offsets. */
     if (active->phase == PHASE_IDLE || active->plan.is_staged ||
         !active_batch_is_transactional(active)) {
         return true;

@@ -6,6 +6,8 @@
  *              refused:   the group has changed, and will tell
  *              unclear:   the group is joined anew, so that a late copy is refused (G5)
  *
+ * With a database, the partitions are taken there before they are claimed (M2).
+ *
  * All new partitions go through this together, so a takeover takes the time of one. */
 #include "parts/members/members.h"
 #include "parts/members/recovery_shared.h"
@@ -14,8 +16,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/topics_inputs.h"
-#include "parts/members/copied_tails.h"
+#include "parts/database/database.h"
 #include "parts/members/recovery_alone.h"
+#include "parts/members/shared_begin.h"
 #include "parts/members/shared_group.h"
 #include "protocol/takeover.h"
 
@@ -132,112 +135,18 @@ static bool end_owners(struct taking *taking, struct err *err)
 
 /* ---- G3: where to begin ---- */
 
-/* Does the group have an offset for any of them? */
-static bool has_offsets(const struct recovery *recovery, bool *any_out, struct err *err)
+/* Afterwards each item has the offset that is claimed. */
+static bool find_beginnings(struct taking *taking, struct err *err)
 {
-    struct group_offset *items = shared_group_offsets(recovery, err);
+    struct recovery *recovery = taking->recovery;
 
-    *any_out = false;
-    for (size_t i = 0; items != NULL && i < recovery->topics->inputs.count; i++) {
-        *any_out |= items[i].offset >= 0;
+    if (!taking_read(taking, OFFSETS_STABLE, err)) {
+        return false;
     }
-    free(items);
-    return items != NULL;
-}
-
-static bool refuse_forgotten(const struct taking *taking, const struct ledger_input *input,
-                             struct err *err)
-{
-    const struct config *config = taking->recovery->runtime->config;
-
-    return err_set(
-        err, ERR_DECISION, 0,
-        "group '%s' has no offset for '%s'[%" PRId32 "] any more, and the outputs' last records "
-        "don't tell how far it was copied. Kafka forgets the offsets of a group that has had no "
-        "member for offsets.retention.minutes. Stop all processes of the job. To look through the "
-        "whole outputs: oncesink-recover reconcile %s --to-last-copied --yes. If they can't tell, "
-        "set the offset yourself (kafka-consumer-groups --reset-offsets), then: oncesink-recover "
-        "reconcile %s --yes",
-        config->group_id, input->topic, input->partition, config_path(config), config_path(config));
-}
-
-static bool note_unmarked(struct taking *taking, const char *what, size_t count,
-                          const struct ledger_input *last, struct err *err)
-{
-    static const char WORDS[] =
-        "group '%s' has no offset for %zu of its input partitions ('%s'[%" PRId32 "]): %s";
-    const struct runtime *runtime = taking->recovery->runtime;
-    const char *group = runtime->config->group_id;
-
-    if (count == 0) {
-        return true;
+    if (recovery->database != NULL) {
+        return database_take(recovery->database, taking->items, taking->count, err);
     }
-    log_notice(WORDS, group, count, last->topic, last->partition, what);
-    return runtime_event(runtime, EVENT_MARK, 0, err, WORDS, group, count, last->topic,
-                         last->partition, what);
-}
-
-/* Those without an offset begin where the outputs' last records say (O4), or where this ledger has
- * found that they begin. */
-static bool begin_there(struct taking *taking, const struct copied_tails *copied, bool forgotten,
-                        struct err *err)
-{
-    const struct ledger_input *last_copied = NULL;
-    const struct ledger_input *last_new = NULL;
-    size_t copied_count = 0;
-    size_t new_count = 0;
-
-    for (size_t i = 0; i < taking->count; i++) {
-        const struct ledger_input *input = input_of(taking, i);
-        struct takeover_unmarked found = {.first = input->first_offset,
-                                          .next = input->next_offset,
-                                          .copied = copied->behind[taking->inputs[i]],
-                                          .by_us = copied->by_us,
-                                          .by_others = copied->by_others,
-                                          .is_cut = copied->is_cut,
-                                          .forgotten = forgotten};
-
-        if (taking->items[i].offset >= 0) {
-            continue;
-        }
-        if (!takeover_begin(&found, &taking->items[i].offset)) {
-            return refuse_forgotten(taking, input, err);
-        }
-        if (found.copied >= 0 || found.next != found.first) {
-            last_copied = input;
-            copied_count++;
-        } else {
-            last_new = input;
-            new_count++;
-        }
-    }
-    return note_unmarked(taking, "going on after their last copied records", copied_count,
-                         last_copied, err) &&
-           note_unmarked(taking,
-                         "beginning where auto.offset.reset says, as the outputs have nothing of "
-                         "them",
-                         forgotten ? 0 : new_count, last_new, err);
-}
-
-static bool begin_unmarked(struct taking *taking, struct err *err)
-{
-    size_t *inputs = mem_array(taking->count, sizeof(*inputs));
-    struct copied_tails copied = {0};
-    size_t count = 0;
-    bool any;
-    bool ok;
-
-    for (size_t i = 0; i < taking->count; i++) {
-        if (taking->items[i].offset < 0) {
-            inputs[count++] = taking->inputs[i];
-        }
-    }
-    ok = count == 0 || (has_offsets(taking->recovery, &any, err) &&
-                        copied_tails_find(taking->recovery, inputs, count, &copied, err) &&
-                        begin_there(taking, &copied, !any, err));
-    copied_tails_deinit(&copied);
-    free(inputs);
-    return ok;
+    return shared_begin_unmarked(recovery, taking->items, taking->inputs, taking->count, err);
 }
 
 /* ---- G4: the claim ---- */
@@ -389,8 +298,28 @@ static void adopt(const struct taking *taking, bool ours)
         }
     }
     active_batch_take_marks(active, until, records, active->slices, false);
-    if (active->phase == PHASE_IN_DOUBT) {
-        active_batch_move(active, MOVE_READ_BACK);
+}
+
+/* G10: a SQL batch is sent again whole, or is there whole. Otherwise it is given up. */
+static void adopt_staged(const struct taking *taking, bool ours)
+{
+    struct active_batch *active = taking->recovery->active;
+    struct batch *batch = &active->plan;
+    size_t found[RANGE_LOST + 1] = {0};
+
+    for (size_t i = 0; ours && i < taking->count; i++) {
+        const struct group_offset *item = &taking->items[i];
+        int64_t r = batch_find_range(batch, item->topic, item->partition);
+
+        if (r >= 0) {
+            found[takeover_judge_range(taking->recovery->runtime->identity->uuid, batch->number,
+                                       &batch->ranges[r], item->offset,
+                                       item->ours ? &item->text : NULL)]++;
+        }
+    }
+    active_batch_take_position(active, 0, 0, found[RANGE_COMMITTED] == batch->range_count);
+    if (!active->complete && found[RANGE_UNSENT] < batch->range_count) {
+        batch_empty(batch);
     }
 }
 
@@ -404,8 +333,15 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
     if (!membership_is_there(taking->recovery->delivery->membership)) {
         return true;
     }
-    if (!shared_check_modes(taking->recovery, err) ||
-        !taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
+    if (!shared_check_modes(taking->recovery, err)) {
+        return false;
+    }
+    /* Before the marks of a process that ran alone are replaced: it may have to finish a batch. */
+    if (taking->recovery->database != NULL &&
+        !database_begin_inputs(taking->recovery->database, err)) {
+        return false;
+    }
+    if (!taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
         !alone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
         !find_owners(taking, err)) {
         return false;
@@ -413,8 +349,8 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
     if (taking->needs_producer) {
         return true;
     }
-    if (!end_owners(taking, err) || !taking_read(taking, OFFSETS_STABLE, err) ||
-        !begin_unmarked(taking, err) || !failpoint("takeover-before-claim", err) ||
+    if (!end_owners(taking, err) || !find_beginnings(taking, err) ||
+        !failpoint("takeover-before-claim", err) ||
         !commit(taking->recovery, taking->items, taking->count, MARK_HELD, -1, &answer, err)) {
         return false;
     }
@@ -427,14 +363,22 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
 
 bool members_take_over(struct recovery *recovery, struct err *err)
 {
+    struct active_batch *active = recovery->active;
     struct taking taking = {.recovery = recovery, .has_new_producer = true};
     bool ours = false;
     bool ok;
 
     list_given(&taking);
     ok = taking.count == 0 || take(&taking, &ours, err);
-    if (ok && recovery->active->phase != PHASE_IDLE) {
-        adopt(&taking, ours);
+    if (ok && active->phase != PHASE_IDLE) {
+        if (active->plan.is_staged) {
+            adopt_staged(&taking, ours);
+        } else {
+            adopt(&taking, ours);
+        }
+    }
+    if (ok && active->phase == PHASE_IN_DOUBT) {
+        active_batch_move(active, MOVE_READ_BACK);
     }
     taking_deinit(&taking);
     return ok;

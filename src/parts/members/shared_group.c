@@ -143,8 +143,11 @@ bool members_refuse_batch(struct recovery *recovery, struct err *err)
     return recovery->active->phase != PHASE_IN_DOUBT ||
            err_set(err, ERR_DECISION, 0,
                    "batch %" PRId64 " was begun without group.share, and isn't settled: finish it "
-                   "first: oncesinkd --until-end --set group.share=false %s",
-                   recovery->active->plan.number, config_path(recovery->runtime->config));
+                   "first: oncesinkd --until-end --set group.share=false %s%s",
+                   recovery->active->plan.number, config_path(recovery->runtime->config),
+                   recovery->active->plan.is_staged ? ". If that says that several processes share "
+                                                      "the job already, delete this ledger instead"
+                                                    : "");
 }
 
 /* ---- who has which partition ---- */

@@ -13,6 +13,7 @@
 #include "base/wait.h"
 #include "core/delivery_producer.h"
 #include "core/keeper_group.h"
+#include "parts/database/database.h"
 #include "parts/members/recovery_shared.h"
 #include "parts/members/shared_group.h"
 
@@ -261,6 +262,9 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
         return false;
     }
     if (!look_at_group(job, err)) {
+        return false;
+    }
+    if (job->database != NULL && !database_look(job->database, err)) {
         return false;
     }
     *idle_out = !shards_any(shards, SHARD_OURS);

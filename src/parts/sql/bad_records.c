@@ -148,13 +148,16 @@ static bool look_whether_allowed(struct ledger *ledger, const struct user_sql_ru
     return *allowed_out || ledger_is_skipped(ledger, &place, allowed_out, err);
 }
 
-/* The log names the first ones; the ledger has all. */
-static void tell_of_more(const struct user_sql_run *run, uint32_t count)
+/* The log names only the first ones. */
+static void tell_of_more(const struct config *config, const struct user_sql_run *run,
+                         uint32_t count)
 {
     if (run->lines == NULL && count > TOLD_MAX) {
-        log_warning("%" PRIu32 " more records of this batch are set aside; the ledger's view "
-                    "set_aside_records has them, with the reasons",
-                    count - TOLD_MAX);
+        log_warning("%" PRIu32
+                    " more records of this batch are set aside; %s has them, with the reasons",
+                    count - TOLD_MAX,
+                    config_shares_database(config) ? "the table oncesink_set_aside"
+                                                   : "the ledger's view set_aside_records");
     }
 }
 
@@ -191,7 +194,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
         }
         user_sql_force_aside(run, i, fault);
     }
-    tell_of_more(run, count);
+    tell_of_more(config, run, count);
     return true;
 }
 
@@ -267,7 +270,7 @@ bool bad_records_set_aside(const struct config *config, struct ledger *ledger, s
               search_all(config, &search, err);
 
     if (ok) {
-        tell_of_more(run, search.aside_count);
+        tell_of_more(config, run, search.aside_count);
     }
     ledger_rollback(ledger);
     run->time_ms = time_ms;

@@ -69,6 +69,7 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
         .text = text,
         .settings = config_path(config),
         .fills = config->output_table != NULL ? config : NULL,
+        .is_shared = config->group_share,
     };
     return text;
 }
@@ -126,19 +127,17 @@ char *pipeline_default_topic(const struct config *config)
     return config_topic_name(config->output_topic, only == NULL ? "" : only);
 }
 
-/* The record's headers, and one that says which record it is: so it can go through the SQL again
- * when only the error topic still has it. The caller frees them. */
-static struct bytes name_input(const struct input_record *input, const char *topic,
-                               int32_t partition)
+struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
+                                 int64_t offset)
 {
-    struct provenance place = {.partition = partition, .offset = input->offset};
+    struct provenance place = {.partition = partition, .offset = offset};
     char text[PROVENANCE_TEXT_SIZE];
-    size_t size = input->headers.size < 0 ? 0 : (size_t)input->headers.size;
+    size_t size = headers.size < 0 ? 0 : (size_t)headers.size;
     char *block = mem_array(1, size);
 
     memcpy(place.topic, topic, strlen(topic));
     if (size > 0) {
-        memcpy(block, input->headers.at, size);
+        memcpy(block, headers.at, size);
     }
     packed_headers_add(
         &block, &size, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
@@ -160,7 +159,8 @@ static void add_error_records(const struct user_sql_run *run)
         struct outbox_record record = {
             .key = run->lines != NULL ? input->key : own.key,
             .value = run->lines != NULL ? input->value : own.value,
-            .headers = name_input(input, from->topic, range->partition),
+            .headers =
+                pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
             .timestamp_ms = input->timestamp_ms,
             .offset = input->offset,
             .range = input->range,

@@ -22,4 +22,9 @@ char *pipeline_default_topic(const struct config *config);
 MUST_CHECK bool pipeline_run(const struct config *config, struct ledger *ledger,
                              struct user_sql *sql, struct user_sql_run *run, struct err *err);
 
+/* The headers of a record's dead letter: its own, and one that says which record it is. So it can
+ * go through the SQL again when only the error topic still has it. The caller frees them. */
+struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
+                                 int64_t offset);
+
 #endif

@@ -2,7 +2,12 @@
  *
  *     sql_open → (plan → sql_stage ─► staged → delivered: OUTBOX_SUPPLY → settled)… → sql_close
  *
- * With a backlog the next batch is read while one is delivered: sql_plan_next … sql_begin_next. */
+ * With a backlog the next batch is read while one is delivered: sql_plan_next … sql_begin_next.
+ *
+ * A member of a shared job stages a batch only in memory (G10):
+ *
+ *     sql_stage ─► delivered ─► sql_store, in the settlement ─► sql_stored
+ *         └───────────┴─► sql_give_up */
 #ifndef SQL_H
 #define SQL_H
 
@@ -33,6 +38,24 @@ struct patience sql_patience(struct job *job);
 struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
                                        const struct input_record *input);
 
+/* ── a member's batch ────────────────────────────────────────────────────────────────────────── */
+
+/* Plans a batch of these ranges that reads nothing, and runs no SQL: phase PLANNED. Takes the
+ * array. */
+void sql_plan_unread(struct job *job, struct range *ranges, size_t count);
+
+/* From sql_stage until the batch is settled: what the SQL saw, and what it has set aside. */
+const struct user_sql_run *sql_last_run(const struct job *job);
+
+/* [txn] What a job that runs alone stores when it stages the batch, but without the outbox. */
+MUST_CHECK bool sql_store(struct job *job, struct err *err);
+
+/* That is committed: the inputs go on after the batch. */
+void sql_stored(struct job *job);
+
+/* Nothing of the batch is kept, nor of the next one. */
+void sql_give_up(struct job *job);
+
 /* The process ends. */
 void sql_close(struct job *job);
 
@@ -41,8 +64,22 @@ void sql_close(struct job *job);
 /* Fills job->retries: a person wants some to go through the SQL again. */
 MUST_CHECK bool stage_retry_open(struct job *job, struct err *err);
 
+/* Where they wait. The calls are like ledger_refused_load and ledger_retry_load. */
+struct retry_source {
+    bool (*load_rows)(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+                      void *arg, struct err *err);
+    bool (*load_records)(struct job *job,
+                         bool (*take)(void *arg, int64_t id, const struct ledger_record *record),
+                         void *arg, struct err *err);
+};
+
+extern const struct retry_source RETRY_FROM_LEDGER;
+
 /* Plans a batch of them: phase PLANNED. If there are none any more, job->retries is false. */
-MUST_CHECK bool sql_plan_retry(struct job *job, struct err *err);
+MUST_CHECK bool sql_plan_retry(struct job *job, const struct retry_source *source, struct err *err);
+
+/* A member's batch: the ids of what it retries, as the source gave them. NULL = it is no retry. */
+const int64_t *sql_retried(const struct job *job, size_t *count_out);
 
 /* The staged batch retries records. Fills zero `records` with their own bytes, and zero `from` with
  * the ranges that they came from. The caller frees both, also after an error. */
@@ -54,6 +91,7 @@ MUST_CHECK bool sql_reload_retried(struct job *job, struct batch *from, struct r
 struct next_batch {
     struct batch plan;       /* without ranges = there is none */
     struct tick tick_before; /* the plan took the tick */
+    uint64_t shard_changes;  /* when it was made: it is for the partitions of that time */
     int read_ms;             /* so long after a reading that found nothing comes the next one */
 };
 

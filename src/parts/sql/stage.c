@@ -12,6 +12,9 @@
  * So SQL has run exactly once when the transaction is committed, and never runs again for that
  * batch. What can go wrong besides: the input is lost, the ledger can't be written.
  *
+ * A member of a shared job stores nothing in that transaction (G10, the batch in memory). Its batch
+ * counts only when Kafka or the database commits it, and the ledger hears of it afterwards.
+ *
  * With a backlog the next batch's input is read while one is delivered (stage_next.c). */
 #include "parts/sql/staging.h"
 
@@ -19,6 +22,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
+#include "core/keeper.h"
 #include "kafka/client.h"
 #include "ledger/ledger_database.h"
 #include "parts/sql/bad_records.h"
@@ -223,25 +227,33 @@ static void pack_outbox(struct staging *staging)
     free(compacted);
 }
 
-/* What a batch leaves, beside the user's tables. */
-static bool staging_store(struct staging *staging, struct err *err)
+static struct ledger_staging staging_row(struct staging *staging)
 {
-    struct job *job = staging->job;
-    struct batch *batch = &job->active.plan;
-    struct ledger_staging row = {
+    const struct job *job = staging->job;
+    const struct batch *batch = &job->active.plan;
+
+    list_inputs(staging);
+    return (struct ledger_staging){
         .batch = batch->number,
         .sql_ms = batch->sql.run_ms,
         .rows_changed = batch->sql.rows_changed,
         .outputs = (int64_t)job->active.outbox.count,
         .outbox = staging->packed,
         .outbox_size = staging->packed_size,
+        .rows = job->database != NULL ? &job->active.outbox.rows : NULL,
+        .inputs = staging->inputs,
         .input_records = staging->input_records,
         .input_count = batch->range_count,
     };
+}
 
-    list_inputs(staging);
-    row.inputs = staging->inputs;
-    row.rows = job->database != NULL ? &job->active.outbox.rows : NULL;
+/* What a batch leaves, beside the user's tables. */
+static bool staging_store(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct batch *batch = &job->active.plan;
+    const struct ledger_staging row = staging_row(staging);
+
     if (row.rows != NULL &&
         !ledger_database_put_rows(job->runtime.ledger, &job->active.outbox.rows, err)) {
         return false;
@@ -272,7 +284,7 @@ static void staging_count_partitions(struct staging *staging)
     staging->run.partitions = staging->partitions;
 }
 
-/* Runs the SQL over the records, finds the outputs, and packs the outbox. */
+/* Runs the SQL over the records, and finds the outputs. */
 static bool staging_run(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
@@ -297,16 +309,27 @@ static bool staging_run(struct staging *staging, struct err *err)
     sql->run_ms = wait_now_ms() - began_ms;
     sql->set_aside = (int64_t)staging->run.aside_count;
     sql->rows_changed = staging->run.rows_changed + (int64_t)rows_count(&job->active.outbox.rows);
-    if (!staging_find_outputs(staging, err)) {
-        return false;
-    }
-    pack_outbox(staging);
-    return true;
+    return staging_find_outputs(staging, err);
 }
 
-static bool steps(void *staging, struct err *err)
+static bool is_in_memory(const struct staging *staging)
 {
-    return staging_run(staging, err) && staging_store(staging, err);
+    return !staging->job->topics.keeper->stores_plans;
+}
+
+static bool steps(void *arg, struct err *err)
+{
+    struct staging *staging = arg;
+
+    if (!staging_run(staging, err)) {
+        return false;
+    }
+    if (is_in_memory(staging)) {
+        return staging->job->database == NULL ||
+               ledger_draw_digits(staging->job->active.outbox.rows.stamp, STAMP_SIZE, err);
+    }
+    pack_outbox(staging);
+    return staging_store(staging, err);
 }
 
 /* ---- all of it ---- */
@@ -330,6 +353,22 @@ struct staging *staging_new(struct job *job)
     };
     translator_join(job->translator, &staging->run);
     return staging;
+}
+
+void staging_plan(struct job *job, struct batch *batch)
+{
+    struct planner *planner = &job->planner;
+
+    batch->number = job->runtime.identity->batch + 1;
+    batch->started_ms = clock_now_ms(&job->runtime.clock);
+    batch->planned_wall_ms = clock_wall_ms(&job->runtime.clock);
+    batch->tick_ms = tick_take(&planner->tick, batch->started_ms, &batch->missed_ticks);
+    definition_copy(&job->topics.definition, &batch->definition);
+    batch->inputs_hash = definition_hash_inputs(&batch->definition);
+    plan_adopt(planner, batch);
+    job->staging = staging_new(job);
+    job->staging->is_idle = false;
+    job->staging->is_loaded = true;
 }
 
 static void staging_free(struct staging *staging)
@@ -379,7 +418,7 @@ static bool staging_commit(struct staging *staging, sql_table_creator *create, s
 {
     struct job *job = staging->job;
     /* The disk may still be writing when this returns, if the producer can hold records back. */
-    bool syncs_later = client_can_hold_sending();
+    bool syncs_later = !is_in_memory(staging) && client_can_hold_sending();
 
     for (;;) {
         bool is_committed = syncs_later
@@ -397,19 +436,26 @@ static bool staging_commit(struct staging *staging, sql_table_creator *create, s
     return failpoint("stage-after-commit", err);
 }
 
+void sql_stored(struct job *job)
+{
+    plan_stored(&job->planner);
+    topics_settled(&job->topics, &job->active.plan, job->staging->inputs);
+    staging_free(job->staging);
+    job->staging = NULL;
+}
+
 static void staging_finish(struct staging *staging)
 {
     struct job *job = staging->job;
 
-    job->staging = NULL;
     staging_mark_reached(staging);
     if (staging->has_sql) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }
-    plan_stored(&job->planner);
-    topics_settled(&job->topics, &job->active.plan, staging->inputs);
+    if (!is_in_memory(staging)) {
+        sql_stored(job);
+    }
     active_batch_stage(&job->active, job->topics.outputs.count);
-    staging_free(staging);
 }
 
 bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
@@ -426,6 +472,49 @@ bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
     }
     staging_finish(job->staging);
     return true;
+}
+
+/* ---- a member's batch ---- */
+
+void sql_plan_unread(struct job *job, struct range *ranges, size_t count)
+{
+    staging_plan(job, &(struct batch){.ranges = ranges, .range_count = count});
+    job->staging->epochs = mem_array(count, sizeof(*job->staging->epochs));
+    for (size_t i = 0; i < count; i++) {
+        job->staging->epochs[i] = -1;
+    }
+    count_records(job->staging);
+}
+
+const struct user_sql_run *sql_last_run(const struct job *job)
+{
+    return &job->staging->run;
+}
+
+bool sql_store(struct job *job, struct err *err)
+{
+    struct staging *staging = job->staging;
+    struct batch *batch = &job->active.plan;
+    struct ledger_staging row = staging_row(staging);
+
+    row.outbox = "";
+    if (!plan_store(&job->planner, batch, err)) {
+        return false;
+    }
+    if (job->database != NULL) { /* it has what was set aside */
+        row.set_aside_elsewhere = batch->sql.set_aside;
+        row.refused_elsewhere = batch->sql.set_aside - (int64_t)staging->run.aside_count;
+    } else if (!store_set_aside(staging, err)) {
+        return false;
+    }
+    return ledger_stage(job->runtime.ledger, &row, err);
+}
+
+void sql_give_up(struct job *job)
+{
+    sql_drop_next(job);
+    staging_free(job->staging);
+    job->staging = NULL;
 }
 
 void sql_close(struct job *job)

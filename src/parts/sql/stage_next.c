@@ -27,6 +27,23 @@ void sql_drop_next(struct job *job)
     }
 }
 
+/* A member's inputs move only when its batch is settled. So the plan has got the leader epochs from
+ * before that batch, and brokers would take these for a truncated log (I1). */
+static void next_take_epochs(struct job *job)
+{
+    struct batch *plan = &job->next.plan;
+
+    for (size_t i = 0; i < plan->range_count; i++) {
+        struct range *range = &plan->ranges[i];
+        int64_t before = batch_find_range(
+            &job->active.plan, plan->definition.inputs[range->input].topic, range->partition);
+
+        if (before >= 0) {
+            range->leader_epoch = job->staging->epochs[before];
+        }
+    }
+}
+
 void sql_plan_next(struct job *job)
 {
     struct planner *planner = &job->planner;
@@ -38,13 +55,17 @@ void sql_plan_next(struct job *job)
     if (!at_once || job->retries || !plan_is_due(planner)) {
         return;
     }
-    *next = (struct next_batch){.tick_before = planner->tick};
+    *next = (struct next_batch){.tick_before = planner->tick,
+                                .shard_changes = job->topics.shards.changes};
     if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), &again) ||
         !plan_prepare(planner, &planner->estimate, PLAN_WAIT_MS, &next->plan, &again) ||
         !next_is_planned(job)) {
         batch_deinit(&next->plan);
         planner->tick = next->tick_before;
         return;
+    }
+    if (job->staging != NULL) {
+        next_take_epochs(job);
     }
     read_ahead_begin(&job->ahead, job->reader.source, job->translator, &next->plan,
                      (size_t)job->runtime.config->batch_max_bytes);
@@ -87,6 +108,11 @@ void sql_begin_next(struct job *job)
         sql_drop_next(job);
         return;
     }
+    if (job->delivery.interrupted || job->next.shard_changes != job->topics.shards.changes) {
+        sql_drop_next(job); /* a rebalance comes first */
+        return;
+    }
+    plan->number = job->runtime.identity->batch + 1;  /* a member's ledger has counted on since */
     plan->started_ms = job->delivery.acknowledged_ms; /* with the end of the batch before */
     if (job->planner.tick.interval_ms == 0) {
         plan->tick_ms = plan->started_ms;

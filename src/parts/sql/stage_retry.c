@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/keeper.h"
 #include "ledger/ledger_refused.h"
 #include "parts/sql/batch_load.h"
 
@@ -27,7 +28,7 @@ enum { RETRY_TABLES_MAX = 64 };
 
 struct retry {
     struct batch from; /* what the SQL sees */
-    int64_t *rows;     /* in the ledger */
+    int64_t *rows;     /* their ids in the source */
     size_t count;
     size_t strange; /* records of topics that the job doesn't read */
     bool has_rows;  /* and no records */
@@ -169,27 +170,35 @@ static bool loading_take_row(void *arg, int64_t id, struct rows *one)
 
 /* ---- a batch of them ---- */
 
-/* A plan without ranges, of today's definition. */
-static void plan(struct job *job, struct retry *retry, bool is_full)
-{
-    struct planner *planner = &job->planner;
-    int64_t now_ms = clock_now_ms(&job->runtime.clock);
-    struct batch batch = {.number = job->runtime.identity->batch + 1,
-                          .started_ms = now_ms,
-                          .limited_by = is_full ? LIMITED_MEMORY : LIMITED_NONE,
-                          .planned_wall_ms = clock_wall_ms(&job->runtime.clock)};
-
-    batch.tick_ms = tick_take(&planner->tick, now_ms, &batch.missed_ticks);
-    definition_copy(&job->topics.definition, &batch.definition);
-    batch.inputs_hash = definition_hash_inputs(&batch.definition);
-    retry->from.planned_wall_ms = batch.planned_wall_ms;
-    plan_adopt(planner, &batch);
-}
-
 bool stage_retry_open(struct job *job, struct err *err)
 {
-    return ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err);
+    if (!ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err)) {
+        return false;
+    }
+    if (job->retries && job->topics.keeper->shares_inputs) {
+        log_warning("records in this ledger wait for a retry, which only a process without "
+                    "group.share can do");
+        job->retries = false;
+    }
+    return true;
 }
+
+static bool ledger_load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+                             void *arg, struct err *err)
+{
+    return job->database == NULL || ledger_refused_load(job->runtime.ledger, take, arg, err);
+}
+
+static bool ledger_load_records(struct job *job,
+                                bool (*take)(void *arg, int64_t id,
+                                             const struct ledger_record *record),
+                                void *arg, struct err *err)
+{
+    return ledger_retry_load(job->runtime.ledger, LEDGER_RETRY_WANTED, take, arg, err);
+}
+
+const struct retry_source RETRY_FROM_LEDGER = {.load_rows = ledger_load_rows,
+                                               .load_records = ledger_load_records};
 
 /* The records after the first `count` wait for a later batch. */
 static void loading_cut(struct loading *loading, size_t count)
@@ -229,22 +238,21 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
     return true;
 }
 
-static bool loading_run(struct loading *loading, struct job *job, struct err *err)
+static bool loading_run(struct loading *loading, struct job *job, const struct retry_source *source,
+                        struct err *err)
 {
-    struct ledger *ledger = job->runtime.ledger;
-
-    if (job->database != NULL && !ledger_refused_load(ledger, loading_take_row, loading, err)) {
+    if (!source->load_rows(job, loading_take_row, loading, err)) {
         return false;
     }
     loading->retry->has_rows = loading->retry->count > 0;
     if (loading->retry->has_rows) {
         return true; /* rows have a batch of their own */
     }
-    return ledger_retry_load(ledger, LEDGER_RETRY_WANTED, loading_take_record, loading, err) &&
+    return source->load_records(job, loading_take_record, loading, err) &&
            loading_translate(loading, job, err);
 }
 
-bool sql_plan_retry(struct job *job, struct err *err)
+bool sql_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
 {
     struct retry *retry = mem_zero(sizeof(*retry));
     struct records records = {0};
@@ -254,7 +262,7 @@ bool sql_plan_retry(struct job *job, struct err *err)
 
     definition_copy(&job->topics.definition, &retry->from.definition);
     retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
-    if (!loading_run(&loading, job, err)) {
+    if (!loading_run(&loading, job, source, err)) {
         rows_deinit(&loading.rows);
         records_deinit(&records);
         retry_free(retry);
@@ -270,15 +278,22 @@ bool sql_plan_retry(struct job *job, struct err *err)
         retry_free(retry);
         return true;
     }
-    plan(job, retry, loading.is_full);
+    staging_plan(job,
+                 &(struct batch){.limited_by = loading.is_full ? LIMITED_MEMORY : LIMITED_NONE});
+    retry->from.planned_wall_ms = job->active.plan.planned_wall_ms;
     records_sort(&records, retry->from.range_count);
     job->active.records = records;
     job->active.outbox.rows = loading.rows;
-    job->staging = staging_new(job);
-    job->staging->is_idle = false;
-    job->staging->is_loaded = true;
     job->staging->retry = retry;
     return true;
+}
+
+const int64_t *sql_retried(const struct job *job, size_t *count_out)
+{
+    const struct retry *retry = job->staging->retry;
+
+    *count_out = retry == NULL ? 0 : retry->count;
+    return retry == NULL ? NULL : retry->rows;
 }
 
 bool retry_store(const struct staging *staging, struct err *err)

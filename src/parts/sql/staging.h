@@ -32,6 +32,10 @@ struct staging {
 /* job->active has its plan. sql_stage frees the result. */
 struct staging *staging_new(struct job *job);
 
+/* Takes the tick, and makes `batch` the batch under way, with today's definition. The caller has
+ * set only its ranges and its limit. Its staging needn't read anything. */
+void staging_plan(struct job *job, struct batch *batch);
+
 /* ---- stage_retry.c ---- */
 
 /* The ranges that its records came from. */

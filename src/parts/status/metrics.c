@@ -86,6 +86,10 @@ static const struct number LAST_BATCH[] = {
      "Records/s that back-pressure allowed the last batch, 0 when it had no rate."},
 };
 
+static const struct number WAITING = {
+    "set_aside_waiting_records", GAUGE, NUMBER, AT(waiting),
+    "Records that wait in the table oncesink_set_aside, of all processes that share the job."};
+
 static const struct {
     const char *kind;
     enum ledger_figure_event event;
@@ -245,6 +249,9 @@ char *metrics_text(const struct metrics *metrics)
     }
     print_process(out, metrics);
     print_numbers(out, metrics, NUMBERS, COUNT(NUMBERS));
+    if (metrics->waiting >= 0) {
+        print_numbers(out, metrics, &WAITING, 1);
+    }
     if (metrics->figures.last_wall_ms > 0) {
         print_last_batch(out, metrics);
     }

@@ -30,6 +30,7 @@ struct metrics {
     int64_t wal_bytes;
     int64_t missing_inputs; /* topics */
     int64_t held_up;        /* 1 = something keeps the job from its work */
+    int64_t waiting;        /* records in a shared job's oncesink_set_aside; −1 = unknown */
     struct ledger_figures figures;
     const struct ledger_input *inputs; /* borrowed */
     size_t input_count;

@@ -11,6 +11,7 @@
 #include "base/wait.h"
 #include "core/keeper.h"
 #include "core/topics.h"
+#include "parts/database/database.h"
 #include "parts/status/metrics.h"
 #include "parts/status/status_internal.h"
 
@@ -118,6 +119,10 @@ static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SI
     } else {
         describe_batch(job, work, sizeof(work));
     }
+    if (database_waiting(job->database) > 0) {
+        snprintf(work + strlen(work), sizeof(work) - strlen(work),
+                 "; %" PRId64 " wait in oncesink_set_aside", database_waiting(job->database));
+    }
     snprintf(text, SD_NOTIFY_STATUS_SIZE, "%s%s%s%s", mood, work, trouble[0] != '\0' ? "; " : "",
              trouble);
     text[err_fit(text, SD_NOTIFY_STATUS_SIZE)] = '\0';
@@ -197,6 +202,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .wal_bytes = wal_bytes(job),
         .missing_inputs = (int64_t)job->topics.left_out.count,
         .held_up = status->trouble.held_up,
+        .waiting = database_waiting(job->database),
         .figures = status->figures,
         .inputs = job->topics.inputs.items,
         .input_count = job->topics.inputs.count,

@@ -110,6 +110,10 @@ void trouble_find(const struct job *job, struct trouble *trouble)
         trouble_add(trouble, "the group '%s' hasn't taken this process in",
                     job->runtime.config->group_id);
     }
+    if (members_why_dropping(job) != NULL) {
+        trouble->held_up = true;
+        trouble_add(trouble, "batches are given up: %s", members_why_dropping(job));
+    }
     if (client_quota_is_exceeded()) {
         trouble_add(trouble, "a quota of the brokers makes this job wait");
     }

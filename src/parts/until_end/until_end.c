@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
+#include "protocol/verdicts.h"
 
 #include <stdlib.h>
 
@@ -59,7 +60,8 @@ static bool until_end_others_reached(struct planner *planner)
         group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id,
                            OFFSETS_AS_THEY_ARE, items, planner->goal_count, &patience, &trouble);
     for (size_t i = 0; reached && i < planner->goal_count; i++) {
-        reached = items[i].offset >= planner->goals[i].offset;
+        reached = items[i].offset >= planner->goals[i].offset &&
+                  !(items[i].ours && verdict_mark_is_of_lone_part(&items[i].text));
     }
     free(items);
     return reached;

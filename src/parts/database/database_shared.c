@@ -1,0 +1,460 @@
+/* A member of a shared job, and its database. The database leads, and Kafka follows:
+ *
+ *     the take (M2): our owner is written, the next offset is read
+ *        │
+ *        ├─ the group is behind ─► a batch that reads nothing ──────────────────┐
+ *        ▼                                                                      ▼
+ *     a batch: fence (M3), rows, entries, COMMIT (M1) ─► Kafka: dead letters and offsets (M4)
+ *        │                                                                      │
+ *        ▼ trouble                                                              ▼
+ *     the batch is given up, and the partitions are taken again (M6)    the note (M5): `kept`
+ *
+ * So nothing asks what became of a COMMIT without an answer: the next take reads it. */
+#include "parts/database/database_internal.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "core/topics_inputs.h"
+
+#include <inttypes.h>
+
+enum {
+    LOOK_MS = 5000,
+    COUNT_SHARE = 100, /* counting the entries gets one part of the time in so many, at most */
+};
+
+static const char *job_name(const struct database *database)
+{
+    return database->job->runtime.config->job_name;
+}
+
+static bool is_ours(const struct database *database, const struct shared_offset *row)
+{
+    const struct topics *topics = &database->job->topics;
+    const struct ledger_input *input = topics_inputs_find(topics, row->topic, row->partition);
+
+    return input != NULL && topics_reads_input(topics, &topics->definition, input);
+}
+
+/* Where the group is. Only for a partition that is ours. */
+static int64_t group_offset_of(const struct database *database, const struct shared_offset *row)
+{
+    return topics_inputs_find(&database->job->topics, row->topic, row->partition)->next_offset;
+}
+
+void database_list_held(const struct database *database, struct shared_offsets *partitions)
+{
+    for (size_t i = 0; i < database->held.count; i++) {
+        const struct shared_offset *row = &database->held.items[i];
+
+        if (is_ours(database, row)) {
+            shared_offsets_put(partitions, row)->until = row->next_offset;
+        }
+    }
+}
+
+/* ERR_DECISION: the row's offset is one of a deleted topic. */
+static bool check_topic_id(const struct database *database, const struct shared_offset *row,
+                           struct err *err)
+{
+    const struct job *job = database->job;
+    const char *id = topics_inputs_find(&job->topics, row->topic, row->partition)->topic_id;
+
+    return !shared_offset_is_of_other_topic(row, id) ||
+           err_set(err, ERR_DECISION, 0,
+                   "input '%s' is another topic than the one that was read (id %s, was %s): it was "
+                   "deleted and created again, and the database's offsets mean nothing in it. To "
+                   "read it from its beginning: oncesink-recover forget %s --input %s",
+                   row->topic, id, row->topic_id, config_path(job->runtime.config), row->topic);
+}
+
+/* ---- M2: the take ---- */
+
+struct take {
+    struct shared_offsets wanted;
+    struct shared_offsets found; /* all rows of the job */
+    int attempts;
+};
+
+static bool take_attempt(struct database *database, void *arg, struct err *err)
+{
+    struct take *take = arg;
+    char owner[STAMP_SIZE];
+
+    shared_offsets_deinit(&take->found);
+    if (!database_reach(database, err) || !ledger_draw_digits(owner, sizeof(owner), err)) {
+        return false;
+    }
+    if (take->attempts++ > 0 &&
+        !postgres_offset_end_holders(database->postgres, job_name(database), &take->wanted, err)) {
+        return false;
+    }
+    return postgres_offset_take(database->postgres, job_name(database), &take->wanted, owner,
+                                &take->found, err);
+}
+
+static bool take_warn_of_restore(const struct database *database, const struct shared_offset *row,
+                                 int64_t group, struct err *err)
+{
+    struct err what;
+
+    err_set(&what, ERR_DECISION, 0,
+            "the database %s has '%s'[%" PRId32 "] only below offset %" PRId64 ", and had it below "
+            "%" PRId64 ": it was restored, or has failed over without its last commits. The job "
+            "writes the missing rows again; their dead letters may come twice",
+            postgres_name(database->postgres), row->topic, row->partition, row->next_offset, group);
+    log_warning("%s", what.text);
+    return runtime_event(&database->job->runtime, EVENT_RECOVERY, 0, err, "%s", what.text);
+}
+
+static bool take_hold(struct database *database, const struct take *take, struct group_offset *item,
+                      struct err *err)
+{
+    const struct shared_offset *row =
+        shared_offsets_find(&take->found, item->topic, item->partition);
+
+    if (row == NULL) { /* it was there a moment ago */
+        return err_set(err, ERR_TEMPORARY, 0, POSTGRES_OFFSET_MOVED);
+    }
+    if (!check_topic_id(database, row, err)) {
+        return false;
+    }
+    if (item->offset > row->next_offset &&
+        !take_warn_of_restore(database, row, item->offset, err)) {
+        return false;
+    }
+    item->offset = shared_offset_claim(row, item->offset);
+    (void)shared_offsets_put(&database->held, row);
+    return true;
+}
+
+bool database_take(struct database *database, struct group_offset *items, size_t count,
+                   struct err *err)
+{
+    struct patience patience = loop_patience(&database->job->runtime.loop, -1);
+    struct take take = {0};
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct ledger_input *input =
+            topics_inputs_find(&database->job->topics, items[i].topic, items[i].partition);
+        struct shared_offset row = {.topic = input->topic, .partition = input->partition};
+
+        memcpy(row.topic_id, input->topic_id, TOPIC_ID_SIZE);
+        (void)shared_offsets_put(&take.wanted, &row);
+    }
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    ok = database_persist(database, take_attempt, &take, &patience, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        ok = take_hold(database, &take, &items[i], err);
+    }
+    database->look_ms = 0; /* their entries may want something */
+    shared_offsets_deinit(&take.wanted);
+    shared_offsets_deinit(&take.found);
+    return ok;
+}
+
+/* ---- M4: Kafka follows ---- */
+
+void database_plan_follow(struct database *database)
+{
+    const struct definition *definition = &database->job->topics.definition;
+    struct range *ranges = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < database->held.count; i++) {
+        const struct shared_offset *row = &database->held.items[i];
+
+        if (is_ours(database, row) && group_offset_of(database, row) < row->next_offset) {
+            ranges = mem_grow(ranges, count + 1, sizeof(*ranges));
+            ranges[count++] = (struct range){
+                .input = (uint32_t)definition_find_input(definition, row->topic),
+                .partition = row->partition,
+                .from = group_offset_of(database, row),
+                .until = row->next_offset,
+                .leader_epoch = -1,
+                .end_epoch = -1,
+            };
+        }
+    }
+    database->follows = count > 0;
+    if (database->follows) {
+        sql_plan_unread(database->job, ranges, count);
+    }
+}
+
+/* ---- M5: the note ---- */
+
+/* `arg`: the partitions, each with its `until` as the group's offset. */
+static bool note_attempt(struct database *database, void *arg, struct err *err)
+{
+    struct shared_offsets *partitions = arg;
+
+    for (size_t i = 0; i < partitions->count; i++) {
+        struct shared_offset *row = &partitions->items[i];
+
+        row->next_offset = row->until;
+        memcpy(row->owner, shared_offsets_find(&database->held, row->topic, row->partition)->owner,
+               STAMP_SIZE); /* a new producer has come with a new take */
+    }
+    return database_reach(database, err) &&
+           postgres_offset_begin(database->postgres, job_name(database), partitions, err) &&
+           postgres_aside_note_sent(database->postgres, job_name(database), partitions, err) &&
+           postgres_run(database->postgres, mem_text("COMMIT"), err);
+}
+
+bool database_note_sent(struct database *database, struct err *err)
+{
+    const struct topics *topics = &database->job->topics;
+    struct shared_offsets *sent = &database->sent;
+    bool is_due = sent->count > 0;
+    bool ok;
+
+    /* If the batch was given up, the look after the next take finds what is due. */
+    for (size_t i = 0; is_due && i < sent->count; i++) {
+        const struct shared_offset *range = &sent->items[i];
+
+        is_due = shards_state(&topics->shards, range->topic, range->partition) == SHARD_OURS &&
+                 group_offset_of(database, range) == range->until;
+    }
+    postgres_wait_with(database->postgres, loop_patience(&database->job->runtime.loop, -1),
+                       database_read_next, database->job);
+    ok = !is_due || (failpoint("database-before-note", err) &&
+                     database_try(database, note_attempt, sent, err));
+    shared_offsets_deinit(sent);
+    return ok;
+}
+
+/* ---- M1, M3: a batch ---- */
+
+/* What the batch's transaction must find, and what it leaves. A retry moves no offset, and its
+ * entries may be of any partition. */
+static void list_ranges(const struct database *database, struct shared_offsets *ranges)
+{
+    const struct batch *batch = &database->job->active.plan;
+
+    if (batch->range_count == 0) {
+        database_list_held(database, ranges);
+    }
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+        const char *topic = batch->definition.inputs[range->input].topic;
+        struct shared_offset *row = shared_offsets_put(
+            ranges, shared_offsets_find(&database->held, topic, range->partition));
+
+        row->next_offset = range->from;
+        row->until = range->until;
+    }
+}
+
+static bool write_attempt(struct database *database, void *arg, struct err *err)
+{
+    const struct shared_offsets *ranges = arg;
+    struct job *job = database->job;
+    struct postgres *postgres = database->postgres;
+    struct database_refused refused;
+    bool ok;
+
+    if (!database_reach(database, err) ||
+        !postgres_offset_begin(postgres, job_name(database), ranges, err) ||
+        !postgres_write_begin(postgres, &database->begun, err)) {
+        return false;
+    }
+    database_refused_init(&refused, job);
+    database_refused_in_member(&refused, database->retried, database->retried_count);
+    ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
+         database_entries_put(database, &refused, err) &&
+         failpoint("database-before-commit", err) &&
+         postgres_run(postgres, mem_text("COMMIT"), err) && failpoint("database-after-commit", err);
+    if (ok) {
+        database_refused_tell(&refused);
+    }
+    database_refused_deinit(&refused);
+    return ok;
+}
+
+static bool send_attempt(struct database *database, void *arg, struct err *err)
+{
+    return database_reach(database, err) && database_entries_send(database, arg, err);
+}
+
+/* The dead letters are read back from their entries, as they are after a take. */
+static bool deliver_ranges(struct database *database, struct shared_offsets *ranges,
+                           struct err *err)
+{
+    struct active_batch *active = &database->job->active;
+
+    if (database->follows) {
+        return database_try(database, send_attempt, ranges, err);
+    }
+    if (!database_try(database, write_attempt, ranges, err)) {
+        return false;
+    }
+    database->doubts = 0;
+    for (size_t i = 0; i < ranges->count; i++) {
+        const struct shared_offset *range = &ranges->items[i];
+
+        shared_offsets_find(&database->held, range->topic, range->partition)->next_offset =
+            range->until;
+    }
+    active->outbox.count = 0;
+    if (active->plan.range_count == 0) {
+        active->complete = true; /* a retry has nothing for Kafka */
+        database->count_ms = database->look_ms = 0;
+        return true;
+    }
+    return active->plan.sql.set_aside == 0 || database_try(database, send_attempt, ranges, err);
+}
+
+bool database_deliver_shared(struct database *database, struct err *err)
+{
+    struct job *job = database->job;
+    struct shared_offsets ranges = {0};
+    bool ok;
+
+    postgres_wait_with(database->postgres, loop_patience(&job->runtime.loop, -1),
+                       database_read_next, job);
+    list_ranges(database, &ranges);
+    ok = deliver_ranges(database, &ranges, err);
+    database->follows = false;
+    database_entries_forget_retried(database);
+    shared_offsets_deinit(&database->sent);
+    if (ok && job->active.outbox.count > 0) {
+        database->sent = ranges;
+    } else {
+        shared_offsets_deinit(&ranges);
+    }
+    return ok;
+}
+
+/* ---- M7: the look ---- */
+
+/* Adds to `due` the partitions whose dead letters Kafka has, while their entries don't say so. */
+static bool look_compare(struct database *database, const struct shared_offsets *held,
+                         const struct shared_offsets *found, struct shared_offsets *due,
+                         struct err *err)
+{
+    for (size_t i = 0; i < held->count; i++) {
+        const struct shared_offset *ours = &held->items[i];
+        const struct shared_offset *row = shared_offsets_find(found, ours->topic, ours->partition);
+
+        if (row == NULL || row->next_offset != ours->next_offset ||
+            strcmp(row->owner, ours->owner) != 0) {
+            return err_set(err, ERR_TEMPORARY, 0, POSTGRES_OFFSET_MOVED);
+        }
+        if (!check_topic_id(database, row, err)) {
+            return false;
+        }
+        database->job->retries |= row->has_wanted;
+        if (row->first_unsent >= 0 && group_offset_of(database, row) == row->next_offset) {
+            (void)shared_offsets_put(due, ours);
+        }
+    }
+    return true;
+}
+
+static bool look_at_rows(struct database *database, const struct shared_offsets *held,
+                         struct err *err)
+{
+    struct shared_offsets found = {0};
+    struct shared_offsets due = {0};
+    bool ok = postgres_offset_read(database->postgres, job_name(database), &found, err) &&
+              look_compare(database, held, &found, &due, err) &&
+              (due.count == 0 || note_attempt(database, &due, err)) &&
+              database_entries_skip(database, held, err);
+
+    shared_offsets_deinit(&found);
+    shared_offsets_deinit(&due);
+    return ok;
+}
+
+static bool look_count(struct database *database, struct err *err)
+{
+    int64_t began_ms = wait_now_ms();
+    struct aside_counts counts;
+
+    if (began_ms < database->count_ms) {
+        return true;
+    }
+    if (!postgres_aside_count(database->postgres, job_name(database), &counts, err)) {
+        return false;
+    }
+    database->waiting = counts.waiting;
+    database->count_ms = began_ms + COUNT_SHARE * (wait_now_ms() - began_ms);
+    return true;
+}
+
+static bool look_attempt(struct database *database, void *arg, struct err *err)
+{
+    const struct shared_offsets *held = arg;
+
+    return database_reach(database, err) &&
+           (held->count == 0 || look_at_rows(database, held, err)) && look_count(database, err);
+}
+
+bool database_look(struct database *database, struct err *err)
+{
+    struct shared_offsets held = {0};
+    bool ok;
+
+    if (wait_now_ms() < database->look_ms) {
+        return true;
+    }
+    database->look_ms = wait_now_ms() + LOOK_MS;
+    postgres_wait_with(database->postgres, sql_patience(database->job), NULL, NULL);
+    database_list_held(database, &held);
+    ok = database_try(database, look_attempt, &held, err);
+    if (!ok && held.count == 0 && err->kind == ERR_TEMPORARY) {
+        ok = true; /* a member that stands by only counts */
+    }
+    shared_offsets_deinit(&held);
+    return ok;
+}
+
+int64_t database_waiting(const struct database *database)
+{
+    return database == NULL || !database->is_shared ? -1 : database->waiting;
+}
+
+/* ---- --until-end ---- */
+
+static bool row_is_at_end(const struct database *database, const struct shared_offset *row,
+                          int64_t goal)
+{
+    const struct topics *topics = &database->job->topics;
+
+    if (row == NULL || row->next_offset < goal || row->has_wanted) {
+        return false;
+    }
+    if (shared_offset_is_of_other_topic(
+            row, topics_inputs_find(topics, row->topic, row->partition)->topic_id)) {
+        return false; /* the take refuses it */
+    }
+    return row->first_unsent < 0 || row->first_unsent >= goal;
+}
+
+bool database_is_at_end(struct database *database)
+{
+    const struct planner *planner = &database->job->planner;
+    struct shared_offsets found = {0};
+    struct err met_again;
+    bool is_at_end;
+
+    if (!database->is_shared) {
+        return true;
+    }
+    postgres_wait_with(database->postgres, sql_patience(database->job), NULL, NULL);
+    is_at_end = database_reach(database, &met_again) &&
+                postgres_offset_read(database->postgres, job_name(database), &found, &met_again);
+    if (!is_at_end) {
+        postgres_disconnect(database->postgres);
+    }
+    for (size_t i = 0; is_at_end && i < planner->goal_count; i++) {
+        const struct listed_offset *goal = &planner->goals[i];
+
+        is_at_end = row_is_at_end(
+            database, shared_offsets_find(&found, goal->topic, goal->partition), goal->offset);
+    }
+    shared_offsets_deinit(&found);
+    return is_at_end;
+}

@@ -1,0 +1,84 @@
+/* A member's SQL batch is all or nothing (G10), so what can't be finished is given up:
+ *
+ *     trouble with the database ─────────────────────────────┐
+ *     a new producer finds that others have gone on ─────────┼─► given up ─► all partitions are
+ *     its transaction has expired: the next ones are smaller ┘               taken over again */
+#include "parts/members/members.h"
+
+#include "base/log.h"
+#include "base/wait.h"
+#include "core/job_internal.h"
+#include "core/keeper.h"
+
+#include <inttypes.h>
+
+enum {
+    DROPS_COUNTED = 5, /* for the pause: the group isn't served meanwhile, so it stays below 2 s */
+    DROP_SHOWN_MS = 10000,
+    RECORDS_UNLIMITED = 1 << 24,
+};
+
+bool members_begin_again(struct job *job, struct err *err)
+{
+    enum batch_phase phase = job->active.phase;
+
+    if (!job->topics.keeper->shares_inputs || job->database == NULL || err->kind != ERR_TEMPORARY) {
+        return false;
+    }
+    if (phase != PHASE_IDLE && phase != PHASE_PLANNED && phase != PHASE_STAGED) {
+        return false;
+    }
+    log_warning("%s; %sthis process takes its partitions over again", err->text,
+                phase == PHASE_IDLE ? "" : "the batch is given up, and ");
+    if (phase == PHASE_IDLE) {
+        shards_give_again(&job->topics.shards);
+    } else {
+        settle_nothing(job);
+    }
+    job->drops++;
+    job->dropped_ms = wait_now_ms();
+    memcpy(job->dropped_for, err->text, sizeof(job->dropped_for));
+    return loop_back_off(&job->runtime.loop,
+                         job->drops < DROPS_COUNTED ? job->drops : DROPS_COUNTED, err);
+}
+
+const char *members_why_dropping(const struct job *job)
+{
+    return job->drops > 1 && wait_now_ms() - job->dropped_ms < DROP_SHOWN_MS ? job->dropped_for
+                                                                             : NULL;
+}
+
+/* How long ago the batch's transaction began; 0 = it had none. */
+static int64_t transaction_age_ms(const struct job *job)
+{
+    if (job->delivery.slice_ms < job->active.plan.started_ms) {
+        return 0;
+    }
+    return clock_now_ms(&job->runtime.clock) - job->delivery.slice_ms;
+}
+
+void members_shrink_batches(struct job *job)
+{
+    struct batch *plan = &job->active.plan;
+    int64_t planned = batch_planned(plan);
+
+    if (job->active.complete || planned < 2 ||
+        transaction_age_ms(job) < job->runtime.config->transaction_timeout_ms) {
+        return;
+    }
+    job->planner.records_max = planned / 2;
+    log_warning("batch %" PRId64 " wasn't committed within transaction.timeout.ms: it is given up, "
+                "and the next one takes %" PRId64 " records at most",
+                plan->number, job->planner.records_max);
+    batch_empty(plan);
+}
+
+void members_settled(struct job *job)
+{
+    int64_t *records_max = &job->planner.records_max;
+
+    job->drops = 0;
+    if (transaction_age_ms(job) < job->runtime.config->transaction_timeout_ms / 4) {
+        *records_max = *records_max < RECORDS_UNLIMITED ? 2 * *records_max : 0;
+    }
+}

@@ -1,0 +1,86 @@
+/* The table oncesink_set_aside, which only shared jobs have: an *entry* for each record or row that
+ * was set aside. Its column `state` goes this way:
+ *
+ *     the batch commits (M1) ─► unsent ─ Kafka has its dead letter (M5) ─► kept ◄─┐
+ *                                                                           │     │ refused
+ *                                                    oncesink-recover retry ▼     │ again
+ *                                                        deleted ◄─ written ─ wanted
+ *
+ * An entry in the state `skip` has no record. It only says that a person has given that one up.
+ * Main thread. */
+#ifndef POSTGRES_ASIDE_H
+#define POSTGRES_ASIDE_H
+
+#include "ledger/ledger.h"
+#include "postgres/postgres_offset.h"
+
+/* Borrows everything. */
+struct aside_entry {
+    int64_t id;
+    /* Topic, partition and offset are always there. A row of SQL has those of a record of its
+     * batch. */
+    struct ledger_record record;
+    bool has_record; /* its timestamp and bytes, too */
+    const char *reason;
+    struct bytes refused_row; /* of rows_json; null = the record has led to no row */
+    struct bytes packed_row;  /* of rows_pack, for an entry without a record; else null */
+};
+
+/* Sends the statement that adds an entry in that state. postgres_finish must follow the last. */
+MUST_CHECK bool postgres_aside_send(struct postgres *postgres, const char *job, const char *state,
+                                    const struct aside_entry *entry, struct err *err);
+
+enum aside_choice {
+    ASIDE_UNSENT,         /* from the partition's next_offset on, and below `until`; oldest first */
+    ASIDE_SKIPPED,        /* from its next_offset on */
+    ASIDE_WANTED_ROWS,    /* without a record; oldest first */
+    ASIDE_WANTED_RECORDS, /* by topic, partition and offset */
+};
+
+/* Calls `take` for such entries of these partitions, until it returns false. It must not use the
+ * connection. Of the wanted ones it gets only the first few MiB. */
+MUST_CHECK bool postgres_aside_load(struct postgres *postgres, const char *job,
+                                    enum aside_choice choice,
+                                    const struct shared_offsets *partitions,
+                                    bool (*take)(void *arg, const struct aside_entry *entry),
+                                    void *arg, struct err *err);
+
+struct aside_counts {
+    int64_t waiting; /* all entries but those of `skip`; of these: */
+    int64_t unsent, wanted;
+};
+
+/* Reads the whole table. */
+MUST_CHECK bool postgres_aside_count(struct postgres *postgres, const char *job,
+                                     struct aside_counts *counts_out, struct err *err);
+
+/* ---- inside a transaction of postgres_offset_begin ---- */
+
+/* Deletes the entries that a batch retries. ERR_TEMPORARY: one isn't wanted any more (M3). */
+MUST_CHECK bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job,
+                                             const int64_t *ids, size_t count, struct err *err);
+
+/* M5, the note: Kafka has the dead letters below each partition's `until`. */
+MUST_CHECK bool postgres_aside_note_sent(struct postgres *postgres, const char *job,
+                                         const struct shared_offsets *partitions, struct err *err);
+
+/* ---- for oncesink-recover ---- */
+
+/* `which`: as in ledger_retry_reasons. With `want` the kept entries are wanted from now on. Calls
+ * `take` for each of their reasons, the most frequent one first. */
+MUST_CHECK bool postgres_aside_choose(struct postgres *postgres, const char *job,
+                                      const struct ledger_record *which, bool want,
+                                      void (*take)(void *arg, const char *reason, int64_t count),
+                                      void *arg, struct err *err);
+
+/* The job will read the records from each partition's next_offset on again: their entries go. */
+MUST_CHECK bool postgres_aside_delete_from(struct postgres *postgres, const char *job,
+                                           const struct shared_offsets *partitions,
+                                           struct err *err);
+
+/* The topic was created again, so the offsets of its entries mean nothing in it. They stay for a
+ * retry, but no dead letter is sent for them any more. */
+MUST_CHECK bool postgres_aside_leave_topic(struct postgres *postgres, const char *job,
+                                           const char *topic, struct err *err);
+
+#endif

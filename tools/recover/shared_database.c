@@ -1,0 +1,311 @@
+#include "recover/shared_database.h"
+
+#include "core/topics_inputs.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { REASONS_SHOWN = 10 };
+
+/* ---- retry ---- */
+
+struct wanting {
+    struct survey *survey;
+    int64_t records;
+    int64_t reasons;
+};
+
+static void wanting_take(void *arg, const char *reason, int64_t count)
+{
+    struct wanting *wanting = arg;
+    char number[NUMBER_SIZE];
+
+    wanting->records += count;
+    if (wanting->reasons++ < REASONS_SHOWN) {
+        answer_add(&wanting->survey->answer, "%s: %s", command_line_number(count, number), reason);
+    }
+}
+
+static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
+{
+    const struct survey *survey = wanting->survey;
+
+    if (survey->line.place_count == 0) {
+        return database_visit_choose(survey->visit, NULL, want, wanting_take, wanting, err);
+    }
+    for (size_t i = 0; i < survey->line.place_count; i++) {
+        const struct command_line_offset *place = &survey->line.places[i];
+        const struct ledger_record which = {
+            .topic = place->topic, .partition = place->partition, .offset = place->offset};
+        int64_t before = wanting->records;
+
+        if (!database_visit_choose(survey->visit, &which, want, wanting_take, wanting, err)) {
+            return false;
+        }
+        if (!want && wanting->records == before) {
+            return err_set(err, ERR_USAGE, 0,
+                           "oncesink_set_aside has no entry of '%s' there in the state kept. Name "
+                           "a record by its place in the input, as that table has it",
+                           place->topic);
+        }
+    }
+    return true;
+}
+
+bool shared_retry(struct survey *survey, struct err *err)
+{
+    struct wanting wanting = {.survey = survey};
+    char number[NUMBER_SIZE];
+
+    if (survey->config->database == NULL) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "several processes share this job, and nothing could tell whether a retry "
+            "was committed: it moves no offset. Send the dead letters to the input topic "
+            "again, or let a job of its own read the dead-letter topic");
+    }
+    if (!survey_ask_shared(survey, err) ||
+        (survey->shared.has_tables && !wanting_choose(&wanting, false, err))) {
+        return false;
+    }
+    if (survey->line.yes && wanting.records > 0) { /* each place is known to have some now */
+        answer_reset(&survey->answer);
+        wanting = (struct wanting){.survey = survey};
+        if (!wanting_choose(&wanting, true, err)) {
+            return false;
+        }
+    }
+    survey->nothing = wanting.records == 0;
+    survey->answer.next = "the job's processes do the rest, now or when they start";
+    if (survey->nothing) {
+        answer_add(&survey->answer, "oncesink_set_aside has no entry that could be retried.");
+    } else {
+        answer_add(&survey->answer,
+                   "The job retries %s of the entries of oncesink_set_aside, before it reads other "
+                   "records. What fails again stays there.",
+                   command_line_number(wanting.records, number));
+    }
+    return true;
+}
+
+/* ---- skip ---- */
+
+bool shared_skip(struct survey *survey, struct err *err)
+{
+    const struct command_line_offset *place = &survey->line.record;
+    const struct ledger_record record = {
+        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+    const struct shared_offset *row;
+
+    if (survey->line.row_batch > 0) {
+        return err_set(
+            err, ERR_USAGE, 0,
+            "several processes share this job, so no batch of it waits. If the job stops "
+            "at a row, its message has the command, with --record");
+    }
+    if (!survey_ask_shared(survey, err)) {
+        return false;
+    }
+    row = shared_offsets_find(&survey->shared.offsets, place->topic, place->partition);
+    if (row == NULL) {
+        return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", place->topic,
+                       (int)place->partition);
+    }
+    if (place->offset < row->next_offset) {
+        return err_set(err, ERR_USAGE, 0,
+                       "%s[%d] offset %" PRId64
+                       " was processed; the job goes on at offset %" PRId64,
+                       place->topic, (int)place->partition, place->offset, row->next_offset);
+    }
+    answer_add(&survey->answer,
+               "%s[%d] offset %" PRId64
+               " goes to oncesink_set_aside and its dead-letter topic if it "
+               "still can't be processed. All other records are processed as before.",
+               place->topic, (int)place->partition, place->offset);
+    return !survey->line.yes ||
+           database_visit_skip(survey->visit, &record, survey->line.reason, err);
+}
+
+/* ---- forget ---- */
+
+static struct shared_offset row_at(const struct survey_partition *place, int64_t offset)
+{
+    struct shared_offset row = {.topic = (char *)(uintptr_t)place->topic,
+                                .partition = place->partition,
+                                .next_offset = offset,
+                                .first_unsent = -1};
+
+    memcpy(row.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)));
+    return row;
+}
+
+static bool is_forgotten(const void *arg, const struct survey_partition *place)
+{
+    const struct survey *survey = arg;
+
+    return place->is_there && strcmp(place->topic, survey->line.input) == 0;
+}
+
+/* Where brokers tell no topic id, the person's word counts. */
+static bool rows_are_old(const struct survey *survey, const char *topic_id)
+{
+    const struct shared_offsets *rows = &survey->shared.offsets;
+    bool are_old = false;
+
+    for (size_t i = 0; i < rows->count; i++) {
+        if (strcmp(rows->items[i].topic, survey->line.input) == 0) {
+            are_old |= topic_id[0] == '\0' || strcmp(rows->items[i].topic_id, topic_id) != 0;
+        }
+    }
+    return are_old;
+}
+
+bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
+{
+    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const char *topic = survey->line.input;
+    struct shared_offsets firsts = {0};
+    bool ok;
+
+    if (!survey_ask_shared(survey, err) || !survey_ask_topics(survey, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_INPUTS, is_forgotten, survey);
+    if (!shared_offsets_have_topic(&survey->shared.offsets, topic)) {
+        return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
+    }
+    if (places->count == 0) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "there is no topic '%s' in input.topics, or on the brokers. Name it or create "
+            "it first, then try again",
+            topic);
+    }
+    *is_old_out = rows_are_old(survey, survey_topic_id(&places->items[0]));
+    if (!*is_old_out || !survey->line.yes) {
+        return true;
+    }
+    ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    for (size_t i = 0; ok && i < places->count; i++) {
+        const struct shared_offset row =
+            row_at(&places->items[i], places->items[i].log[OFFSET_LOG_START]);
+
+        (void)shared_offsets_put(&firsts, &row);
+    }
+    ok = ok && database_visit_move(survey->visit, &firsts, topic, err);
+    shared_offsets_deinit(&firsts);
+    return ok;
+}
+
+/* ---- reconcile ---- */
+
+/* A member would stop at the partition: G6, or M8. */
+static bool needs_person(const struct survey *survey, const struct survey_partition *place)
+{
+    if (place->mark.offset < 0) {
+        return false;
+    }
+    if (!place->mark.ours) {
+        return true;
+    }
+    return !shared_offsets_have_topic(&survey->shared.offsets, place->topic);
+}
+
+/* Where the database goes on if it stays as it is. */
+static int64_t database_offset(const struct survey *survey, const struct survey_partition *place)
+{
+    const struct shared_offsets *rows = &survey->shared.offsets;
+    const struct shared_offset *row = shared_offsets_find(rows, place->topic, place->partition);
+
+    if (row != NULL) {
+        return row->next_offset;
+    }
+    return place
+        ->log[shared_offsets_have_topic(rows, place->topic) ? OFFSET_LOG_START
+                                                            : topics_inputs_first(survey->config)];
+}
+
+static void reconcile_tell(struct survey *survey, const struct survey_partition *place, int64_t was,
+                           int64_t next)
+{
+    const char *effect = "";
+
+    if (next < was) {
+        effect = " The records between are written again.";
+    } else if (next > was) {
+        effect = " The records between are never written.";
+    }
+    answer_add(&survey->answer,
+               "%s[%" PRId32 "]: the group's offset is %" PRId64 ", and the database's is %" PRId64
+               ". The job goes on at %" PRId64 ".%s",
+               place->topic, place->partition, place->mark.offset, was, next, effect);
+}
+
+/* Sets the place's `to`, and adds its row to `moved` if that changes. */
+static void reconcile_place(struct survey *survey, struct survey_partition *place,
+                            struct shared_offsets *moved)
+{
+    const struct shared_offset *old =
+        shared_offsets_find(&survey->shared.offsets, place->topic, place->partition);
+    int64_t was = database_offset(survey, place);
+    struct shared_offset row =
+        row_at(place, survey->line.to_last_copied ? was : place->mark.offset);
+
+    reconcile_tell(survey, place, was, row.next_offset);
+    if (old == NULL || row.next_offset != was) {
+        (void)shared_offsets_put(moved, &row);
+    }
+    row.first_unsent = old == NULL ? -1 : old->first_unsent;
+    place->to = shared_offset_claim(&row, -1);
+}
+
+static bool reconcile_check(const struct survey *survey, struct err *err)
+{
+    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const struct database_shared *state = &survey->shared;
+
+    if (!state->job.is_shared && state->job.place.batch > 0) {
+        return err_set(err, ERR_DECISION, 0, DATABASE_NOT_SHARED,
+                       database_visit_name(survey->visit));
+    }
+    for (size_t i = 0; i < places->count; i++) {
+        const struct survey_partition *place = &places->items[i];
+        const struct shared_offset *row =
+            shared_offsets_find(&state->offsets, place->topic, place->partition);
+
+        if (row != NULL && shared_offset_is_of_other_topic(row, survey_topic_id(place))) {
+            return err_set(err, ERR_DECISION, 0,
+                           "input '%s' was deleted and created again. To read it from its "
+                           "beginning: oncesink-recover forget %s --input %s",
+                           place->topic, config_path(survey->config), place->topic);
+        }
+    }
+    return true;
+}
+
+/* The database comes first. If we are killed before the marks are written, the same command does
+ * the rest. */
+bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
+{
+    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    struct shared_offsets moved = {0};
+    bool ok;
+
+    survey->time_ms = survey->config->start_ms;
+    if (!survey_ask_shared(survey, err) || !reconcile_check(survey, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, topics_inputs_first(survey->config), err)) {
+        return false;
+    }
+    for (size_t i = 0; i < places->count; i++) {
+        if (needs_person(survey, &places->items[i])) {
+            reconcile_place(survey, &places->items[i], &moved);
+            survey->must_decide = true;
+            ++*count_out;
+        }
+    }
+    ok = !survey->line.yes || moved.count == 0 ||
+         database_visit_move(survey->visit, &moved, NULL, err);
+    shared_offsets_deinit(&moved);
+    return ok;
+}
