@@ -1,6 +1,7 @@
 """oncesink-kubernetes(7) without Kubernetes: its commands as they stand there, and the manifests with no other edit
 than the brokers' address, on a real Kafka with TLS, a password and ACLs. pods.py stands in for kubelet and kubectl."""
 
+import re
 import shutil
 import socket
 
@@ -10,6 +11,7 @@ from manual import blocks
 from peer import PeerError
 from pods import MANIFESTS, PAGE, Node, manifest
 from secured import SecuredKafka
+from sql_case import encoded
 from trouble import await_true
 
 COUNT = 300
@@ -20,7 +22,7 @@ _, START, RESTART = blocks(PAGE, "STARTING A JOB")
 SECRET = START.splitlines()[0]
 TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
 BACK_UP, RESTORE = blocks(PAGE, "Backups")
-START_SHARED, STOP_SHARED = blocks(PAGE, "A SHARED COPY")
+START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A SHARED JOB")
 
 
 @pytest.fixture(scope="module")
@@ -152,3 +154,22 @@ def test_a_shared_copy_is_recovered_after_77(at, node):
     node.kubectl(f"kubectl exec orders-recover -- {command} --yes")
     node.kubectl("kubectl delete pod orders-recover\nkubectl scale deployment orders --replicas=1")
     await_copied(at, node)
+
+
+def test_pods_without_volumes_fill_postgres_and_retry(at, node, database):
+    database.run("CREATE ROLE pod LOGIN PASSWORD 'secret'; GRANT CREATE ON SCHEMA public TO pod;"
+                 "CREATE TABLE orders (id int CONSTRAINT small CHECK (id < 299)); GRANT INSERT ON orders TO pod")
+    at("create_topics", topics={"orders_error": {"partitions": 1}})
+    at("acls", user="orders", acls=[["topic", "orders_error", right] for right in ("read", "write", "describe_configs")])
+    at("produce", records=[{"topic": "orders", "partition": number % 3, "key": None, "value": encoded({"id": number})}
+                           for number in range(COUNT)])
+    node.settings.update(re.findall(r"(?m)^(\S+) += (\S+)$", TO_POSTGRES))
+    node.settings.update({"output.database": database.address_for("pod"), "output.topic": "", "on.bad.record": "set-aside"})
+    (node.folder / "database.password").write_text("secret\n")
+    node.kubectl(f"{SECRET} --from-file=database.password\n{START_SHARED}")
+    database.await_rows("SELECT count(*) FROM orders", [(COUNT - 1,)])
+    database.await_rows("SELECT state FROM oncesink_set_aside", [("kept",)])
+    node.kubectl("kubectl rollout restart deployment orders\nkubectl rollout status deployment orders")
+    database.run("ALTER TABLE orders DROP CONSTRAINT small")
+    node.kubectl("kubectl exec orders-1 -- oncesink-recover retry /etc/oncesink/job/job.conf --yes")
+    database.await_rows("SELECT count(*), count(DISTINCT id) ids FROM orders", [(COUNT, COUNT)])

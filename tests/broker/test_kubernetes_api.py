@@ -73,7 +73,7 @@ def test_the_job_hands_its_volume_to_the_recovery_pod_and_gets_it_back(plane):
 
 
 def test_the_shared_copy_gets_its_pods(plane):
-    start, stop = blocks(PAGE, "A SHARED COPY")
+    start, _, stop = blocks(PAGE, "A SHARED JOB")
     follow(plane, start)
     await_pods(plane, "metadata.labels.app", "orders", "orders", "orders")
     follow(plane, stop)

@@ -98,8 +98,8 @@ class Pod:
             files = dict(node.config_maps[volume["configMap"]["name"]])
             self.listens_at = int(re.search(r"^http.listen *= 0.0.0.0:(\d+)$", files["job.conf"], re.M)[1])
             for setting, value in {**node.settings, "http.listen": f"127.0.0.1:{self.port}"}.items():
-                files["job.conf"], count = re.subn(rf"(?m)^{setting} .*", f"{setting} = {value}", files["job.conf"])
-                files["job.conf"] += "" if count else f"{setting} = {value}\n"
+                files["job.conf"] = re.sub(rf"(?m)^{setting} .*\n", "", files["job.conf"])
+                files["job.conf"] += f"{setting} = {value}\n" if value else ""
         else:
             assert "emptyDir" in volume
         folder.mkdir(parents=True, exist_ok=True)
