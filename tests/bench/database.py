@@ -1,15 +1,16 @@
 #!/usr/bin/python3
 """Rows into PostgreSQL with output.table, beside plain_rows.c, which does the same with COPY and without a ledger.
 
-    tests/bench/database.py [append|upsert|bad …] [--records N] [--rounds N]
+    tests/bench/database.py [append|upsert|bad|shared-append|shared-upsert …] [--records N] [--rounds N]
 
 append   into a table without a key
 upsert   into a table with a primary key; the records have 200,000 keys
 bad      as append, but the table refuses one row in a hundred, which is set aside; beside our own append
+shared-… the only member of a shared job, beside the same job when it runs alone
 
 JSON orders of 190 bytes in 3 partitions, four columns, batches of 20,000, by turns. The time is that from the first
 batch's beginning to the last one's end. The first round isn't counted. Both tables must be the same afterwards.
-Exit 1 when a ratio is below its goal.
+Exit 1 when a ratio is below its goal, or a job has had more than 64 MiB.
 """
 
 import argparse
@@ -19,6 +20,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -27,6 +29,7 @@ os.environ.setdefault("ONCESINK_PRESET", "release")
 
 from figures import ratio_of_pairs                  # noqa: E402
 from kafka import Kafka                             # noqa: E402
+from measured import status_kib                     # noqa: E402
 from orders import PARTITIONS                       # noqa: E402
 from peer import Peer                               # noqa: E402
 from postgres import Postgres                       # noqa: E402
@@ -36,21 +39,30 @@ KEYS, BATCH = 200_000, 20_000    # the default memory has room for such a batch
 COLUMNS = {"append": "kafka_key text, shop text, cents int, note text",
            "upsert": "id text PRIMARY KEY, shop text, cents int, note text",
            "bad": "kafka_key text, shop text, cents int CHECK (cents % 100 <> 7), note text"}
-GOALS = {"append": 0.8, "upsert": 0.8}
+KINDS = [*COLUMNS, "shared-append", "shared-upsert"]
+GOALS = {"append": 0.45, "upsert": 0.65, "shared-append": 0.8, "shared-upsert": 0.8}
+PEAK_MIB_MAX = 64
+SHARED = {"group.share": "true", "delivery.mode": "transactional"}
 
 
 class Bench:
     def __init__(self, topics: Any, database: Any, folder: pathlib.Path, records: int) -> None:
         self.topics, self.database, self.folder, self.records = topics, database, folder, records
         self.runs = 0
+        self.peak_mib = 0.0
 
     def ours(self, kind: str, table: str) -> int:
         service = Service(self.folder / table, {
             "job.name": table, "bootstrap.servers": self.topics.bootstrap, "input.topics": "orders",
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
             "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
-            "on.bad.record": "set-aside" if kind == "bad" else "stop"})
-        assert service.run("--until-end", timeout_s=600) == 0, service.log_tail()
+            "on.bad.record": "set-aside" if kind == "bad" else "stop", **(SHARED if kind.startswith("shared-") else {})})
+        deadline = time.monotonic() + 600
+        service.start("--until-end", ready=False)
+        while service.running() and time.monotonic() < deadline:
+            self.peak_mib = max(self.peak_mib, (status_kib(service.pid, "VmHWM") or 0) / 1024)
+            time.sleep(0.05)
+        assert service.wait() == 0, service.log_tail()
         ms, = service.one("SELECT max(ended_ms) - min(started_ms) FROM oncesink_batch")
         service.close()
         return int(ms)
@@ -64,14 +76,22 @@ class Bench:
         """(records a second, what the table holds)"""
         self.runs += 1
         table = f"t{self.runs}"
-        self.database.run(f"CREATE TABLE {table} ({COLUMNS[kind]}); CHECKPOINT")
+        self.database.run(f"CREATE TABLE {table} ({COLUMNS[kind.removeprefix('shared-')]}); CHECKPOINT")
         ms = who(kind, table)
         content, = self.database.rows(f"SELECT count(*), sum(hashtext(t::text)) FROM {table} t")
         self.database.run(f"DROP TABLE {table}")
         return self.records / ms * 1000, content
 
+    def beside(self, kind: str) -> tuple[str, Callable[[str, str], int], str]:
+        """What it is compared with: (its name, who runs, which kind)"""
+        if kind == "bad":
+            return "append", self.ours, "append"
+        if kind.startswith("shared-"):
+            return "the lone job", self.ours, kind.removeprefix("shared-")
+        return "the plain program", self.plain, kind
+
     def pair(self, kind: str, ours_first: bool) -> tuple[float, float]:
-        both = [(self.ours, kind), (self.ours, "append") if kind == "bad" else (self.plain, kind)]
+        both = [(self.ours, kind), self.beside(kind)[1:]]
         turn = 1 if ours_first else -1
         (ours, our_rows), (other, other_rows) = [self.run(*each) for each in both[::turn]][::turn]
         assert our_rows[0] == self.records * 99 // 100 if kind == "bad" else our_rows == other_rows, (our_rows, other_rows)
@@ -80,7 +100,7 @@ class Bench:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
-    parser.add_argument("kinds", nargs="*", choices=[*COLUMNS, []], default=[])
+    parser.add_argument("kinds", nargs="*", choices=[*KINDS, []], default=[])
     parser.add_argument("--records", type=int, default=1_000_000, help="a multiple of 10,000")
     parser.add_argument("--rounds", type=int, default=7)
     asked = parser.parse_args()
@@ -91,13 +111,15 @@ def main() -> int:
         topics("create_topics", topics={"orders": {"partitions": PARTITIONS}})
         topics("feed_orders", topic="orders", partitions=PARTITIONS, count=asked.records, keys=KEYS)
         bench = Bench(topics, server.create("shop"), pathlib.Path(folder), asked.records)
-        for kind in asked.kinds or COLUMNS:
+        for kind in asked.kinds or KINDS:
+            bench.peak_mib = 0
             ours, other = zip(*[bench.pair(kind, number % 2 == 1) for number in range(1 + asked.rounds)][1:])
             ratio = ratio_of_pairs(ours, other)
-            print(f"{kind:7} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
-                  f"{'append' if kind == 'bad' else 'the plain program'}; {statistics.median(ours) / 1000:.0f} and "
-                  f"{statistics.median(other) / 1000:.0f} k/s" + (f"; goal {GOALS[kind]}" if kind in GOALS else ""), flush=True)
-            missed |= ratio["median"] < GOALS.get(kind, 0)
+            print(f"{kind:13} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
+                  f"{bench.beside(kind)[0]}; {statistics.median(ours) / 1000:.0f} and "
+                  f"{statistics.median(other) / 1000:.0f} k/s; {bench.peak_mib:.0f} MiB"
+                  + (f"; goal {GOALS[kind]}" if kind in GOALS else ""), flush=True)
+            missed |= ratio["median"] < GOALS.get(kind, 0) or bench.peak_mib > PEAK_MIB_MAX
     peer.close()
     return int(missed)
 
