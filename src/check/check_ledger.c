@@ -170,6 +170,22 @@ static bool check_losses(struct check *check, struct ledger *ledger, struct err 
     return true;
 }
 
+/* G11. Only the start looks whether the outputs have had records. */
+static void check_first_start(struct check *check)
+{
+    const struct config *config = check->config;
+
+    if (!config->group_share || !config_is_sql(config) || config->database != NULL ||
+        check->fullest_offsets == 0) {
+        return;
+    }
+    check_warn(check,
+               "the job will stop if its outputs have had records, or if its SQL names topics: it "
+               "can't tell then whether it has run before. If it hasn't: oncesink-recover "
+               "reconcile %s --yes",
+               config_path(config));
+}
+
 void check_ledger(struct check *check)
 {
     struct ledger *ledger = NULL;
@@ -182,6 +198,7 @@ void check_ledger(struct check *check)
         check_fault(check, "%s", err.text);
     } else if (mark.batch < 0) {
         check_say(check, "group", check->config->group_id, "has no offsets of these inputs yet");
+        check_first_start(check);
     } else {
         check_say(check, "group", check->config->group_id, "has the offsets of batch %" PRId64,
                   mark.batch);

@@ -89,7 +89,7 @@ def test_dead_letters_are_those_of_a_job_that_runs_alone(new_job, database, topi
     shared = new_job(way)
     assert letters_of(shared) == letters_of(new_job(way, table=None, **{"group.share": "false",
                                                                          "group.leave.on.stop": "false"}))
-    assert ids(database) == [1, 1]
+    assert ids(database) == [1, 1] and " ms: 3 set aside," in recover("status", shared.service.file).text
     assert database.rows(ENTRIES) == [(0, 1, "kept"), (0, 2, "kept"), (0, 3, "kept")]
     assert database.rows("SELECT encode(key, 'escape') k, encode(value, 'escape') v FROM oncesink_set_aside "
                          "WHERE record_offset <> 2 ORDER BY id") == [("b", "no JSON"), ("", "")]

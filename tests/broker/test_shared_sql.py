@@ -1,9 +1,12 @@
 """A shared job with SQL, from Kafka to Kafka (G10, G11). crash/test_shared_kills.py has the kills."""
 
+import subprocess
+
 import pytest
 
 from job import noise
 from recover import recover
+from service import program
 from shared_sql import POD, Crew, lose_ledger, set_offsets
 
 SQL = """CREATE TEMP VIEW rates (currency, rate) AS VALUES ('EUR', 2), ('NOK', 3);
@@ -53,6 +56,8 @@ def test_sql_that_names_topics_begins_only_when_a_person_says_so(new_job):
     job = new_job(ROUTES)
     feed(job, 1, 2)
     job.until_end(77)
+    checked = subprocess.run([program(), "--check=brokers", job.service.file], capture_output=True, text=True, timeout=120)
+    assert "can't tell then whether it has run before" in checked.stdout, checked
     assert "if this is its first start: oncesink-recover reconcile" in job.service.log()
     lose_ledger(job.service)
     assert "The job begins at 0" in recover("reconcile", job.service.file, "--yes").text
