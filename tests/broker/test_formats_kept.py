@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from service import program
+from shared_sql import POD, lose_ledger
 from test_formats import confluent, new_job, registry  # noqa: F401
 
 FORMATS = {"key.format": "registry", "output.key.format": "registry", "output.value.format": "registry"}
@@ -79,3 +80,18 @@ def test_records_that_grow_as_json_fill_a_batch_sooner(new_job, confluent, regis
     assert [row["offset"] for row in seen] == list(range(count))
     assert min(row["size"] for row in seen) > 4_500_000
     assert max(row["among"] for row in seen) <= 9
+
+
+def test_a_members_dead_letter_keeps_its_bytes_and_is_decoded_for_a_retry(new_job, confluent, registry, database):  # noqa: F811
+    database.run("CREATE TABLE t (n bigint)")
+    job = new_job("INSERT INTO set_aside SELECT topic, partition, offset, 'later' FROM batch; INSERT INTO db.t (n) SELECT 0 WHERE 0",
+                  **{**POD, "on.bad.record": "set-aside", "output.database": database.address})
+    value = framed(registry.register(f"{job.input}-value", record("R", n="long")), "\6")
+    confluent.write(job.input, None, [{"value": value}])
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert [each["value"] for each in confluent.read(job.error, 1)] == [value]
+    lose_ledger(job)
+    (job.folder / "pipeline.sql").write_text("INSERT INTO db.t (n) SELECT value ->> 'n' FROM batch")
+    subprocess.run([program("oncesink-recover"), "retry", "--yes", job.file], check=True)
+    assert job.run("--until-end") == 0, job.log_tail()
+    assert database.rows("SELECT n FROM t") == [(3,)]

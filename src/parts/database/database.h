@@ -71,7 +71,7 @@ MUST_CHECK bool database_note_sent(struct database *database, struct err *err);
  * a retry. False also if it doesn't answer. */
 bool database_is_at_end(struct database *database);
 
-/* How many records waited in oncesink_set_aside at the last count; −1 = unknown. Accepts NULL. */
+/* How many records waited in oncesink_set_aside at the last count; −1 = unknown. */
 int64_t database_waiting(const struct database *database);
 
 #endif

@@ -413,7 +413,7 @@ bool database_look(struct database *database, struct err *err)
 
 int64_t database_waiting(const struct database *database)
 {
-    return database == NULL || !database->is_shared ? -1 : database->waiting;
+    return database->waiting;
 }
 
 /* ---- --until-end ---- */

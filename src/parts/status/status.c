@@ -102,6 +102,12 @@ static void describe_idle(const struct job *job, char *text, size_t size)
     }
 }
 
+/* In a shared job's oncesink_set_aside; −1 = unknown. */
+static int64_t waiting_of(const struct job *job)
+{
+    return job->database == NULL ? -1 : database_waiting(job->database);
+}
+
 static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SIZE])
 {
     const char *trouble = job->status->trouble.text;
@@ -119,9 +125,9 @@ static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SI
     } else {
         describe_batch(job, work, sizeof(work));
     }
-    if (database_waiting(job->database) > 0) {
+    if (waiting_of(job) > 0) {
         snprintf(work + strlen(work), sizeof(work) - strlen(work),
-                 "; %" PRId64 " wait in oncesink_set_aside", database_waiting(job->database));
+                 "; %" PRId64 " wait in oncesink_set_aside", waiting_of(job));
     }
     snprintf(text, SD_NOTIFY_STATUS_SIZE, "%s%s%s%s", mood, work, trouble[0] != '\0' ? "; " : "",
              trouble);
@@ -202,7 +208,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .wal_bytes = wal_bytes(job),
         .missing_inputs = (int64_t)job->topics.left_out.count,
         .held_up = status->trouble.held_up,
-        .waiting = database_waiting(job->database),
+        .waiting = waiting_of(job),
         .figures = status->figures,
         .inputs = job->topics.inputs.items,
         .input_count = job->topics.inputs.count,

@@ -110,7 +110,7 @@ void trouble_find(const struct job *job, struct trouble *trouble)
         trouble_add(trouble, "the group '%s' hasn't taken this process in",
                     job->runtime.config->group_id);
     }
-    if (members_why_dropping(job) != NULL) {
+    if (job->database != NULL && members_why_dropping(job) != NULL) {
         trouble->held_up = true;
         trouble_add(trouble, "batches are given up: %s", members_why_dropping(job));
     }
