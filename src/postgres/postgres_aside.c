@@ -131,7 +131,7 @@ static struct bytes entry_bytes(const char *text, struct buffer *room)
 static struct aside_entry entry_read(const struct postgres *postgres, int row,
                                      struct buffer rooms[COLUMNS])
 {
-    struct bytes parts[COLUMNS];
+    struct bytes parts[COLUMNS] = {0};
 
     for (int column = KEY; column < COLUMNS; column++) {
         parts[column] = entry_bytes(postgres_text(postgres, row, column), &rooms[column]);
