@@ -156,10 +156,9 @@ bool topics_inputs_take_up(struct topics *topics, struct err *err)
     return ok;
 }
 
-bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
+static bool inputs_check_ids_of(const struct topics *topics, const struct definition *definition,
+                                struct err *err)
 {
-    const struct definition *definition = topics_definition_in_force(topics);
-
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
         const struct topic_info *info =
@@ -187,6 +186,11 @@ bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
         return err_about(err, input->topic);
     }
     return true;
+}
+
+bool topics_inputs_check_ids(const struct topics *topics, struct err *err)
+{
+    return inputs_check_ids_of(topics, topics_definition_in_force(topics), err);
 }
 
 /* The topic id of an input that the ledger doesn't have yet; NULL = nothing to learn. */
@@ -249,7 +253,10 @@ bool topics_inputs_recheck_ids(struct topics *topics, struct err *err)
         topics_inputs_ask_ids(topics);
     }
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
-    return topics_inputs_check_ids(topics, err);
+    /* A plan that is made while a batch is under way may have inputs which that batch lacks. */
+    return topics_inputs_check_ids(topics, err) &&
+           (topics->active->phase == PHASE_IDLE ||
+            inputs_check_ids_of(topics, &topics->definition, err));
 }
 
 bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t partition,

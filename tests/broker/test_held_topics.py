@@ -211,3 +211,25 @@ def test_a_record_that_its_error_topic_refuses_too_stops_its_topic_only(two_topi
     mend_and_finish(job, topics, 4 * COUNT + 1)
     assert recover("verify", job.service.ledger).code == 0
     assert job.service.one("SELECT set_aside FROM totals")["set_aside"] == 0
+
+
+def test_a_topic_that_was_made_anew_is_not_read_by_a_batch_that_is_planned_ahead(new_case, topics):
+    """Each batch names a new output, so it looks at the topics again. By then a SIGHUP has ended the pause."""
+    count = 9
+    job = new_case({"a": 1, "b": 1}, sql="INSERT INTO output (topic, value) SELECT 'NAME-to' || value, value FROM batch",
+                   **{"output.create.topics": "true", "batch.max.records": 1, "batch.interval.ms": 0, "log.level": "debug"})
+    a = f"{job.name}-a"
+    job.feed((None, 0), topic="a")
+    job.until_end()
+    topics("delete_topics", topics=[a])
+    topics("create_topics", topics={a: {"partitions": 1}})
+    job.feed(*[(None, 0)] * count, topic="a")
+    job.feed(*[(None, number) for number in range(1, count + 1)], topic="b")
+    job.service.start(delay_us=300_000)
+    job.service.await_log(f"input '{a}' stands still")
+    for batch in range(3, count, 3):
+        job.service.await_log(f"batch {batch}: staged → delivering")     # the next one is planned
+        job.service.signal(signal.SIGHUP)
+    job.service.await_log(f"batch {count} settled")
+    job.service.stop()
+    assert job.rows("SELECT next_offset FROM oncesink_input WHERE topic LIKE '%-a'") == [(1,)], job.service.log_tail()
