@@ -71,6 +71,11 @@ def test_the_page_shows_a_person_what_the_ledger_has(new_job, tmp_path):
     job.await_relayed(1234)
     await_answer(job.service, "/data.json", 200, '"in_doubt":null')
     output, = job.outputs
+    # The clock's minute may end at any moment. So the job's batches are counted in one that won't.
+    with sqlite3.connect(job.service.ledger) as ledger:
+        ledger.execute("DELETE FROM oncesink_minute")
+        ledger.execute("INSERT INTO oncesink_minute SELECT unixepoch() / 60 + 60, max(batch), count(*),"
+                       " 1234, 1234, 9000, 9000, NULL, 9000 FROM batches")
     page = page_in_a_browser(job.service, tmp_path / "browser")
     assert f"\nOutput topics\n{output}\n" in page and "Lag\nfrom the first full minute on\n" in page, page
     with sqlite3.connect(job.service.ledger) as ledger:         # five minutes ago
