@@ -3,8 +3,8 @@ the coordinators move to other brokers; and now and then all members are restart
 
 Each record is there once and in order. After the last fault of a round, every partition goes on in time.
 
-All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time. CI:
-three minutes with 6 members. ONCESINK_FULL=1: an hour with 12, or ONCESINK_MINUTES.
+All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time.
+With ONCESINK_FULL=1 it lasts for an hour with 12 members, or for ONCESINK_MINUTES; else for three minutes with 6.
 """
 
 import collections
@@ -15,6 +15,7 @@ import threading
 import time
 
 from cluster import INTERNAL, Cluster
+from kafka import LONG_LIVED
 from members import HEARTBEAT_S, SESSION_S, Members
 from trouble import Trouble, make_internal_topics
 
@@ -181,7 +182,7 @@ class Storm:
 def test_a_storm(peer, tmp_path, name, full):
     seed = int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
     print(f"\nONCESINK_SEED={seed}", flush=True)
-    with Cluster() as cluster:
+    with Cluster(jvm_options=[LONG_LIVED] if full else []) as cluster:
         topics = peer.at(cluster.bootstrap)
         make_internal_topics(topics)
         members = Members(topics, tmp_path, name, count=MEMBERS_FULL if full else MEMBERS, partitions=PARTITIONS)

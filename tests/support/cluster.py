@@ -28,11 +28,12 @@ class Node(Kafka):
 
 
 class Cluster:
-    def __init__(self, memory="384m", proxied=False, **properties):
+    def __init__(self, memory="384m", proxied=False, jvm_options=(), **properties):
         self.nodes = [Node(memory=memory, proxied=proxied) for _ in range(NODES)]
         voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}"
                           for number, node in enumerate(self.nodes, 1))
         for number, node in enumerate(self.nodes, 1):
+            node.options = jvm_options
             node.configure(**{
                 "node.id": number,
                 "controller.quorum.voters": voters,

@@ -32,6 +32,7 @@ PORTS = 10_240, 32_768
 
 # For JVMs that live for seconds or minutes: one that compiles more works more.
 SHORT_LIVED = "-XX:TieredStopAtLevel=1"
+LONG_LIVED = "-XX:TieredStopAtLevel=4"
 jvm_options = []
 
 PROPERTIES = """\
