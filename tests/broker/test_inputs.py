@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from proxy import Api, answer
+from proxy import Api, answer, delay
 from service import PATCHED
 from told import LISTEN, await_told, get
 
@@ -195,8 +195,12 @@ def test_a_topic_that_is_gone_holds_up_no_other(new_job, topics):
     job.service.stop()
 
 
-def test_a_mistyped_topic_is_named_with_the_one_that_is_there(new_job):
-    job = new_job(settings={"http.listen": LISTEN})
+def test_a_mistyped_topic_is_named_with_the_one_that_is_there(proxied, peer, new_job):
+    """Also where the list of all topics takes a while."""
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap),
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "http.listen": LISTEN})
+    proxy.add(delay(answer_s=0.3), api=Api.METADATA, times=None)
     topic, = job.inputs
     job.service.settings["input.topics"] = f"{topic}s"
     job.service.start()
