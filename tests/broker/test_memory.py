@@ -5,6 +5,7 @@ What is charged to the group beside the process's own memory (page cache of the 
 can take back. With ONCESINK_FULL=1 the backlog is 5 GB.
 """
 
+import tempfile
 import threading
 import time
 
@@ -14,6 +15,7 @@ import service as service_module
 from control_group import MemoryLimit
 from full import FULL, in_full_size
 from job import MODES
+from kafka import Kafka
 from proxy import Api, answer
 from wire import Error, asked, refusal
 
@@ -29,6 +31,13 @@ def release(monkeypatch):
     build = service_module.BUILD.parent / "release"
     assert (build / "oncesinkd").is_file(), "no release build: tools/setup and tools/test make it"
     monkeypatch.setattr(service_module, "BUILD", build)
+
+
+@pytest.fixture(scope="module")
+def topics(peer):
+    """A broker with its logs on the disk. TMPDIR may be in memory, and two backlogs with their copies are 20 GB."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as logs, Kafka(log_dirs=logs) as kafka:
+        yield peer.at(kafka.bootstrap)
 
 
 class Watch:
