@@ -167,6 +167,7 @@ def test_a_topic_that_is_gone_cannot_leave_a_batch_of_which_some_is_there(counte
     assert "create it again" in job.service.log()
     topics("create_topics", topics={f"{job.name}-a": {"partitions": 1}})
     assert job.service.run() == 77
+    assert "are delivered already" in job.service.log() and "create it again" not in job.service.log()
     follow(job.service, "forget")
     assert "set output.provenance = headers" in run(job, 77)    # nothing tells any more how many of its records are there
     assert job.output_ends()[f"{job.name}-b_out", 0] == 2000

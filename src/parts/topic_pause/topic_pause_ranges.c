@@ -37,6 +37,20 @@ static bool store(void *arg, struct err *err)
            failpoint("held-before-commit", err);
 }
 
+/* For a topic that is there, the reason of its pause has the way out. */
+static bool refuse_cut(const struct topics *topics, const char *topic, int32_t partition,
+                       struct err *err)
+{
+    const char *if_missing = ". If the topic is deleted for good, create it again with as many "
+                             "partitions: the next start then tells how to go on";
+
+    return err_set(err, ERR_DECISION, 0,
+                   "%s. The others can't go on without it: later records of '%s'[%" PRId32
+                   "] are delivered already%s",
+                   topic_pause_why(topics, topic), topic, partition,
+                   topics_is_there(topics, topic) ? "" : if_missing);
+}
+
 /* *cut_out: set if the range has become shorter. */
 static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_out, struct err *err)
 {
@@ -47,11 +61,7 @@ static bool cut(struct delivery *delivery, size_t r, int64_t until, bool *cut_ou
         return true;
     }
     if (!may_end_at(delivery, r, until)) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s. The others can't go on without it: later records of '%s'[%" PRId32
-                       "] are delivered already. If the topic is deleted for good, create it again "
-                       "with as many partitions: the next start then tells how to go on",
-                       topic_pause_why(delivery->topics, topic), topic, range->partition);
+        return refuse_cut(delivery->topics, topic, range->partition, err);
     }
     log_debug("batch %" PRId64 ": '%s'[%" PRId32 "] ends at offset %" PRId64 " instead of %" PRId64,
               delivery->active->plan.number, topic, range->partition, until, range->until);
