@@ -37,7 +37,9 @@ def test_a_killed_members_partitions_go_on(new_members):
     """Its offsets are pending when it dies, and its transaction holds up the readers."""
     members = new_members()
     members.feed_on(RATE)
-    members.start(1, 2)
+    members.start()
+    members.await_shares({0, 1, 2})     # a death during a rebalance would hold up the partitions that move, too
+    members.stop(0)
     members[0].start(failpoint="transaction-before-commit:kill@10")
     assert members[0].wait() == -9
     killed = time.monotonic()
