@@ -20,8 +20,8 @@
 #include "ledger/ledger.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
-#include "parts/sql/pipeline.h"
-#include "parts/sql/schema_cache.h"
+#include "parts/stage/pipeline.h"
+#include "parts/serde/schema_cache.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

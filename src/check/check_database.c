@@ -1,13 +1,13 @@
-/* A part of check_brokers: the database of output.database, by a rehearsal (database_visit.h). */
+/* A part of check_brokers: the database of output.database, by a rehearsal (database_admin.h). */
 #include "check/check_internal.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_visit.h"
-#include "parts/sql/pipeline.h"
-#include "table/layout.h"
-#include "table/script.h"
+#include "parts/database/database_admin.h"
+#include "parts/stage/pipeline.h"
+#include "table/fk_order.h"
+#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "check/check_internal.h"
 
 #include "kafka/client.h"
-#include "parts/sql/batch_load.h"
+#include "parts/stage/batch_load.h"
 #include "table/target.h"
 
 enum { SAMPLE_MS = 5000, POLL_MS = 100, TABLE_RECORDS = 100 };

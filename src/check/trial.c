@@ -8,9 +8,9 @@
 #include "base/text.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/database/database_columns.h"
-#include "parts/sql/bad_records.h"
-#include "parts/sql/pipeline.h"
-#include "parts/sql/translator.h"
+#include "parts/stage/bad_records.h"
+#include "parts/stage/pipeline.h"
+#include "parts/serde/serde.h"
 #include "sql/record_json.h"
 
 #include <errno.h>

@@ -21,7 +21,7 @@
 #include "core/delivery_producer.h"
 #include "core/delivery_slices.h"
 #include "parts/positions/positions.h"
-#include "parts/sql/sql.h"
+#include "parts/stage/stage.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  *     delivery_begin → delivery_run → delivery_end
  *
  * Where the records come from is the supply's matter: a plain copy takes them from the input as it
- * is read (copying.h), a SQL pipeline from its outbox (parts/sql). */
+ * is read (copying.h), a SQL pipeline from its outbox (parts/stage). */
 #ifndef DELIVERY_H
 #define DELIVERY_H
 

@@ -25,7 +25,7 @@
 #include "core/plan_ends.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
-#include "core/watch.h"
+#include "core/late_writes.h"
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
-#include "core/watch.h"
+#include "core/late_writes.h"
 #include "parts/database/database.h"
 #include "parts/members/members.h"
 #include "parts/until_end/until_end.h"

@@ -5,7 +5,7 @@
 #include "core/job.h"
 #include "core/plan.h"
 #include "core/recovery.h"
-#include "parts/sql/sql.h"
+#include "parts/stage/stage.h"
 #include "parts/status/status.h"
 
 /* Each struct belongs to the room that its type is from. Those above hold pointers to those that
@@ -30,7 +30,7 @@ struct job {
     struct read_ahead ahead;       /* reads its input */
     bool retries;                  /* stage_retry.c: records wait to go through the SQL again */
 
-    /* sharing.c: several processes share the job. */
+    /* rebalance.c: several processes share the job. */
     int64_t look_ms;  /* job clock: when to look at the group's members next */
     int64_t leave_ms; /* job clock: the earliest time to rejoin for partitions without owner */
     int64_t leave_pause_ms;   /* the back-off between these rejoins; 0 = all have an owner */

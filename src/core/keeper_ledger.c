@@ -11,7 +11,7 @@
  *                           │
  *            delivered: per source and output partition the highest offset found
  *                           │
- *            the rest is sent, each partition's first record alone; watch.c watches (R5) */
+ *            the rest is sent, each partition's first record alone; late_writes.c watches (R5) */
 #include "core/keeper_ledger.h"
 
 #include "base/failpoint.h"
@@ -23,7 +23,7 @@
 #include "core/output_scan.h"
 #include "core/ownership.h"
 #include "core/topics_outputs.h"
-#include "core/watch.h"
+#include "core/late_writes.h"
 #include "kafka/list_offsets.h"
 #include "parts/positions/positions.h"
 

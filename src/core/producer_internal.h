@@ -5,7 +5,7 @@
 #include "core/producer.h"
 #include "core/send_window.h"
 #include "kafka/bundles.h"
-#include "kafka/repeats.h"
+#include "kafka/resend_guard.h"
 
 #include <stdatomic.h>
 

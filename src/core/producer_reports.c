@@ -117,7 +117,7 @@ static const char *words_of(rd_kafka_resp_err_t code)
 }
 
 /* After a failed request, a record's first copy may be there though its second was refused or never
- * sent. librdkafka's status doesn't always say so (kafka/repeats.c). */
+ * sent. librdkafka's status doesn't always say so (kafka/resend_guard.c). */
 static bool has_not_arrived(const struct producer *producer, const rd_kafka_message_t *message)
 {
     return producer->repeats.doubt == RD_KAFKA_RESP_ERR_NO_ERROR &&

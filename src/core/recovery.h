@@ -2,7 +2,7 @@
  * Main thread.
  *
  * What two keepers share (keeper.h): the ledger with the outputs (keeper_ledger.c), or the
- * group (keeper_group.c). watch.c looks at the outputs while the job runs, ownership.c judges the
+ * group (keeper_group.c). late_writes.c looks at the outputs while the job runs, ownership.c judges the
  * group's mark at the start. */
 #ifndef RECOVERY_H
 #define RECOVERY_H
@@ -22,14 +22,14 @@ struct recovery {
     const struct user_sql *sql;   /* the same */
     struct output_reader *reader; /* made when it is needed, ended when it isn't */
     struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
-    int64_t headers_checked;      /* watch.c: the definition that was checked last; 0 = none */
+    int64_t headers_checked; /* late_writes.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
     bool is_told;
     bool was_member;    /* ownership.c: the ledger's last process shared the job */
     bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
 
-    /* watch.c */
+    /* late_writes.c */
     int64_t watch_until_ms; /* job clock; 0 = nothing late can come any more */
     int64_t look_ms;        /* CLOCK_MONOTONIC: when to look next */
 };

@@ -16,7 +16,7 @@
 #ifndef TOPICS_H
 #define TOPICS_H
 
-#include "core/shards.h"
+#include "core/group_assignment.h"
 #include "kafka/broker_settings.h"
 #include "kafka/topic_sides.h"
 #include "protocol/outputs.h"

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/wait.h"
-#include "config/config_odd.h"
+#include "config/config_quotes.h"
 #include "kafka/client_trouble.h"
 
 #include <assert.h>

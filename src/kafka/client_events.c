@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/threads.h"
 #include "kafka/client_cluster.h"
-#include "kafka/repeats.h"
+#include "kafka/resend_guard.h"
 #include "login/login.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "postgres/postgres_job.h"
-#include "table/script.h"
+#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/config_renew.h"
-#include "table/script.h"
+#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <netdb.h>

@@ -1,7 +1,7 @@
-#include "postgres/postgres_writing.h"
+#include "postgres/postgres_writer.h"
 
 #include "table/cell.h"
-#include "table/plain.h"
+#include "table/coerce.h"
 
 #include <arpa/inet.h>
 
@@ -180,7 +180,7 @@ static char writing_take_mark(const struct writing *writing, const struct slot *
     return MARK_VALUE;
 }
 
-/* What newest.h compares, as far as it can be compared here. */
+/* What version_guard.h compares, as far as it can be compared here. */
 static void step_note_rank(const struct writing *writing, struct step *step,
                            const struct column *column, struct bytes value, bool is_text)
 {

@@ -5,9 +5,9 @@
  *     FROM (SELECT m AS oncesink_marks, c1::bigint AS id, c2::integer AS cents
  *           FROM (SELECT unnest($1::text[]) AS m, unnest($2::text[]) AS c1, …) u) s
  *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
-#include "postgres/postgres_writing.h"
+#include "postgres/postgres_writer.h"
 
-#include "table/script.h"
+#include "table/strbuf.h"
 
 #define MARKS "oncesink_marks"
 

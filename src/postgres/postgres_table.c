@@ -1,7 +1,7 @@
 #include "postgres/postgres_table.h"
 
 #include "base/log.h"
-#include "table/script.h"
+#include "table/strbuf.h"
 
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
 

@@ -1,5 +1,5 @@
 /* New rows without defaults go by COPY. All others go by statements with arrays of values, in the
- * steps of table/steps.h; these are sent one behind the other, without waiting for each.
+ * steps of table/rounds.h; these are sent one behind the other, without waiting for each.
  *
  * All rows are tried first. If PostgreSQL refuses that, parts of them are tried, in their order,
  * each under a savepoint:
@@ -8,7 +8,7 @@
  *     ─► … ─► one row fails alone: it is refused ─► the next part begins behind it
  *
  * So a row is refused only by its own error, with the rows before it in the table. */
-#include "postgres/postgres_writing.h"
+#include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
-#include "sql/fill.h"
+#include "sql/sqlite_table.h"
 
 #include <stdlib.h>
 

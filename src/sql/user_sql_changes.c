@@ -12,8 +12,8 @@
 #include "base/mem.h"
 #include "table/change.h"
 #include "table/change_order.h"
-#include "table/meaning.h"
-#include "table/steps.h"
+#include "table/logical_type.h"
+#include "table/rounds.h"
 
 #include <stdlib.h>
 #include <string.h>

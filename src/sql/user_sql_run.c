@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/wait.h"
-#include "sql/fill.h"
+#include "sql/sqlite_table.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -2,12 +2,12 @@
  *
  * They are SQLite's virtual tables: a module's functions answer as if there were a table. `batch`
  * gives the records' bytes without copying them. When such bytes come back in a row for `output`,
- * user_sql_same.c finds their record. */
+ * user_sql_passthrough.c finds their record. */
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
 #include "config/config_list.h"
-#include "sql/user_sql_same.h"
+#include "sql/user_sql_passthrough.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,12 +1,12 @@
-/* A field becomes a cell in three steps: its type gives it its meaning (meaning.h), the JSON gives
+/* A field becomes a cell in three steps: its type gives it its meaning (logical_type.h), the JSON gives
  * the rest its text, and a column of SQLite checks its type. PostgreSQL checks for itself. */
 #include "table/cell.h"
 
 #include "base/log.h"
 #include "formats/json_writer.h"
-#include "table/lack.h"
-#include "table/meaning.h"
-#include "table/released.h"
+#include "table/ddl.h"
+#include "table/logical_type.h"
+#include "table/compat.h"
 
 #include <errno.h>
 #include <math.h>

@@ -1,7 +1,7 @@
-#include "table/row_making.h"
+#include "table/row_builder.h"
 
 #include "base/log.h"
-#include "table/released.h"
+#include "table/compat.h"
 
 #include <stdio.h>
 #include <yyjson.h>

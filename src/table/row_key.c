@@ -4,11 +4,11 @@
  *     key     the primary key or the unique index that has the fields of the record's key
  *     value   the primary key, or the only unique index
  *     none    no row: each record is a new one */
-#include "table/row_making.h"
+#include "table/row_builder.h"
 
 #include "base/log.h"
 #include "protocol/rows.h"
-#include "table/released.h"
+#include "table/compat.h"
 
 #include <yyjson.h>
 

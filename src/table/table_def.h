@@ -94,7 +94,7 @@ enum table_order {
     ORDER_SINGLE, /* a trigger looks at each: a statement for each row */
 };
 
-/* The last release that has filled the table before this program did (released.h). */
+/* The last release that has filled the table before this program did (compat.h). */
 enum table_release { RELEASE_NONE, RELEASE_0_3, RELEASE_0_2 };
 
 struct serial_key {

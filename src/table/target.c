@@ -3,8 +3,8 @@
 #include "base/log.h"
 #include "config/config_list.h"
 #include "protocol/rows.h"
-#include "table/released.h"
-#include "table/script.h"
+#include "table/compat.h"
+#include "table/strbuf.h"
 
 #include <ctype.h>
 #include <strings.h>

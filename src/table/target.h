@@ -8,10 +8,10 @@
 #ifndef TARGET_H
 #define TARGET_H
 
-#include "table/lack.h"
+#include "table/ddl.h"
 #include "table/row.h"
 
-/* Does each column find a field, and each field a column (target_watch.c)? */
+/* Does each column find a field, and each field a column (target_warnings.c)? */
 struct target_watch {
     int64_t records;             /* with fields, so far */
     struct config_list left_out; /* fields without a column that the log has named */
@@ -92,7 +92,7 @@ char *target_statement(const struct targets *targets, const struct target *targe
  * be NULL. */
 char *target_name_in_database(const char *schema, const char *table);
 
-/* ---- target_watch.c ---- */
+/* ---- target_warnings.c ---- */
 
 /* The record at `index` has given that row. */
 void target_watch_row(struct target *target, const struct change *change, const struct row *row,

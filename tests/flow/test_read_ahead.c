@@ -4,7 +4,7 @@
 #include "base/wait.h"
 #include "core/source_internal.h"
 #include "parts/slow_fetch/slow_fetch_probe.h"
-#include "parts/sql/read_ahead.h"
+#include "parts/stage/read_ahead.h"
 
 #include <poll.h>
 #include <stdio.h>

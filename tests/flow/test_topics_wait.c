@@ -12,7 +12,7 @@
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
 #include "parts/topic_pause/topic_pause.h"
-#include "parts/sql/staging.h"
+#include "parts/stage/stage_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

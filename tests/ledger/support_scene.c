@@ -2,7 +2,7 @@
 #include "support_ledger.h"
 
 #include "protocol/packed_headers.h"
-#include "table/script.h"
+#include "table/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,8 +3,8 @@
 #include "support_ledger.h"
 
 #include "base/mem.h"
-#include "parts/sql/bad_records.h"
-#include "parts/sql/pipeline.h"
+#include "parts/stage/bad_records.h"
+#include "parts/stage/pipeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

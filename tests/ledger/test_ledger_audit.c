@@ -3,7 +3,7 @@
 #include "support_ledger.h"
 
 #include "ledger/ledger_audit.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <stdarg.h>
 #include <stddef.h>

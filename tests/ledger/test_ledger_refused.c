@@ -2,7 +2,7 @@
 #include "support_ledger.h"
 
 #include "ledger/ledger_refused.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
  * wants it. */
 #include "support_ledger.h"
 
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "ledger/ledger_retry.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* The user's SQL over a batch: what it sees, what it leaves, and what is refused. Each case is a
  * text and what comes of it, as text. */
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "support_ledger.h"
 #include "support_user_sql.h"
 

@@ -15,7 +15,7 @@
 #include "recover/reconstruct.h"
 
 #include "base/mem.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "ledger/ledger_verify.h"
 
 #include <errno.h>

@@ -14,9 +14,9 @@
 
 #include "core/topics_inputs.h"
 #include "ledger/ledger_database.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/sql/pipeline.h"
+#include "parts/stage/pipeline.h"
 #include "sql/filled_tables.h"
 
 #include <errno.h>

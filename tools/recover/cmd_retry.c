@@ -2,7 +2,7 @@
  * example after the SQL was mended.
  *
  * Here they are only marked in the ledger. The next start puts them through the SQL before it reads
- * anything else (parts/sql/stage_retry.c).
+ * anything else (parts/stage/stage_retry.c).
  *
  * Older ones come back from their error topic, which is read from its beginning. Of each record the
  * ledger tells whether it went through the SQL again. So whoever calls the command again gets the

@@ -19,7 +19,7 @@
 #include "recover/moved_inputs.h"
 
 #include "ledger/ledger_database.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 

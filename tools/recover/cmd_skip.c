@@ -8,7 +8,7 @@
 #include "recover/shared_database.h"
 
 #include "ledger/ledger_refused.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "recover/moved_inputs.h"
 
 #include "base/mem.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 #include "recover/reconstruct.h"
 
 #include "ledger/ledger_database.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 #include <stdio.h>

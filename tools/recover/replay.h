@@ -2,7 +2,7 @@
 #ifndef REPLAY_H
 #define REPLAY_H
 
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "recover/losses.h"
 
 /* Records of one input partition that one lost output partition misses. */

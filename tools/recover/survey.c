@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "core/output_reader.h"
 #include "kafka/client_reaper.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <stdlib.h>
 #include <string.h>

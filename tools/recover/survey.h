@@ -21,7 +21,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/database/database_visit.h"
+#include "parts/database/database_admin.h"
 #include "protocol/provenance.h"
 #include "recover/command_line.h"
 

@@ -3,7 +3,7 @@
 
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/sql/pipeline.h"
+#include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "core/topics.h"
 #include "kafka/client_cluster.h"
 #include "kafka/route.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 #include "kafka/record_headers.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 #include <string.h>

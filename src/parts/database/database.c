@@ -17,7 +17,7 @@
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
 #include "parts/database/database_columns.h"
-#include "parts/database/database_standing.h"
+#include "parts/database/database_progress.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
  * So dead letters are the same as those of a job that runs alone. */
 #include "parts/database/database_internal.h"
 
-#include "ledger/ledger_repair.h"
-#include "parts/sql/pipeline.h"
+#include "ledger/ledger_edit.h"
+#include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

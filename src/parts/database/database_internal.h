@@ -3,7 +3,7 @@
  *     database.c          the connection, and a batch of a job that runs alone
  *     database_shared.c   a member's partitions, and its batch (M1 to M7)
  *     database_entries.c  what a member sets aside, sends as dead letters, and retries
- *     database_modes.c    a partition's first row; from alone to shared, and back (M8, M9)
+ *     database_handover.c    a partition's first row; from alone to shared, and back (M8, M9)
  *
  * Main thread. */
 #ifndef DATABASE_INTERNAL_H

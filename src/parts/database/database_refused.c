@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "core/job_internal.h"
 #include "core/topics_outputs.h"
-#include "ledger/ledger_repair.h"
+#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

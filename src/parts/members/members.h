@@ -27,7 +27,7 @@ void members_release(struct job *job);
 /* After that, with group.leave.on.stop: others get the partitions at once. */
 void members_leave(struct job *job);
 
-/* ── shared_sql.c: a member's SQL batch ──────────────────────────────────────────────────────── */
+/* ── shared_stage.c: a member's SQL batch ──────────────────────────────────────────────────────── */
 
 /* `err` has ended the work between two batches, or a batch of which Kafka has got nothing. True: it
  * was trouble with the database that may pass. The batch is given up, and the partitions are taken

@@ -1,0 +1,93 @@
+#include "config/config_quotes.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/config_client.h"
+#include "config/config_names.h"
+#include "config/config_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* What is odd about the text, and what to do; NULL = nothing. */
+static const char *odd_describe(const char *text, bool is_secret)
+{
+    size_t size = strlen(text);
+    const char *begin = text;
+    const char *end = text + size;
+
+    if (size == 0) {
+        return is_secret ? "is empty" : NULL;
+    }
+    text_trim(&begin, &end);
+    if (size > 1 && (text[0] == '"' || text[0] == '\'') && text[size - 1] == text[0]) {
+        return "is in quotation marks, which belong to the value: leave them out";
+    }
+    if (strstr(text, " #") != NULL) {
+        return "has ' #' in it, which belongs to the value: a comment has a line of its own";
+    }
+    if (begin != text || end != text + size) {
+        return "has a blank at an end, or what looks like one, which belongs to the value: delete "
+               "it";
+    }
+    return text_valid(text, size) == size ? NULL
+                                          : "isn't UTF-8 (is it Windows-1252?): save it as UTF-8";
+}
+
+static void odd_warn(const char *origin, const char *name, const char *text, bool is_secret)
+{
+    const char *odd = odd_describe(text, is_secret);
+
+    if (odd != NULL) {
+        log_warning("%s: %s %s", origin, name, odd);
+    }
+}
+
+/* librdkafka reads a number up to what doesn't belong to it. A unit is still there only if the
+ * value would be out of range with it. */
+static void warn_of_rest(const struct config_kafka *setting)
+{
+    char *rest;
+
+    (void)strtod(setting->value, &rest);
+    if (*rest != '\0') {
+        log_warning("%s: %s can't have this value: only the number before '%s' counts",
+                    setting->origin, setting->written, setting->hidden ? "[hidden]" : rest);
+    }
+}
+
+void config_odd_warn(const struct config *config)
+{
+    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
+        const struct config_given *given = config_row_given(config, &CONFIG_ROWS[i]);
+
+        if (given->value != NULL && CONFIG_ROWS[i].type == CONFIG_TYPE_TEXT) {
+            odd_warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
+        }
+    }
+    for (size_t i = 0; i < config->kafka_count; i++) {
+        const struct config_kafka *setting = &config->kafka[i];
+
+        if (config_names_is_number(config->names, setting->name)) {
+            warn_of_rest(setting);
+        } else {
+            odd_warn(setting->origin, setting->written, setting->value, setting->hidden);
+        }
+    }
+}
+
+char *config_odd_login(const struct config *config, enum side side)
+{
+    static const char *const NAMES[] = {"sasl.username", "sasl.password"};
+
+    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
+        const char *value = config_client_connection(config, side, NAMES[i]);
+        const char *odd = value == NULL ? NULL : odd_describe(value, true);
+
+        if (odd != NULL) {
+            return mem_print("%s %s", NAMES[i], odd);
+        }
+    }
+    return NULL;
+}

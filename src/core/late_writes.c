@@ -1,0 +1,184 @@
+/* What is looked at in the outputs while the job runs: late writes, and whether headers last. */
+#include "core/late_writes.h"
+
+#include "base/mem.h"
+#include "base/wait.h"
+#include "core/output_scan.h"
+#include "core/topics.h"
+#include "kafka/record_headers.h"
+#include "parts/positions/positions.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    WATCH_MS = 180000, /* so long after a start or a recovery something late may still arrive */
+    LOOK_MS = 3000,    /* how often to look */
+};
+
+static void watch(struct recovery *recovery, bool watched)
+{
+    struct outputs *outputs = &recovery->topics->outputs;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        struct output *output = &outputs->items[i];
+
+        output->watched = watched && output->looked;
+        if (!watched) {
+            output->place = output->next;
+        }
+    }
+}
+
+void watch_begin(struct recovery *recovery, int64_t after_ms)
+{
+    watch(recovery, true);
+    recovery->watch_until_ms = clock_now_ms(&recovery->runtime->clock) + WATCH_MS;
+    recovery->look_ms = wait_now_ms() + after_ms;
+}
+
+void watch_end(struct recovery *recovery)
+{
+    watch(recovery, false);
+    recovery->watch_until_ms = 0;
+    output_reader_free(recovery->reader); /* it would go on fetching what we write */
+    recovery->reader = NULL;
+}
+
+bool watch_look(struct recovery *recovery, bool ends, struct err *err)
+{
+    struct outputs *outputs = &recovery->topics->outputs;
+    int64_t wall_ms = clock_wall_ms(&recovery->runtime->clock);
+    struct output_scan scan;
+    bool ok;
+
+    output_scan_init(&scan, recovery, SCAN_LATE);
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct output *output = &outputs->items[i];
+
+        if (output->watched && topics_has_output(recovery->topics, output) &&
+            (ends || output->place < output->next)) {
+            output_scan_add(&scan, i, output->place, output->next);
+        }
+    }
+    ok = (!ends || output_scan_extend(&scan, err)) && output_scan_read(&scan, err);
+    for (size_t i = 0; ok && i < scan.count; i++) {
+        outputs_looked_through(&outputs->items[scan.outputs[i]], scan.spans[i].until, wall_ms);
+    }
+    output_scan_deinit(&scan);
+    return ok;
+}
+
+bool watch_step(struct recovery *recovery, bool now, struct err *err)
+{
+    if (recovery->watch_until_ms == 0 || (!now && wait_now_ms() < recovery->look_ms)) {
+        return true;
+    }
+    recovery->look_ms = wait_now_ms() + LOOK_MS;
+    if (!watch_look(recovery, true, err)) {
+        if (now || err->kind != ERR_TEMPORARY) {
+            return false;
+        }
+        /* The next look at the topics waits for the brokers that are away, and finds out which
+         * output isn't there (C5). */
+        topics_recheck_soon(recovery->topics);
+        return true;
+    }
+    if (clock_now_ms(&recovery->runtime->clock) >= recovery->watch_until_ms) {
+        watch_end(recovery);
+    }
+    return true;
+}
+
+/* ---- headers ---- */
+
+enum {
+    PATIENCE_MS = 2000,
+    /* Topics that one reader reads. Its client takes 2 KiB for each of their partitions. */
+    TOGETHER = 100,
+};
+
+static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+{
+    const struct recovery *recovery = arg;
+    struct outputs *outputs = &recovery->topics->outputs;
+    const char *topic = rd_kafka_topic_name(message->rkt);
+    struct provenance provenance;
+    int64_t at;
+
+    (void)span;
+    if (record_headers_provenance(message, &provenance)) {
+        for (int32_t p = 0; (at = outputs_find(outputs, topic, p)) >= 0; p++) {
+            outputs->items[at].keeps_headers = true;
+        }
+        return true;
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%d] offset %" PRId64 " was written with a header '" PROVENANCE_HEADER
+        "' and has none now: something between this job and the brokers removes headers, "
+        "and after a crash batch %" PRId64 " and later ones would be duplicates; find it, "
+        "or set output.provenance=none with delivery.mode=transactional",
+        topic, (int)message->partition, message->offset, recovery->active->plan.number + 1);
+}
+
+/* In each output topic the last record of the batch that was acknowledged: those after it may be
+ * somebody else's. */
+static size_t choose(const struct outputs *outputs, struct output_span *spans)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct output *output = &outputs->items[i];
+
+        if (output->last >= 0 && !output->keeps_headers &&
+            (count == 0 || strcmp(spans[count - 1].topic, output->topic) != 0)) {
+            spans[count++] = (struct output_span){.topic = output->topic,
+                                                  .partition = output->partition,
+                                                  .from = output->last,
+                                                  .until = output->last + 1};
+        }
+    }
+    return count;
+}
+
+static bool read_some(struct recovery *recovery, struct output_span *spans, size_t count,
+                      struct err *err)
+{
+    struct patience patience = loop_patience(&recovery->runtime->loop, PATIENCE_MS);
+    struct output_reader *reader = NULL;
+    bool ok = output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &reader, err) &&
+              output_reader_read(reader, spans, count, on_found, recovery, &patience, err);
+
+    output_reader_free(reader); /* it would go on fetching what we write */
+    return ok;
+}
+
+bool watch_headers(struct recovery *recovery, struct err *err)
+{
+    const struct definition *definition = &recovery->active->plan.definition;
+    const struct outputs *outputs = &recovery->topics->outputs;
+    struct output_span *spans;
+    size_t count;
+    bool ok = true;
+
+    if (definition->provenance == PROVENANCE_POSITIONS) {
+        return positions_check_gaps(recovery->topics, err);
+    }
+    if (definition->provenance != PROVENANCE_HEADERS ||
+        definition->id == recovery->headers_checked) {
+        return true;
+    }
+    spans = mem_array(outputs->count, sizeof(*spans));
+    count = choose(outputs, spans);
+    for (size_t i = 0; ok && i < count; i += TOGETHER) {
+        ok = read_some(recovery, &spans[i], count - i < TOGETHER ? count - i : TOGETHER, err);
+    }
+    free(spans);
+    if (!ok && err->kind == ERR_TEMPORARY) {
+        return true; /* a slow broker holds no batch up: the next one is looked at */
+    }
+    recovery->headers_checked = ok ? definition->id : 0;
+    return ok;
+}

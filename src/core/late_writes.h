@@ -1,0 +1,38 @@
+/* Late writes: requests of a dead process or producer that arrive after the settle wait (R5). They
+ * can only be noticed, not prevented. Main thread.
+ *
+ * For some minutes after a start or a recovery, what stands in the outputs besides our own records
+ * is read. A record of ours that a dead producer wrote there is there twice, and becomes an event.
+ * A record of a batch that the ledger doesn't know ends the job: another process works for it
+ * (O3). */
+#ifndef LATE_WRITES_H
+#define LATE_WRITES_H
+
+#include "core/recovery.h"
+
+/* The outputs were looked through up to their ends. The next look is due `after_ms` from now. */
+void watch_begin(struct recovery *recovery, int64_t after_ms);
+
+/* Nothing late can matter any more. */
+void watch_end(struct recovery *recovery);
+
+/* Looks at what stands between our records since the last look; with `ends` also at what is after
+ * them. Nothing may be on its way then. */
+MUST_CHECK bool watch_look(struct recovery *recovery, bool ends, struct err *err);
+
+/* Nothing is on its way: the same with `ends`, if it is due, or if `now`. */
+MUST_CHECK bool watch_step(struct recovery *recovery, bool now, struct err *err);
+
+/* Do the outputs keep our headers (C3)? Something between the job and the brokers could remove
+ * them. Then a recovery would find nothing of its batch, and send it a second time.
+ *
+ * Every record of the batch under way is acknowledged. The first time that a definition is used in
+ * this process, reads back one record of each output topic that hasn't shown one yet. ERR_DECISION:
+ * it has no header of ours; settle the batch, then stop. A broker that takes more than two seconds
+ * for it is asked again with the next batch.
+ *
+ * With output.provenance=positions there are no headers (R7). Then it looks in each batch whether
+ * others stand between its records. */
+MUST_CHECK bool watch_headers(struct recovery *recovery, struct err *err);
+
+#endif

@@ -1,0 +1,157 @@
+/* librdkafka tells in one place only that it will repeat a request: in a debug line, on the
+ * broker's thread, before the records go back to their queue.
+ *
+ *     BROKER: TOPIC [0]: MessageSet with 30 message(s) (…) encountered error: WORDS (actions …)
+ *
+ * An interceptor doesn't see a partition's error code. A delivery report comes too late, and calls
+ * a record "not persisted" whose leader has written it and then stepped down. A patch wouldn't
+ * guard those who use their system's library. tests/flow/test_producer.c fails with a library that
+ * has no such line. */
+#include "kafka/resend_guard.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "kafka/client.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Records are old after half of producer.id.expiration.ms. The other half is a margin for clocks
+ * that differ, and for the time that a repeated request takes. */
+enum { AGES_IN_MEMORY = 2 };
+
+enum { REASON_SIZE = 512 };
+
+static void repeats_learn_age(struct repeats *repeats)
+{
+    repeats->age_ms_max = broker_settings_producer_memory_ms(repeats->brokers) / AGES_IN_MEMORY;
+}
+
+void repeats_init(struct repeats *repeats, const struct config *config,
+                  const struct broker_settings *brokers)
+{
+    repeats->brokers = brokers;
+    repeats->user_debugs = false;
+    for (size_t i = 0; i < config->kafka_count; i++) {
+        repeats->user_debugs |= config->kafka[i].client != CONFIG_CONSUMER &&
+                                strcmp(config->kafka[i].name, "debug") == 0;
+    }
+    repeats_reset(repeats);
+}
+
+void repeats_reset(struct repeats *repeats)
+{
+    repeats->doubt = RD_KAFKA_RESP_ERR_NO_ERROR;
+    repeats->is_forgotten = false;
+    repeats->oldest_ms = INT64_MAX;
+    repeats_learn_age(repeats);
+}
+
+bool repeats_has_old(const struct repeats *repeats)
+{
+    return repeats->oldest_ms < CLOCK_SYSTEM.wall_ms(NULL) - repeats->age_ms_max;
+}
+
+/* Any thread. In spite of its name, rd_kafka_test_fatal_error is the way to stop a producer without
+ * waiting for its threads. It needs the client's lock, which is free at that debug line: librdkafka
+ * raises its own fatal errors right behind it. */
+static void repeats_judge(const struct repeats *repeats, rd_kafka_t *producer, const char *output)
+{
+    rd_kafka_resp_err_t doubt = repeats->doubt;
+    char reason[REASON_SIZE];
+
+    if (doubt == RD_KAFKA_RESP_ERR_NO_ERROR ||
+        !(repeats->is_forgotten || repeats_has_old(repeats))) {
+        return;
+    }
+    snprintf(reason, sizeof(reason), "a request for %.270s may be written (%s), and %s", output,
+             rd_kafka_err2str(doubt),
+             repeats->is_forgotten ? "a broker has lost track of the producer"
+                                   : "brokers may not recognise records with such old timestamps "
+                                     "again (producer.id.expiration.ms)");
+    rd_kafka_test_fatal_error(producer, REPEATS_ENDED, reason);
+}
+
+const char *repeats_reason(const char *fatal_text)
+{
+    const char *reason = strstr(fatal_text, "a request for ");
+
+    return reason != NULL ? reason : fatal_text;
+}
+
+/* ---- the debug line ---- */
+
+/* The error whose words these are. */
+static rd_kafka_resp_err_t failure_code(const char *words)
+{
+    const struct rd_kafka_err_desc *errors;
+    size_t count;
+
+    rd_kafka_get_err_descs(&errors, &count);
+    for (size_t i = 0; i < count; i++) {
+        size_t size = errors[i].desc == NULL ? 0 : strlen(errors[i].desc);
+
+        if (size > 0 && strncmp(words, errors[i].desc, size) == 0 &&
+            strncmp(words + size, " (", 2) == 0) {
+            return errors[i].code;
+        }
+    }
+    return RD_KAFKA_RESP_ERR_UNKNOWN;
+}
+
+static void repeats_note_failure(struct repeats *repeats, rd_kafka_t *producer, const char *line,
+                                 const char *words)
+{
+    rd_kafka_resp_err_t code = failure_code(words);
+    const char *behind_broker = strstr(line, ": ");
+    char output[272] = "an output";
+
+    switch ((int)code) {
+    case RD_KAFKA_RESP_ERR__RETRY: /* it has never left */
+    case RD_KAFKA_RESP_ERR__TIMED_OUT_QUEUE:
+    case RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS: /* the broker refuses before it writes */
+    case RD_KAFKA_RESP_ERR_INVALID_MSG:
+        return;
+    case RD_KAFKA_RESP_ERR_UNKNOWN_PRODUCER_ID:
+    case RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER:
+        /* librdkafka may take a new epoch now, and number the records of all partitions anew (its
+         * #4953). No broker recognises a request after that. */
+        repeats->is_forgotten = true;
+        break;
+    default:
+        if (strstr(words, "(actions Permanent") != NULL) {
+            return; /* it isn't repeated: its records are reported */
+        }
+        repeats->doubt = code;
+        if (behind_broker != NULL) {
+            snprintf(output, sizeof(output), "%.*s", (int)strcspn(behind_broker + 2, ":"),
+                     behind_broker + 2);
+        }
+    }
+    repeats_judge(repeats, producer, output);
+}
+
+void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
+                  const char *facility, const char *line)
+{
+    static const char ERROR[] = " error: ";
+    const char *error = strcmp(facility, "MSGSET") == 0 ? strstr(line, ERROR) : NULL;
+
+    if (level < LOG_DEBUG || repeats->user_debugs) {
+        client_log(producer, level, facility, line);
+    }
+    if (error != NULL) {
+        repeats_note_failure(repeats, (rd_kafka_t *)(uintptr_t)producer, line,
+                             error + strlen(ERROR));
+    } else if (strcmp(facility, "FAIL") == 0 && strstr(line, "(_PURGE_QUEUE)") != NULL) {
+        /* A purge cuts a connection on which a request is half sent. librdkafka then reports those
+         * that wait for their answers as never sent. */
+        repeats->doubt = RD_KAFKA_RESP_ERR__TRANSPORT;
+    }
+}
+
+void repeats_look(struct repeats *repeats, rd_kafka_t *producer)
+{
+    repeats_learn_age(repeats);
+    repeats_judge(repeats, producer, "an output");
+}

@@ -1,0 +1,384 @@
+/* Who tells how far the job is: its row in oncesink_job while it runs alone, or its rows in
+ * oncesink_offset while it is shared.
+ *
+ *     no row ──┐    M8: the partitions get their rows, and the job's row says `shared`
+ *              ├──────────────────────────────────────────────────────────────────► shared
+ *     alone ───┘                                                                      │
+ *       ▲           M9: the ledger is level with the rows, which are deleted          │
+ *       └─────────────────────────────────────────────────────────────────────────────┘
+ *
+ * Each is one transaction, which locks the job's row first. A process of the other mode fails at
+ * its next batch: at the comparison (D3), or at the fence (M3). */
+#include "parts/database/database_internal.h"
+
+#include "base/log.h"
+#include "config/config_list.h"
+#include "core/topics_inputs.h"
+#include "ledger/ledger_edit.h"
+#include "postgres/postgres_job.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* ---- M8: the first rows ---- */
+
+struct beginning {
+    /* For each input partition that the job reads. Kafka is asked before the database: a partition
+     * gets its row before its offset in the group, so an offset without a row is no race. */
+    const struct ledger_input **inputs;
+    struct group_offset *marks;
+    struct listed_offset *starts;
+    size_t count;
+
+    struct postgres_job job;
+    struct ledger_inputs alone; /* what the job's row has, unless it is shared */
+    struct shared_offsets found;
+    struct shared_offsets added;
+    int attempts;
+};
+
+static void beginning_forget(struct beginning *beginning)
+{
+    ledger_inputs_deinit(&beginning->alone);
+    shared_offsets_deinit(&beginning->found);
+    shared_offsets_deinit(&beginning->added);
+}
+
+static void beginning_list(struct beginning *beginning, const struct topics *topics)
+{
+    size_t room = topics->inputs.count;
+
+    beginning->inputs = mem_array(room, sizeof(const struct ledger_input *));
+    beginning->marks = mem_array(room, sizeof(*beginning->marks));
+    beginning->starts = mem_array(room, sizeof(*beginning->starts));
+    for (size_t i = 0; i < room; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (definition_find_input(&topics->definition, input->topic) >= 0 &&
+            topics_has_input(topics, input)) {
+            beginning->marks[beginning->count] =
+                (struct group_offset){.topic = input->topic, .partition = input->partition};
+            beginning->starts[beginning->count] =
+                (struct listed_offset){.topic = input->topic, .partition = input->partition};
+            beginning->inputs[beginning->count++] = input;
+        }
+    }
+}
+
+static struct shared_first beginning_facts(const struct beginning *beginning, size_t index)
+{
+    const struct group_offset *mark = &beginning->marks[index];
+    int64_t alone = ledger_inputs_find(&beginning->alone, mark->topic, mark->partition);
+    struct shared_first first = {
+        .group = {.has_offset = mark->offset >= 0, .ours = mark->ours, .text = mark->text},
+        .group_offset = mark->offset,
+        .alone_offset = alone < 0 ? -1 : beginning->alone.items[alone].next_offset,
+        .alone_batch = beginning->job.place.batch,
+        .database_has_topic = shared_offsets_have_topic(&beginning->found, mark->topic) ||
+                              ledger_inputs_count(&beginning->alone, mark->topic) > 0,
+    };
+
+    /* A topic's partitions stand together, from 0 on. */
+    for (size_t i = index - (size_t)mark->partition; i < beginning->count && !first.group_has_topic;
+         i++) {
+        if (strcmp(beginning->marks[i].topic, mark->topic) != 0) {
+            break;
+        }
+        first.group_has_topic = beginning->marks[i].offset >= 0;
+    }
+    return first;
+}
+
+static bool beginning_refuse(const struct database *database, enum shared_beginning why,
+                             const struct group_offset *mark, struct err *err)
+{
+    const struct config *config = database->job->runtime.config;
+    const char *name = postgres_name(database->postgres);
+
+    if (why == BEGIN_UNSETTLED) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job has run without group.share, and the database %s and group '%s' "
+            "don't agree about '%s'[%" PRId32 "]: its last batch may not be settled. "
+            "Finish that first, with the ledger that it had: oncesinkd --until-end --set "
+            "group.share=false %s",
+            name, config->group_id, mark->topic, mark->partition, config_path(config));
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: "
+        "it may be another database. Check output.database. To fill this one from where "
+        "auto.offset.reset says, stop all processes, then: oncesink-recover reconcile %s "
+        "--to-last-copied --yes. To go on at the group's offsets: oncesink-recover "
+        "reconcile %s --yes",
+        config->group_id, mark->topic, name, config_path(config), config_path(config));
+}
+
+static void beginning_add(struct beginning *beginning, const struct ledger_input *input,
+                          int64_t offset)
+{
+    struct shared_offset row = {
+        .topic = input->topic, .partition = input->partition, .next_offset = offset};
+
+    memcpy(row.topic_id, input->topic_id, TOPIC_ID_SIZE);
+    (void)shared_offsets_put(&beginning->added, &row);
+}
+
+static bool beginning_choose(const struct database *database, struct beginning *beginning,
+                             size_t index, struct err *err)
+{
+    const struct ledger_input *input = beginning->inputs[index];
+    const struct shared_first first = beginning_facts(beginning, index);
+    enum shared_beginning where = shared_offset_begin(&first);
+    int64_t start = beginning->starts[index].offset;
+
+    switch (where) {
+    case BEGIN_AT_ALONE: /* it is added, with the id of the topic that was read */
+        return true;
+    case BEGIN_AT_GROUP:
+        beginning_add(beginning, input, first.group_offset);
+        return true;
+    case BEGIN_AT_START:
+        beginning_add(beginning, input, start);
+        return true;
+    case BEGIN_AT_RESET: /* as it was when this ledger learnt of the topic */
+        beginning_add(beginning, input, input->first_offset > start ? input->first_offset : start);
+        return true;
+    case BEGIN_UNSETTLED:
+    case BEGIN_OTHER_DATABASE:
+        break;
+    }
+    return beginning_refuse(database, where, &beginning->marks[index], err);
+}
+
+/* Locks the job's row, and reads what the database has. */
+static bool beginning_read(struct database *database, struct beginning *beginning, struct err *err)
+{
+    struct postgres *postgres = database->postgres;
+    const char *job = database->job->runtime.config->job_name;
+
+    /* A process that hangs may hold the row. */
+    if (beginning->attempts++ > 0 &&
+        !postgres_write_end_old(postgres, job, &(struct postgres_moment){0}, err)) {
+        return false;
+    }
+    if (!postgres_job_begin(postgres, job, true, &beginning->job, err)) {
+        return false;
+    }
+    if (!beginning->job.is_shared &&
+        !postgres_job_read_inputs(postgres, job, &beginning->job, &beginning->alone, err)) {
+        return false;
+    }
+    return postgres_offset_read(postgres, job, &beginning->found, err);
+}
+
+static bool beginning_attempt(struct database *database, void *arg, struct err *err)
+{
+    struct beginning *beginning = arg;
+    const char *job = database->job->runtime.config->job_name;
+
+    beginning_forget(beginning);
+    if (!database_reach(database, err) || !beginning_read(database, beginning, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < beginning->alone.count; i++) { /* also of topics that aren't read now */
+        beginning_add(beginning, &beginning->alone.items[i], beginning->alone.items[i].next_offset);
+    }
+    for (size_t i = 0; i < beginning->count; i++) {
+        const struct group_offset *mark = &beginning->marks[i];
+
+        if (shared_offsets_find(&beginning->found, mark->topic, mark->partition) == NULL &&
+            !beginning_choose(database, beginning, i, err)) {
+            return false;
+        }
+    }
+    return postgres_offset_put(database->postgres, job, &beginning->added, err) &&
+           postgres_job_commit_shared(database->postgres, job, err);
+}
+
+static bool beginning_look(struct database *database, void *arg, struct err *err)
+{
+    struct beginning *beginning = arg;
+
+    beginning_forget(beginning);
+    return database_reach(database, err) &&
+           postgres_offset_read(database->postgres, database->job->runtime.config->job_name,
+                                &beginning->found, err);
+}
+
+static bool beginning_is_needed(const struct beginning *beginning)
+{
+    for (size_t i = 0; i < beginning->count; i++) {
+        const struct group_offset *mark = &beginning->marks[i];
+
+        if (shared_offsets_find(&beginning->found, mark->topic, mark->partition) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool database_begin_inputs(struct database *database, struct err *err)
+{
+    struct runtime *runtime = &database->job->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct beginning beginning = {0};
+    bool ok;
+
+    beginning_list(&beginning, &database->job->topics);
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    ok = database_persist(database, beginning_look, &beginning, &patience, err);
+    if (ok && beginning_is_needed(&beginning)) {
+        ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, beginning.marks, beginning.count,
+                                err) &&
+             runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, beginning.starts,
+                                  beginning.count, err) &&
+             database_persist(database, beginning_attempt, &beginning, &patience, err);
+    }
+    if (ok && beginning.alone.count > 0) {
+        log_notice(
+            "the job is shared from now on: oncesink_offset in the database %s tells how far "
+            "it is",
+            postgres_name(database->postgres));
+    }
+    beginning_forget(&beginning);
+    free((void *)beginning.inputs);
+    free(beginning.marks);
+    free(beginning.starts);
+    return ok;
+}
+
+/* ---- M9: alone again ---- */
+
+struct ending {
+    struct job *job;
+    struct shared_offsets rows;
+    struct postgres_job now; /* the job's row from now on */
+};
+
+static bool ending_is_read(const struct ending *ending, const struct shared_offset *row)
+{
+    return config_list_has(&ending->job->runtime.config->input_topics, row->topic);
+}
+
+static bool ending_check(const struct database *database, const struct ending *ending,
+                         struct err *err)
+{
+    for (size_t i = 0; i < ending->rows.count; i++) {
+        const struct shared_offset *row = &ending->rows.items[i];
+        const struct ledger_input *input =
+            topics_inputs_find(&ending->job->topics, row->topic, row->partition);
+
+        if (!ending_is_read(ending, row)) {
+            continue;
+        }
+        if (input == NULL || input->next_offset != row->next_offset || row->first_unsent >= 0 ||
+            shared_offset_is_of_other_topic(row, input->topic_id)) {
+            return err_set(
+                err, ERR_DECISION, 0,
+                "several processes have shared the job, and this ledger isn't level with "
+                "the database %s at '%s'[%" PRId32 "]. Stop all processes, and run this "
+                "one once more as a member: oncesinkd --until-end --set group.share=true "
+                "--set delivery.mode=transactional %s",
+                postgres_name(database->postgres), row->topic, row->partition,
+                config_path(ending->job->runtime.config));
+        }
+    }
+    return true;
+}
+
+/* The ledger gets the offsets of topics that aren't read now, since their rows go. Dead letters of
+ * the shared time may have been retried since, so they are unsure (D5). If the database's
+ * transaction fails after this, all is done again. */
+static bool ending_store(void *arg, struct err *err)
+{
+    struct ending *ending = arg;
+    struct runtime *runtime = &ending->job->runtime;
+    struct ledger *ledger = runtime->ledger;
+    struct rows_written *place = &ending->now.place;
+    /* Batch 0 in the job's row would mean that the job has written nothing. */
+    bool ok = runtime->identity->settled > 0 || ledger_renumber(ledger, 1, err);
+
+    for (size_t i = 0; ok && i < ending->rows.count; i++) {
+        const struct shared_offset *row = &ending->rows.items[i];
+        struct ledger_input input = {.topic = row->topic,
+                                     .partition = row->partition,
+                                     .next_offset = row->next_offset,
+                                     .leader_epoch = -1};
+
+        memcpy(input.topic_id, row->topic_id, TOPIC_ID_SIZE);
+        ok = ending_is_read(ending, row) || ledger_input_put(ledger, &input, err);
+    }
+    memcpy(place->ledger, runtime->identity->uuid, UUID_SIZE);
+    memcpy(ending->now.incarnation, runtime->incarnation, INCARNATION_SIZE);
+    place->batch = runtime->identity->settled;
+    return ok && ledger_draw_digits(place->stamp, STAMP_SIZE, err) &&
+           ledger_database_put(ledger, place, err) &&
+           ledger_database_catch_up(ledger,
+                                    &(struct ledger_catch_up){.settled = place->batch,
+                                                              .batch = place->batch,
+                                                              .retried = place->batch,
+                                                              .unsure_until = place->batch},
+                                    err) &&
+           ledger_database_repeats(ledger, &ending->now.repeats, err);
+}
+
+static bool ending_commit(struct database *database, struct ending *ending, struct err *err)
+{
+    struct job *job = database->job;
+    struct postgres *postgres = database->postgres;
+    const char *name = job->runtime.config->job_name;
+    struct aside_counts counts;
+
+    if (!postgres_offset_lock(postgres, name, err) ||
+        !postgres_offset_read(postgres, name, &ending->rows, err) ||
+        !ending_check(database, ending, err) ||
+        !postgres_aside_count(postgres, name, &counts, err) ||
+        !runtime_transaction(&job->runtime, ending_store, ending, err) ||
+        !topics_inputs_load(&job->topics, err) ||
+        !postgres_offset_delete(postgres, name, NULL, err) ||
+        !postgres_job_commit(postgres, name, &ending->now, &job->topics.inputs, err)) {
+        return false;
+    }
+    log_notice("the job runs alone from now on: its ledger tells how far it is");
+    if (counts.waiting > 0) {
+        log_warning("%" PRId64 " records wait in oncesink_set_aside. They can be retried when the "
+                    "job is shared again",
+                    counts.waiting);
+    }
+    return true;
+}
+
+/* It doesn't call database_reach, whose comparison (D3) would refuse the row. */
+static bool ending_attempt(struct database *database, void *arg, struct err *err)
+{
+    struct postgres *postgres = database->postgres;
+    const char *name = database->job->runtime.config->job_name;
+    struct ending ending = {.job = database->job};
+    struct postgres_job found;
+    bool ok;
+
+    (void)arg;
+    if (!postgres_connect(postgres, err) ||
+        !postgres_job_read(postgres, name, false, &found, err)) {
+        return false;
+    }
+    if (!found.is_shared) {
+        return true;
+    }
+    ok = postgres_job_begin(postgres, name, true, &found, err) &&
+         (!found.is_shared || ending_commit(database, &ending, err));
+    shared_offsets_deinit(&ending.rows);
+    return ok;
+}
+
+bool database_end_sharing(struct database *database, struct err *err)
+{
+    struct patience patience = loop_patience(&database->job->runtime.loop, -1);
+    bool ok;
+
+    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    ok = database_persist(database, ending_attempt, NULL, &patience, err);
+    postgres_disconnect(database->postgres);
+    return ok;
+}

@@ -1,0 +1,238 @@
+/* Either nobody has read the partition yet, or Kafka has forgotten its offset.
+ *
+ *     a copy       its records name their input offsets: it goes on after the last one
+ *     a SQL job    its records don't. It begins only if nothing can have been sent yet (G11)
+ *
+ * The outputs are asked before the group. A member claims a partition before it sends anything, so
+ * what another member's first batch writes meanwhile isn't taken for a forgotten past. */
+#include "parts/members/start_offsets.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/config_list.h"
+#include "parts/members/copied_tails.h"
+#include "parts/members/shared_group.h"
+#include "parts/stage/pipeline.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct unmarked {
+    struct recovery *recovery;
+    struct group_offset *items;
+    const size_t *inputs;
+    size_t count;
+
+    struct copied_tails copied; /* of a copy */
+    bool is_untold;             /* of a SQL job: as in struct takeover_unmarked */
+    bool forgotten;             /* the group has no offset for any partition */
+};
+
+/* ---- what is known ---- */
+
+static bool unmarked_ask_group(struct unmarked *unmarked, struct err *err)
+{
+    const struct recovery *recovery = unmarked->recovery;
+    struct group_offset *items = shared_group_offsets(recovery, err);
+
+    unmarked->forgotten = true;
+    for (size_t i = 0; items != NULL && i < recovery->topics->inputs.count; i++) {
+        unmarked->forgotten &= items[i].offset < 0;
+    }
+    free(items);
+    return items != NULL;
+}
+
+/* *is_used_out: one of the topics has ever had a record. Retention doesn't set an end offset
+ * back. */
+static bool topics_ask_use(struct runtime *runtime, enum side side, const struct config_list *names,
+                           bool *is_used_out, struct err *err)
+{
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct topic_metadata *metadata =
+        topic_metadata_new(runtime->admin[side], (const char *const *)names->items, names->count);
+    struct listed_offset *ends = NULL;
+    size_t count = 0;
+    bool ok = names->count == 0 || topic_metadata_refresh(metadata, &patience, err);
+
+    for (size_t i = 0; ok && i < names->count; i++) {
+        const struct topic_info *info = topic_metadata_find(metadata, names->items[i]);
+
+        for (int32_t p = 0; p < info->partitions; p++) {
+            ends = mem_grow(ends, count + 1, sizeof(*ends));
+            ends[count++] = (struct listed_offset){.topic = info->topic, .partition = p};
+        }
+    }
+    ok =
+        ok && (count == 0 || runtime_list_offsets(runtime, side, OFFSET_LOG_END, ends, count, err));
+    *is_used_out = false;
+    for (size_t i = 0; ok && i < count; i++) {
+        *is_used_out |= ends[i].offset > 0;
+    }
+    free(ends);
+    topic_metadata_free(metadata);
+    return ok;
+}
+
+static void names_add_once(struct config_list *names, char *name)
+{
+    if (config_list_has(names, name)) {
+        free(name);
+    } else {
+        config_list_add(names, name);
+    }
+}
+
+static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
+{
+    const struct recovery *recovery = unmarked->recovery;
+    struct runtime *runtime = recovery->runtime;
+    const struct config *config = runtime->config;
+    char *topic = user_sql_sends(recovery->sql) ? pipeline_default_topic(config) : NULL;
+    struct config_list outputs = {0};
+    bool has_input = false;
+    bool has_output = false;
+    bool ok;
+
+    if (topic != NULL) {
+        config_list_add(&outputs, topic);
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        names_add_once(&outputs,
+                       config_topic_name(config->error_topic, config->input_topics.items[i]));
+    }
+    ok = topics_ask_use(runtime, SIDE_INPUTS, &config->input_topics, &has_input, err) &&
+         topics_ask_use(runtime, SIDE_OUTPUTS, &outputs, &has_output, err);
+    unmarked->is_untold = has_input && (has_output || user_sql_names_topics(recovery->sql));
+    config_list_deinit(&outputs);
+    return ok;
+}
+
+static bool unmarked_ask_copies(struct unmarked *unmarked, struct err *err)
+{
+    size_t *inputs = mem_array(unmarked->count, sizeof(*inputs));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < unmarked->count; i++) {
+        if (unmarked->items[i].offset < 0) {
+            inputs[count++] = unmarked->inputs[i];
+        }
+    }
+    ok = copied_tails_find(unmarked->recovery, inputs, count, &unmarked->copied, err);
+    free(inputs);
+    return ok;
+}
+
+/* ---- what follows ---- */
+
+static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger_input *input,
+                            struct err *err)
+{
+    const struct config *config = unmarked->recovery->runtime->config;
+
+    if (unmarked->recovery->sql != NULL) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "group '%s' has no offset for '%s'[%" PRId32
+            "], and the outputs can't tell whether the job has read it. Kafka forgets the offsets "
+            "of a group that has had no member for offsets.retention.minutes. Stop all processes "
+            "of the job. If it has run before, set the offsets to where it was "
+            "(kafka-consumer-groups --reset-offsets): else records come twice. "
+            "Then, or if this is its first start: oncesink-recover reconcile %s --yes",
+            config->group_id, input->topic, input->partition, config_path(config));
+    }
+    return err_set(
+        err, ERR_DECISION, 0,
+        "group '%s' has no offset for '%s'[%" PRId32 "] any more, and the outputs' last records "
+        "don't tell how far it was copied. Kafka forgets the offsets of a group that has had no "
+        "member for offsets.retention.minutes. Stop all processes of the job. To look through the "
+        "whole outputs: oncesink-recover reconcile %s --to-last-copied --yes. If they can't tell, "
+        "set the offset yourself (kafka-consumer-groups --reset-offsets), then: oncesink-recover "
+        "reconcile %s --yes",
+        config->group_id, input->topic, input->partition, config_path(config), config_path(config));
+}
+
+static bool unmarked_note(const struct unmarked *unmarked, const char *what, size_t count,
+                          const struct ledger_input *last, struct err *err)
+{
+    static const char WORDS[] =
+        "group '%s' has no offset for %zu of its input partitions ('%s'[%" PRId32 "]): %s";
+    const struct runtime *runtime = unmarked->recovery->runtime;
+    const char *group = runtime->config->group_id;
+
+    if (count == 0) {
+        return true;
+    }
+    log_notice(WORDS, group, count, last->topic, last->partition, what);
+    return runtime_event(runtime, EVENT_MARK, 0, err, WORDS, group, count, last->topic,
+                         last->partition, what);
+}
+
+/* They begin where the outputs' last records say, or where this ledger has found that they
+ * begin. */
+static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
+{
+    const struct copied_tails *copied = &unmarked->copied;
+    const struct ledger_input *last_copied = NULL;
+    const struct ledger_input *last_new = NULL;
+    size_t copied_count = 0;
+    size_t new_count = 0;
+
+    for (size_t i = 0; i < unmarked->count; i++) {
+        size_t index = unmarked->inputs[i];
+        const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
+        struct takeover_unmarked found = {.first = input->first_offset,
+                                          .next = input->next_offset,
+                                          .copied =
+                                              copied->behind == NULL ? -1 : copied->behind[index],
+                                          .by_us = copied->by_us,
+                                          .by_others = copied->by_others,
+                                          .is_cut = copied->is_cut,
+                                          .forgotten = unmarked->forgotten,
+                                          .is_untold = unmarked->is_untold};
+
+        if (unmarked->items[i].offset >= 0) {
+            continue;
+        }
+        if (!takeover_begin(&found, &unmarked->items[i].offset)) {
+            return unmarked_refuse(unmarked, input, err);
+        }
+        if (found.copied >= 0 || found.next != found.first) {
+            last_copied = input;
+            copied_count++;
+        } else {
+            last_new = input;
+            new_count++;
+        }
+    }
+    return unmarked_note(unmarked, "going on after their last copied records", copied_count,
+                         last_copied, err) &&
+           unmarked_note(
+               unmarked,
+               unmarked->recovery->sql != NULL
+                   ? "beginning where auto.offset.reset says, as if they were new"
+                   : "beginning where auto.offset.reset says, as the outputs have nothing of them",
+               unmarked->forgotten ? 0 : new_count, last_new, err);
+}
+
+bool shared_begin_unmarked(struct recovery *recovery, struct group_offset *items,
+                           const size_t *inputs, size_t count, struct err *err)
+{
+    struct unmarked unmarked = {
+        .recovery = recovery, .items = items, .inputs = inputs, .count = count};
+    bool is_needed = false;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        is_needed |= items[i].offset < 0;
+    }
+    if (!is_needed) {
+        return true;
+    }
+    ok = recovery->sql != NULL ? unmarked_ask_sql(&unmarked, err)
+                               : unmarked_ask_copies(&unmarked, err);
+    ok = ok && unmarked_ask_group(&unmarked, err) && unmarked_begin(&unmarked, err);
+    copied_tails_deinit(&unmarked.copied);
+    return ok;
+}

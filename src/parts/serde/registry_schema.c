@@ -1,0 +1,509 @@
+/* References are followed as Confluent's Java client follows them: depth first, and the first one
+ * of a name counts. A subject that names no context is in that of the schema that refers to it.
+ *
+ * In the ledger, for the key schemas/ids/7?subject=orders-value:
+ *
+ *     KEY                   the schema itself
+ *     KEY reference NAME    each reference. Schemas share none, so that none changes another's.
+ *     KEY descriptor        of Protobuf, where the text isn't enough
+ *
+ * Earlier versions kept a reference under its own question, subjects/money/versions/1. */
+#include "parts/serde/registry_schema.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "formats/json_writer.h"
+#include "formats/proto.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    FILES_MAX = REGISTERED_REFERENCES_MAX + 1,
+    VERSION_LATEST = -1,
+    COMPARED_VALUES_MAX =
+        20000, /* yyjson_equals recurses: a larger schema must have the same text */
+};
+
+struct registered_file {
+    const char *name; /* in the answer that refers to it; "" = the schema itself */
+    yyjson_doc *doc;
+};
+
+struct registered {
+    struct registry *registry;
+    enum schema_kind kind;
+    struct registered_file files[FILES_MAX]; /* as they were met: the schema itself is first */
+    size_t count;
+    size_t order[FILES_MAX]; /* indexes of `files`, each after those that it refers to */
+    size_t ordered;
+    size_t bytes;
+    bool has_latest;        /* a reference means whichever version is the latest */
+    yyjson_doc *descriptor; /* stands for the first file; NULL = none */
+};
+
+void registered_free(struct registered *registered)
+{
+    if (registered == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < registered->count; i++) {
+        yyjson_doc_free(registered->files[i].doc);
+    }
+    yyjson_doc_free(registered->descriptor);
+    free(registered);
+}
+
+yyjson_val *registered_answer(const struct registered *registered)
+{
+    return yyjson_doc_get_root(registered->files[0].doc);
+}
+
+char *registered_escape(const char *subject)
+{
+    static const char DIGITS[] = "0123456789ABCDEF";
+    char *escaped = mem_array(strlen(subject) + 1, 3);
+    char *end = escaped;
+
+    for (const unsigned char *at = (const unsigned char *)subject; *at != '\0'; at++) {
+        if (isalnum(*at) || strchr("-._~", *at) != NULL) {
+            *end++ = (char)*at;
+        } else {
+            *end++ = '%';
+            *end++ = DIGITS[*at >> 4];
+            *end++ = DIGITS[*at & 15];
+        }
+    }
+    return escaped;
+}
+
+/* ---- the text in an answer ---- */
+
+static struct bytes answer_text(yyjson_doc *answer)
+{
+    yyjson_val *text = yyjson_obj_get(yyjson_doc_get_root(answer), "schema");
+
+    return (struct bytes){.at = yyjson_get_str(text), .size = (int64_t)yyjson_get_len(text)};
+}
+
+/* Serializers register a Protobuf descriptor in base64, and some registries answer with it. No
+ * .proto text is base64, as each has blanks or semicolons. False: it is a text. */
+static bool answer_read_descriptor(yyjson_doc *answer, struct buffer *descriptor)
+{
+    struct bytes text = answer_text(answer);
+
+    return text.size > 0 && json_read_base64(descriptor, text.at, (size_t)text.size, true);
+}
+
+static bool answer_read_kind(yyjson_doc *answer, enum schema_kind *kind_out, struct err *err)
+{
+    yyjson_val *type = yyjson_obj_get(yyjson_doc_get_root(answer), "schemaType");
+
+    if (type == NULL || yyjson_is_null(type) || yyjson_equals_str(type, "AVRO")) {
+        *kind_out = SCHEMA_AVRO;
+    } else if (yyjson_equals_str(type, "PROTOBUF")) {
+        *kind_out = SCHEMA_PROTOBUF;
+    } else if (yyjson_equals_str(type, "JSON")) {
+        *kind_out = SCHEMA_JSON;
+    } else {
+        return err_set(err, ERR_CONTENT, 0, "is of the type %s, which Oncesink can't read",
+                       yyjson_is_str(type) ? yyjson_get_str(type) : "?");
+    }
+    return true;
+}
+
+/* The answer that is compiled for a file. */
+static yyjson_doc *file_answer(const struct registered *registered, size_t index)
+{
+    if (index == 0 && registered->descriptor != NULL) {
+        return registered->descriptor;
+    }
+    return registered->files[index].doc;
+}
+
+/* The files as a compiler takes them. They borrow from the answers. */
+struct sources {
+    struct schema_file *files;
+    struct buffer *descriptors; /* for each file; empty if it is a text */
+    size_t count;
+};
+
+static struct sources sources_make(const struct registered *registered)
+{
+    struct sources sources = {.files = mem_array(registered->count, sizeof(*sources.files)),
+                              .descriptors =
+                                  mem_array(registered->count, sizeof(*sources.descriptors)),
+                              .count = registered->count};
+
+    for (size_t i = 0; i < sources.count; i++) {
+        size_t index = registered->order[i];
+        yyjson_doc *answer = file_answer(registered, index);
+        struct buffer *descriptor = &sources.descriptors[i];
+        struct bytes bytes = answer_text(answer);
+
+        if (registered->kind == SCHEMA_PROTOBUF && answer_read_descriptor(answer, descriptor)) {
+            bytes = (struct bytes){.at = descriptor->at, .size = (int64_t)descriptor->size};
+        }
+        sources.files[i] = (struct schema_file){
+            .name = registered->files[index].name, .at = bytes.at, .size = (size_t)bytes.size};
+    }
+    return sources;
+}
+
+static void sources_deinit(struct sources *sources)
+{
+    for (size_t i = 0; i < sources->count; i++) {
+        buffer_deinit(&sources->descriptors[i]);
+    }
+    free(sources->descriptors);
+    free(sources->files);
+}
+
+/* ---- references ---- */
+
+/* Where the answers come from. */
+struct gathering {
+    struct registered *registered;
+    const struct patience *patience; /* NULL = from the ledger, */
+    const char *key;                 /* with this key */
+};
+
+struct reference {
+    const char *name, *subject;
+    int64_t version;
+};
+
+/* The context in front of a subject, as ":.eu:" in ":.eu:orders-value". Its size is 0 if there is
+ * none. Accepts NULL. */
+static struct bytes subject_context(const char *subject)
+{
+    const char *end = NULL;
+
+    if (subject != NULL && strncmp(subject, ":.", 2) == 0) {
+        end = strchr(subject + 2, ':');
+    }
+    if (end == NULL) {
+        return (struct bytes){.at = ""};
+    }
+    return (struct bytes){.at = subject, .size = end + 1 - subject};
+}
+
+static char *reference_path(const struct reference *reference, struct bytes context,
+                            const char *query)
+{
+    char *subject = mem_print("%.*s%s", (int)context.size, context.at, reference->subject);
+    char *escaped = registered_escape(subject);
+    char *path =
+        mem_print("subjects/%s/versions/%" PRId64 "%s", escaped, reference->version, query);
+
+    free(escaped);
+    free(subject);
+    return path;
+}
+
+static char *reference_key(const char *key, const char *name)
+{
+    return mem_print("%s reference %s", key, name);
+}
+
+/* `context` goes in front of the reference's subject. */
+static bool reference_get(const struct gathering *gathering, const struct reference *reference,
+                          struct bytes context, yyjson_doc **answer_out, struct err *err)
+{
+    struct registry *registry = gathering->registered->registry;
+    char *path;
+    bool ok;
+
+    if (gathering->patience != NULL) {
+        /* Old records still need a version that was deleted since. */
+        path = reference_path(reference, context, "?deleted=true");
+        ok = registry_ask(registry, path, REGISTRY_USUAL, gathering->patience, answer_out, err);
+        free(path);
+        return ok;
+    }
+    path = reference_key(gathering->key, reference->name);
+    ok = registry_recall(registry, path, answer_out, err);
+    free(path);
+    if (ok && *answer_out == NULL) {
+        path = reference_path(reference, (struct bytes){.at = ""}, "");
+        ok = registry_recall(registry, path, answer_out, err);
+        free(path);
+    }
+    return ok && (*answer_out != NULL || err_set(err, ERR_CONTENT, 0, "a reference wasn't kept"));
+}
+
+static bool gather_file(const struct gathering *gathering, struct registered_file file,
+                        struct bytes context, unsigned depth, struct err *err);
+
+/* `context` and `depth` are those of the schema that has the reference. */
+static bool gather_reference(const struct gathering *gathering, yyjson_val *item,
+                             struct bytes context, unsigned depth, struct err *err)
+{
+    struct registered *registered = gathering->registered;
+    yyjson_val *version = yyjson_obj_get(item, "version");
+    struct reference reference = {.name = yyjson_get_str(yyjson_obj_get(item, "name")),
+                                  .subject = yyjson_get_str(yyjson_obj_get(item, "subject")),
+                                  .version = yyjson_get_sint(version)};
+    struct registered_file file = {.name = reference.name};
+    struct bytes own = subject_context(reference.subject);
+
+    if (reference.name == NULL || reference.subject == NULL || !yyjson_is_int(version)) {
+        return err_set(err, ERR_CONTENT, 0, "has a reference without name, subject or version");
+    }
+    for (size_t i = 1; i < registered->count; i++) {
+        if (strcmp(registered->files[i].name, reference.name) == 0) {
+            return true;
+        }
+    }
+    if (registered->count == FILES_MAX) {
+        return err_set(err, ERR_CONTENT, 0, "refers to more than %d other schemas",
+                       REGISTERED_REFERENCES_MAX);
+    }
+    if (depth == REGISTERED_DEPTH_MAX) {
+        return err_set(err, ERR_CONTENT, 0, "has references that are more than %d deep",
+                       REGISTERED_DEPTH_MAX);
+    }
+    registered->has_latest |= reference.version == VERSION_LATEST;
+    if (own.size > 0) {
+        context = (struct bytes){.at = ""};
+    }
+    return reference_get(gathering, &reference, context, &file.doc, err) &&
+           gather_file(gathering, file, own.size > 0 ? own : context, depth + 1, err);
+}
+
+/* Takes the file's answer, also when it fails. */
+static bool gather_file(const struct gathering *gathering, struct registered_file file,
+                        struct bytes context, unsigned depth, struct err *err)
+{
+    struct registered *registered = gathering->registered;
+    yyjson_val *references = yyjson_obj_get(yyjson_doc_get_root(file.doc), "references");
+    yyjson_arr_iter items = yyjson_arr_iter_with(references);
+    size_t index = registered->count++;
+
+    registered->files[index] = file;
+    registered->bytes += yyjson_doc_get_read_size(file.doc);
+    if (registered->bytes > (size_t)REGISTERED_MIB_MAX << 20) {
+        return err_set(err, ERR_CONTENT, 0, "is larger than %d MiB with its references",
+                       REGISTERED_MIB_MAX);
+    }
+    if (references != NULL && !yyjson_is_null(references) && !yyjson_is_arr(references)) {
+        return err_set(err, ERR_CONTENT, 0, "has references that are no list");
+    }
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        if (!gather_reference(gathering, item, context, depth, err)) {
+            return false;
+        }
+    }
+    registered->order[registered->ordered++] = index;
+    return true;
+}
+
+/* Takes the answer for the schema itself, also when it fails. */
+static struct registered *gather_all(struct registry *registry, struct gathering gathering,
+                                     yyjson_doc *answer, struct err *err)
+{
+    const char *subject = yyjson_get_str(yyjson_obj_get(yyjson_doc_get_root(answer), "subject"));
+    struct registered_file file = {.name = "", .doc = answer};
+
+    gathering.registered = mem_zero(sizeof(*gathering.registered));
+    gathering.registered->registry = registry;
+    if (!gather_file(&gathering, file, subject_context(subject), 0, err) ||
+        !answer_read_kind(answer, &gathering.registered->kind, err)) {
+        registered_free(gathering.registered);
+        err->cause = 0;
+        return NULL;
+    }
+    return gathering.registered;
+}
+
+/* ---- from the registry ---- */
+
+struct registered *registered_ask(struct registry *registry, const char *path,
+                                  enum registry_question question, const struct patience *patience,
+                                  struct err *err)
+{
+    yyjson_doc *answer;
+
+    assert(patience != NULL);
+    if (!registry_ask(registry, path, question, patience, &answer, err)) {
+        return NULL;
+    }
+    return gather_all(registry, (struct gathering){.patience = patience}, answer, err);
+}
+
+static bool registered_needs_descriptor(const struct registered *registered)
+{
+    struct sources sources = sources_make(registered);
+    struct err told_by_compile;
+    struct proto *proto = proto_new(sources.files, sources.count, &told_by_compile);
+    bool needs = proto != NULL && proto_index_is_unsure(proto);
+
+    proto_free(proto);
+    sources_deinit(&sources);
+    return needs;
+}
+
+bool registered_ask_descriptor(struct registered *registered, const char *path,
+                               const struct patience *patience, struct err *err)
+{
+    struct buffer bytes = {0};
+    yyjson_doc *answer = NULL;
+    char *question;
+    bool ok;
+
+    if (registered->kind != SCHEMA_PROTOBUF || !registered_needs_descriptor(registered)) {
+        return true;
+    }
+    question = mem_print("%s%cformat=serialized", path, strchr(path, '?') == NULL ? '?' : '&');
+    ok = registry_ask(registered->registry, question, REGISTRY_OPTIONAL, patience, &answer, err) ||
+         err->kind == ERR_CONTENT;
+    if (answer != NULL && answer_read_descriptor(answer, &bytes)) {
+        registered->descriptor = answer;
+    } else if (ok) {
+        yyjson_doc_free(answer);
+        log_warning("the schema registry has no descriptor for %s, and its text has a map before "
+                    "a nested message. Messages are counted as in the text, "
+                    "as Confluent's Java client does. If another client sends a nested "
+                    "message as a record, it may be read as its neighbour",
+                    path);
+    }
+    buffer_deinit(&bytes);
+    free(question);
+    return ok;
+}
+
+/* ---- in the ledger ---- */
+
+bool registered_keep(const struct registered *registered, const char *key, struct err *err)
+{
+    struct registry_answer *answers = mem_array(registered->count + 1, sizeof(*answers));
+    size_t count = 0;
+    bool ok;
+
+    for (; count < registered->count; count++) {
+        const struct registered_file *file = &registered->files[count];
+
+        answers[count].key = count == 0 ? mem_text(key) : reference_key(key, file->name);
+        answers[count].doc = file->doc;
+    }
+    if (registered->descriptor != NULL) {
+        answers[count++] = (struct registry_answer){.key = mem_print("%s descriptor", key),
+                                                    .doc = registered->descriptor};
+    }
+    ok = registry_keep(registered->registry, answers, count, err);
+    for (size_t i = 0; i < count; i++) {
+        free(answers[i].key);
+    }
+    free(answers);
+    return ok;
+}
+
+bool registered_recall(struct registry *registry, const char *key,
+                       struct registered **registered_out, struct err *err)
+{
+    struct registered *registered;
+    yyjson_doc *answer;
+    char *descriptor_key;
+    bool ok;
+
+    *registered_out = NULL;
+    if (!registry_recall(registry, key, &answer, err)) {
+        return false;
+    }
+    if (answer == NULL) {
+        return true;
+    }
+    registered = gather_all(registry, (struct gathering){.key = key}, answer, err);
+    if (registered == NULL) {
+        return err->kind == ERR_CONTENT;
+    }
+    descriptor_key = mem_print("%s descriptor", key);
+    ok = registry_recall(registry, descriptor_key, &registered->descriptor, err);
+    free(descriptor_key);
+    if (!ok) {
+        registered_free(registered);
+        return false;
+    }
+    *registered_out = registered;
+    return true;
+}
+
+/* ---- using it ---- */
+
+struct schema *registered_compile(const struct registered *registered, struct err *err)
+{
+    struct sources sources = sources_make(registered);
+    struct schema *schema = schema_new(registered->kind, sources.files, sources.count, NULL, err);
+
+    if (schema == NULL) {
+        err->kind = ERR_CONTENT;
+    }
+    sources_deinit(&sources);
+    return schema;
+}
+
+void registered_put_content(const struct registered *registered, struct buffer *content)
+{
+    json_put_int(content, registered->kind);
+    for (size_t i = 0; i < registered->count; i++) {
+        const char *name = registered->files[registered->order[i]].name;
+        struct bytes text = answer_text(file_answer(registered, registered->order[i]));
+
+        json_put_string(content, name, strlen(name));
+        json_put_string(content, text.at, (size_t)text.size);
+    }
+}
+
+/* The next letter that isn't white space. Moves *at after it. */
+static char text_take_letter(const char **at)
+{
+    *at += strspn(*at, " \t\r\n");
+    return *(*at)++;
+}
+
+/* A new version of a registry may print a schema in another way. */
+static bool answer_is_same(enum schema_kind kind, yyjson_doc *a, yyjson_doc *b)
+{
+    struct bytes texts[] = {answer_text(a), answer_text(b)};
+    yyjson_doc *docs[2];
+    bool is_same;
+
+    assert(texts[0].at != NULL); /* only answers with a schema are kept */
+    assert(texts[1].at != NULL);
+    if (strcmp(texts[0].at, texts[1].at) == 0) {
+        return true;
+    }
+    if (kind == SCHEMA_PROTOBUF) {
+        char letter;
+
+        do {
+            letter = text_take_letter(&texts[0].at);
+            is_same = letter == text_take_letter(&texts[1].at);
+        } while (is_same && letter != '\0');
+        return is_same;
+    }
+    docs[0] = yyjson_read(texts[0].at, (size_t)texts[0].size, YYJSON_READ_NOFLAG);
+    docs[1] = yyjson_read(texts[1].at, (size_t)texts[1].size, YYJSON_READ_NOFLAG);
+    is_same = yyjson_doc_get_val_count(docs[0]) <= COMPARED_VALUES_MAX &&
+              yyjson_equals(yyjson_doc_get_root(docs[0]), yyjson_doc_get_root(docs[1]));
+    yyjson_doc_free(docs[0]);
+    yyjson_doc_free(docs[1]);
+    return is_same;
+}
+
+bool registered_is_same(const struct registered *a, const struct registered *b)
+{
+    bool is_same = a->kind == b->kind && answer_is_same(a->kind, a->files[0].doc, b->files[0].doc);
+
+    if (a->has_latest && b->has_latest) {
+        return is_same; /* its references may change */
+    }
+    is_same &= a->count == b->count;
+    for (size_t i = 1; is_same && i < a->count; i++) {
+        is_same = strcmp(a->files[i].name, b->files[i].name) == 0 &&
+                  answer_is_same(a->kind, a->files[i].doc, b->files[i].doc);
+    }
+    return is_same;
+}

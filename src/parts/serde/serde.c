@@ -1,0 +1,475 @@
+#include "parts/serde/serde.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "config/config_format.h"
+#include "parts/serde/schema_cache.h"
+#include "parts/serde/schema_load.h"
+#include "protocol/packed_headers.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum part { KEY, VALUE, PARTS };
+
+enum {
+    CHECK_MS = 3000, /* a start needs no registry */
+    STALE_MS = 5000, /* a latest schema this old may have a successor */
+};
+
+static const char *const PART_NAMES[] = {[KEY] = "key", [VALUE] = "value"};
+static const char *const ID_HEADERS[] = {
+    [KEY] = FRAMING_KEY_HEADER, [VALUE] = FRAMING_VALUE_HEADER};
+
+/* What a subject's records are written with. */
+struct subject {
+    char *topic;
+    enum part part;
+    struct schema *schema; /* NULL = it must be asked for */
+    uint32_t id;
+    int64_t asked_ms; /* CLOCK_MONOTONIC */
+    bool is_newest;   /* it was asked for in this batch */
+    bool is_wanted;
+};
+
+struct translator {
+    bool is_trial;
+    struct registry *registry; /* NULL = no format needs one */
+    struct schema_cache schemas;
+    struct config_format in[PARTS];
+    enum config_output_format out[PARTS];
+    struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
+    struct buffer rooms[PARTS];
+    struct avro_choices *noted; /* of the records that are being read; NULL = no row is encoded */
+    const struct user_sql_run *run; /* that was joined last */
+    struct subject *subjects;
+    size_t subject_count;
+};
+
+/* ---- opening ---- */
+
+/* A registry that is away is waited for when it is needed. */
+static bool check_registry(const struct translator *translator, const struct patience *patience,
+                           struct err *err)
+{
+    struct patience short_one = *patience;
+
+    short_one.timeout_ms = CHECK_MS;
+    if (registry_check(translator->registry, &short_one, err)) {
+        return true;
+    }
+    if (err->kind == ERR_TEMPORARY) {
+        log_warning("%s; going on, as schemas that are known need no registry", err->text);
+    }
+    return err->kind == ERR_TEMPORARY;
+}
+
+bool translator_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
+                     const struct patience *patience, struct translator **translator_out,
+                     struct err *err)
+{
+    static const char *const SETTINGS[] = {[KEY] = "key.format", [VALUE] = "value.format"};
+    struct translator *translator = mem_zero(sizeof(*translator));
+    bool ok = config_format_read(config->key_format, &translator->in[KEY]) &&
+              config_format_read(config->value_format, &translator->in[VALUE]);
+    bool is_plain = true;
+
+    translator->is_trial = runtime == NULL;
+    translator->out[KEY] = config->output_key_format;
+    translator->out[VALUE] = config->output_value_format;
+    for (enum part part = KEY; ok && part < PARTS; part++) {
+        is_plain &=
+            translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN;
+        if (translator->in[part].kind == FORMAT_NUMBER) {
+            translator->fixed[part] = schema_new_number(translator->in[part].number);
+        } else if (translator->in[part].file != NULL) {
+            translator->fixed[part] = schema_load(&translator->in[part], err);
+            ok = translator->fixed[part] != NULL || err_wrap(err, "%s", SETTINGS[part]);
+        }
+    }
+    if (ok && config_format_asks_registry(config)) {
+        translator->registry = registry_new(config, ledger, runtime);
+        translator->schemas.registry = translator->registry;
+        ok = patience == NULL || check_registry(translator, patience, err);
+    }
+    if (!ok || is_plain) {
+        translator_close(translator);
+        translator = NULL;
+    }
+    *translator_out = translator;
+    return ok;
+}
+
+void translator_close(struct translator *translator)
+{
+    if (translator == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        schema_free(translator->subjects[i].schema);
+        free(translator->subjects[i].topic);
+    }
+    for (enum part part = KEY; part < PARTS; part++) {
+        schema_free(translator->fixed[part]);
+        buffer_deinit(&translator->rooms[part]);
+    }
+    free(translator->subjects);
+    schema_cache_deinit(&translator->schemas);
+    registry_free(translator->registry);
+    free(translator);
+}
+
+/* ---- input ---- */
+
+/* The last one of that name counts, as for Confluent's clients: a serializer adds its header after
+ * those that a record has brought along. */
+static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
+{
+    struct bytes found;
+    struct bytes value;
+
+    *value_out = (struct bytes){.size = -1};
+    while (packed_headers_take(&headers, &found, &value)) {
+        if (found.size == (int64_t)strlen(name) &&
+            memcmp(found.at, name, (size_t)found.size) == 0) {
+            *value_out = value;
+        }
+    }
+    return value_out->size > 0;
+}
+
+/* Its schema is named by a header, or in front of it. */
+static bool read_framed(struct translator *translator, const struct input_record *record,
+                        const char *topic, enum part part, struct bytes own,
+                        const struct patience *patience, struct translated *made_out,
+                        struct err *err)
+{
+    struct schema *schema;
+    struct framing framing;
+    struct bytes header;
+    struct bytes index;
+    bool has_header = record->headers.size > 0 &&
+                      find_header(record->headers, ID_HEADERS[part], &header) &&
+                      framing_read(header.at, (size_t)header.size, &framing);
+
+    if (!has_header && !framing_read(own.at, (size_t)own.size, &framing)) {
+        return err_set(err, ERR_CONTENT, 0,
+                       "doesn't begin with the id of a schema, as records of a schema registry do");
+    }
+    if (!schema_cache_named(&translator->schemas, &framing, topic, part == KEY, patience, &schema,
+                            err)) {
+        return false;
+    }
+    if (has_header) {
+        index = (struct bytes){.at = header.at + framing.size,
+                               .size = header.size - (int64_t)framing.size};
+    } else {
+        own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
+    }
+    return schema_decode(schema, own, has_header ? &index : NULL, translator->noted,
+                         &translator->rooms[part], made_out, err);
+}
+
+static bool begins_with(struct bytes bytes, const char *head)
+{
+    return bytes.size >= (int64_t)strlen(head) && memcmp(bytes.at, head, strlen(head)) == 0;
+}
+
+/* The bytes don't fit a file's schema. Their beginning may tell why, or only look so by chance. */
+static void add_guess(bool is_avro, enum part part, struct bytes own, struct err *err)
+{
+    const struct err cause = *err;
+
+    if (framing_is_likely(own.at, (size_t)own.size)) {
+        err_set(err, cause.kind, 0,
+                "%s; if it begins with the id of a schema registry, %s.format = registry reads it",
+                cause.text, PART_NAMES[part]);
+    } else if (is_avro && begins_with(own, "Obj\1")) {
+        err_set(err, cause.kind, 0,
+                "%s; it begins as a container file of Avro, but a record must be one bare value",
+                cause.text);
+    } else if (is_avro && begins_with(own, "\xc3\1")) {
+        err_set(
+            err, cause.kind, 0,
+            "%s; it begins as Avro's single-object encoding, but a record must be one bare value",
+            cause.text);
+    }
+}
+
+static bool read_part(struct translator *translator, const struct input_record *record,
+                      const char *topic, enum part part, const struct patience *patience,
+                      struct translated *made_out, struct err *err)
+{
+    struct bytes own = part == KEY ? record->key : record->value;
+
+    *made_out = (struct translated){.text = own};
+    if (own.size < 0 || translator->in[part].kind == FORMAT_PLAIN) {
+        return true;
+    }
+    if (translator->fixed[part] == NULL) {
+        return read_framed(translator, record, topic, part, own, patience, made_out, err);
+    }
+    if (schema_decode(translator->fixed[part], own, NULL, translator->noted,
+                      &translator->rooms[part], made_out, err)) {
+        return true;
+    }
+    /* A small number begins with zeros, as the id of a schema does. */
+    if (translator->in[part].kind != FORMAT_NUMBER) {
+        add_guess(translator->in[part].kind == FORMAT_AVRO, part, own, err);
+    }
+    return false;
+}
+
+bool translator_read(struct translator *translator, struct records *records, size_t index,
+                     const char *topic, const struct patience *patience, struct err *err)
+{
+    const struct input_record *record;
+    struct translated made[PARTS];
+
+    if (translator == NULL ||
+        (translator->in[KEY].kind == FORMAT_PLAIN && translator->in[VALUE].kind == FORMAT_PLAIN)) {
+        return true;
+    }
+    record = &records->items[index];
+    if (translator->out[KEY] == OUTPUT_REGISTRY || translator->out[VALUE] == OUTPUT_REGISTRY) {
+        translator->noted = &records->choices;
+    }
+    for (enum part part = KEY; part < PARTS; part++) {
+        if (!read_part(translator, record, topic, part, patience, &made[part], err)) {
+            if (err->kind != ERR_CONTENT) {
+                return false;
+            }
+            err_wrap(err, "%s", PART_NAMES[part]);
+            made[KEY] = (struct translated){.text = record->key};
+            made[VALUE] = (struct translated){.text = record->value};
+            records_translate(records, index, made[KEY], made[VALUE], err->text);
+            return true;
+        }
+    }
+    records_translate(records, index, made[KEY], made[VALUE], NULL);
+    return true;
+}
+
+void translator_give_types(struct translator *translator, struct records *records, size_t index)
+{
+    struct translated made[PARTS] = {
+        [KEY] = {.text = records->items[index].key},
+        [VALUE] = {.text = records->items[index].value},
+    };
+
+    for (enum part part = KEY; translator != NULL && part < PARTS; part++) {
+        if (translator->fixed[part] != NULL && made[part].text.size >= 0) {
+            made[part] = schema_describe(translator->fixed[part], made[part].text);
+        }
+    }
+    if (made[KEY].type != NULL || made[VALUE].type != NULL) {
+        records_translate(records, index, made[KEY], made[VALUE], NULL);
+    }
+}
+
+/* ---- output ---- */
+
+static struct subject *subject_of(struct translator *translator, const char *topic, enum part part)
+{
+    struct subject *added;
+
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        if (translator->subjects[i].part == part &&
+            strcmp(translator->subjects[i].topic, topic) == 0) {
+            return &translator->subjects[i];
+        }
+    }
+    translator->subjects = mem_grow(translator->subjects, translator->subject_count + 1,
+                                    sizeof(*translator->subjects));
+    added = &translator->subjects[translator->subject_count++];
+    *added = (struct subject){.topic = mem_text(topic), .part = part, .is_wanted = true};
+    return added;
+}
+
+static bool encode_part(struct translator *translator, const struct subject *subject,
+                        const struct bytes *text, const struct avro_choices *choices,
+                        struct err *err)
+{
+    struct buffer *room = &translator->rooms[subject->part];
+    uint8_t framing[FRAMING_ID_SIZE];
+
+    buffer_reset(room);
+    framing_write(subject->id, framing);
+    buffer_put(room, framing, sizeof(framing));
+    return schema_encode(subject->schema, text, choices, room, err);
+}
+
+/* The batch may have the same JSON with two types of a union. Then the row's own record tells. */
+static bool encode_as_input(struct translator *translator, const struct subject *subject,
+                            const struct bytes *text, const struct input_record *input,
+                            struct err *err)
+{
+    const struct batch *batch = translator->run->batch;
+    const char *topic = batch->definition.inputs[batch->ranges[input->range].input].topic;
+    const struct own_bytes own = records_own(translator->run->records, input);
+    const struct input_record raw = {.key = own.key, .value = own.value, .headers = input->headers};
+    struct avro_choices choices = {0};
+    struct translated made;
+    struct err unread;
+    bool ok;
+
+    translator->noted = &choices;
+    ok = read_part(translator, &raw, topic, subject->part, NULL, &made, &unread) &&
+         choices.count > 0 && encode_part(translator, subject, text, &choices, err);
+    translator->noted = NULL;
+    avro_choices_deinit(&choices);
+    return ok;
+}
+
+/* Without its schema the row stays as it is: this run won't count. */
+static bool write_part(struct translator *translator, const char *topic, enum part part,
+                       const struct input_record *input, struct bytes *bytes, struct err *err)
+{
+    struct subject *subject = subject_of(translator, topic, part);
+    const struct buffer *room = &translator->rooms[part];
+    const struct user_sql_run *run = translator->run;
+    bool fits;
+
+    if (subject->schema == NULL) {
+        subject->is_wanted = true;
+        return true;
+    }
+    fits = encode_part(translator, subject, bytes, &run->records->choices, err);
+    if (!fits && run->records->scan.is_straight) {
+        fits = encode_as_input(translator, subject, bytes, input, err);
+    }
+    if (fits) {
+        if (!translator->is_trial) {
+            *bytes = (struct bytes){.at = room->at, .size = (int64_t)room->size};
+        }
+        return true;
+    }
+    if (!subject->is_newest && wait_now_ms() - subject->asked_ms >= STALE_MS) {
+        subject->is_wanted = true; /* there may be a newer one that it fits */
+        return true;
+    }
+    return err_wrap(err, "%s for the schema %u of '%s-%s'", PART_NAMES[part], (unsigned)subject->id,
+                    topic, PART_NAMES[part]);
+}
+
+/* True: an unchanged key or value leaves with the input's own bytes. */
+static bool keeps_own(const struct translator *translator, enum part part,
+                      const struct input_record *input, const struct outbox_record *record)
+{
+    struct bytes header;
+
+    if (translator->in[part].kind != FORMAT_REGISTRY || translator->out[part] != OUTPUT_REGISTRY) {
+        return false;
+    }
+    if ((record->same & OUTBOX_HEADERS) != 0) {
+        return true;
+    }
+    /* If a header names the schema, the bytes can't be read without the input's headers. */
+    return input->headers.size <= 0 || !find_header(input->headers, ID_HEADERS[part], &header);
+}
+
+static void drop_header(struct outbox_record *record, const char *name, char **made)
+{
+    struct bytes rest = record->headers;
+    struct bytes found;
+    struct bytes value;
+    char *block = NULL;
+    size_t size = 0;
+
+    while (packed_headers_take(&rest, &found, &value)) {
+        if (found.size != (int64_t)strlen(name) ||
+            memcmp(found.at, name, (size_t)found.size) != 0) {
+            packed_headers_add(&block, &size, found, value);
+        }
+    }
+    free(*made);
+    *made = block;
+    record->headers = (struct bytes){.at = block, .size = size == 0 ? -1 : (int64_t)size};
+    record->same &= ~(unsigned)OUTBOX_HEADERS;
+}
+
+static bool write_row(void *arg, const char *topic, const struct input_record *input,
+                      const struct own_bytes *own, struct outbox_record *record, char **made,
+                      struct err *err)
+{
+    static const unsigned SAME[] = {[KEY] = OUTBOX_KEY, [VALUE] = OUTBOX_VALUE};
+    struct translator *translator = arg;
+
+    for (enum part part = KEY; part < PARTS; part++) {
+        struct bytes *bytes = part == KEY ? &record->key : &record->value;
+        bool is_same = (record->same & SAME[part]) != 0;
+        struct bytes header;
+
+        if (translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN) {
+            continue;
+        }
+        if (is_same && keeps_own(translator, part, input, record)) {
+            if (!translator->is_trial) {
+                *bytes = part == KEY ? own->key : own->value;
+            }
+            continue;
+        }
+        record->same &= ~SAME[part];
+        if (bytes->size < 0) {
+            continue;
+        }
+        if (record->headers.size > 0 && find_header(record->headers, ID_HEADERS[part], &header)) {
+            drop_header(record, ID_HEADERS[part], made);
+        }
+        if (translator->out[part] == OUTPUT_REGISTRY &&
+            !write_part(translator, topic, part, input, bytes, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void translator_join(struct translator *translator, struct user_sql_run *run)
+{
+    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
+        translator->subjects[i].is_newest = false;
+    }
+    if (translator != NULL) {
+        translator->run = run;
+        run->write_row = write_row;
+        run->write_arg = translator;
+    }
+}
+
+bool translator_lacks(const struct translator *translator)
+{
+    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
+        if (translator->subjects[i].is_wanted) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool translator_learn(struct translator *translator, const struct patience *patience,
+                      struct err *err)
+{
+    for (size_t i = 0; i < translator->subject_count; i++) {
+        struct subject *subject = &translator->subjects[i];
+        struct schema *schema;
+        char *name;
+        bool ok;
+
+        if (!subject->is_wanted) {
+            continue;
+        }
+        name = mem_print("%s-%s", subject->topic, PART_NAMES[subject->part]);
+        ok = schema_cache_latest(&translator->schemas, name, patience, &schema, &subject->id, err);
+        free(name);
+        if (!ok) {
+            return false;
+        }
+        schema_free(subject->schema);
+        subject->schema = schema;
+        subject->asked_ms = wait_now_ms();
+        subject->is_newest = true;
+        subject->is_wanted = false;
+    }
+    return true;
+}

@@ -1,0 +1,209 @@
+#include "parts/stage/pipeline.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/config_inputs.h"
+#include "formats/framing.h"
+#include "sql/user_sql_text.h"
+#include "parts/stage/bad_records.h"
+#include "parts/stage/table_check.h"
+#include "protocol/packed_headers.h"
+#include "protocol/provenance.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SQL_MIB_MAX = 1000 }; /* SQLite takes no more either */
+
+/* ---- the text ---- */
+
+static char *read_file(const char *path, struct err *err)
+{
+    FILE *file = fopen(path, "re");
+    char *text = NULL;
+    size_t size = 0;
+
+    if (file == NULL) {
+        const char *advice = "";
+
+        if (errno == EACCES) {
+            advice = "; a service reads as the user oncesink, and can't see home folders: "
+                     "put the file into /etc/oncesink, and let that user read it";
+        } else if (path[0] != '/') {
+            advice = "; give its whole path, as it isn't looked for beside the settings";
+        }
+        err_set(err, ERR_SETTINGS, errno, "pipeline.sql: %s can't be read: %s%s", path,
+                strerror(errno), advice);
+        return NULL;
+    }
+    if (!text_read(file, path, SQL_MIB_MAX, &text, &size, err)) {
+        err_wrap(err, "pipeline.sql");
+    }
+    fclose(file);
+    return text;
+}
+
+static bool runs_over_batches(const char *text)
+{
+    struct sql_piece statement;
+
+    while (statement = sql_statement(&text), statement.at < statement.end) {
+        const char *at = statement.at;
+
+        if (!sql_is(sql_token(&at), "CREATE")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err)
+{
+    char *text = config->pipeline_sql == NULL ? mem_text("") : read_file(config->pipeline_sql, err);
+
+    *source_out = (struct user_sql_text){
+        .file = config->pipeline_sql != NULL ? config->pipeline_sql : "output.table",
+        .text = text,
+        .settings = config_path(config),
+        .fills = config->output_table != NULL ? config : NULL,
+        .is_shared = config->group_share,
+    };
+    return text;
+}
+
+static bool pipeline_check_database(const struct config *config, const char *file,
+                                    const struct user_sql *sql, struct err *err)
+{
+    const struct rows *shape = user_sql_shape(sql);
+
+    if (shape->table_count > 0 && config->database == NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
+                       shape->tables[0].name);
+    }
+    if (shape->table_count == 0 && config->database != NULL && config->output_table == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
+                       "(COLUMN, …), or leave the setting out",
+                       file);
+    }
+    return true;
+}
+
+bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
+                   struct user_sql **sql_out, struct err *err)
+{
+    struct user_sql_text source;
+    char *text = pipeline_text(config, &source, err);
+    bool ok = text != NULL;
+
+    if (ok && config->output_table == NULL && !runs_over_batches(text)) {
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "%s: no statement runs over a batch, so its records would vanish: INSERT INTO "
+                     "output what is to be sent",
+                     source.file);
+    }
+    ok = ok && user_sql_open(ledger, &source, wall_ms, sql_out, err);
+    if (ok && !pipeline_check_database(config, source.file, *sql_out, err)) {
+        user_sql_close(*sql_out);
+        *sql_out = NULL;
+        ok = false;
+    }
+    free(text);
+    return ok;
+}
+
+/* ---- a batch ---- */
+
+char *pipeline_default_topic(const struct config *config)
+{
+    const char *only = config_inputs_only(config);
+
+    if (only == NULL && strstr(config->output_topic, "{topic}") != NULL) {
+        return NULL;
+    }
+    return config_topic_name(config->output_topic, only == NULL ? "" : only);
+}
+
+struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
+                                 int64_t offset)
+{
+    struct provenance place = {.partition = partition, .offset = offset};
+    char text[PROVENANCE_TEXT_SIZE];
+    size_t size = headers.size < 0 ? 0 : (size_t)headers.size;
+    char *block = mem_array(1, size);
+
+    memcpy(place.topic, topic, strlen(topic));
+    if (size > 0) {
+        memcpy(block, headers.at, size);
+    }
+    packed_headers_add(
+        &block, &size, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
+        (struct bytes){.at = text, .size = (int64_t)provenance_write_input(&place, text)});
+    return (struct bytes){.at = block, .size = (int64_t)size};
+}
+
+/* A record that is set aside goes to its error topic as it is, with the reason. A sample's shows
+ * what the SQL saw. */
+static void add_error_records(const struct user_sql_run *run)
+{
+    const struct batch *batch = run->batch;
+
+    for (size_t i = 0; i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+        const struct range *range = &batch->ranges[input->range];
+        const struct definition_input *from = &batch->definition.inputs[range->input];
+        const struct own_bytes own = records_own(run->records, input);
+        struct outbox_record record = {
+            .key = run->lines != NULL ? input->key : own.key,
+            .value = run->lines != NULL ? input->value : own.value,
+            .headers =
+                pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
+            .timestamp_ms = input->timestamp_ms,
+            .offset = input->offset,
+            .range = input->range,
+            .topic = outbox_topic(run->outbox, from->error_topic),
+            .partition = range->partition,
+            .same = OUTBOX_KEY | OUTBOX_VALUE,
+            .reason = run->asides[i].reason,
+        };
+
+        outbox_add(run->outbox, &record);
+        free((void *)(uintptr_t)record.headers.at);
+    }
+}
+
+/* Checks in the SQL set such records aside as "not JSON", which doesn't tell the cause. */
+static void warn_of_framing(const struct user_sql_run *run)
+{
+    static bool is_said;
+
+    for (size_t i = run->forced; !is_said && i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+
+        if (input->own == 0 && input->value.size > 0 &&
+            framing_is_likely(input->value.at, (size_t)input->value.size)) {
+            char *name = bad_records_name(run, run->asides[i].record);
+
+            log_warning("the SQL sets %s aside, whose value begins with a schema registry's id: "
+                        "value.format = registry reads it",
+                        name);
+            free(name);
+            is_said = true;
+        }
+    }
+}
+
+bool pipeline_run(const struct config *config, struct ledger *ledger, struct user_sql *sql,
+                  struct user_sql_run *run, struct err *err)
+{
+    if (!bad_records_leave_unreadable(config, ledger, run, err) || !user_sql_run(sql, run, err) ||
+        !output_table_check(config, ledger, sql, run, err)) {
+        return false;
+    }
+    warn_of_framing(run);
+    add_error_records(run);
+    return true;
+}

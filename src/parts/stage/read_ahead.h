@@ -1,0 +1,45 @@
+/* Reads a SQL pipeline's next batch while one is delivered.
+ *
+ *     read_ahead_begin → read_ahead_step… → read_ahead_take
+ *
+ * Main thread. */
+#ifndef READ_AHEAD_H
+#define READ_AHEAD_H
+
+#include "core/source.h"
+#include "parts/serde/serde.h"
+#include "protocol/batch.h"
+#include "protocol/records.h"
+
+/* Zero at first. */
+struct read_ahead {
+    struct source *source;         /* NULL = it doesn't read */
+    struct translator *translator; /* NULL = records stay as they are */
+    size_t bytes_max;
+    bool lacks_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
+    struct source_reading *readings; /* of the batch's ranges */
+    size_t count;
+    size_t done;            /* so many of them are */
+    size_t turn;            /* the one that is asked next */
+    struct records records; /* not sorted */
+};
+
+/* The source is free. At most bytes_max are read. */
+void read_ahead_begin(struct read_ahead *ahead, struct source *source,
+                      struct translator *translator, const struct batch *batch, size_t bytes_max);
+
+/* Takes some records that are there, without waiting. False: there are none now, or enough. */
+bool read_ahead_step(struct read_ahead *ahead);
+
+/* All is read, or as much as may be. */
+bool read_ahead_is_enough(const struct read_ahead *ahead);
+
+/* `records_out`, which must be empty, gets what was read. from[range] and epochs[range] become
+ * those of the rest. */
+void read_ahead_take(struct read_ahead *ahead, int64_t *from, int32_t *epochs,
+                     struct records *records_out);
+
+/* Forgets everything; the source must have another batch, or be free. Accepts zero. */
+void read_ahead_drop(struct read_ahead *ahead);
+
+#endif

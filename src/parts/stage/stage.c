@@ -1,0 +1,527 @@
+/* A SQL pipeline's batch, from its plan to its outbox.
+ *
+ *     planned (in memory) → input read → one ledger transaction: the user's SQL, its tables, the
+ *     plan, the records set aside, the outbox, the inputs' next offsets → staged
+ *          ├ a row names a topic that isn't known: rolled back, the brokers are asked, again
+ *          ├ a row needs a schema that isn't known: the same with the schema registry
+ *          ├ output.table lacks a table or a column: rolled back, that is created, again
+ *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
+ *          │ aside and the SQL runs again, or the job stops (on.bad.record)
+ *          └ somebody asks the job to stop while the SQL runs: rolled back
+ *
+ * So SQL has run exactly once when the transaction is committed, and never runs again for that
+ * batch. What can go wrong besides: the input is lost, the ledger can't be written.
+ *
+ * A member of a shared job stores nothing in that transaction (G10, the batch in memory). Its batch
+ * counts only when Kafka or the database commits it, and the ledger hears of it afterwards.
+ *
+ * With a backlog the next batch's input is read while one is delivered (stage_next.c). */
+#include "parts/stage/stage_internal.h"
+
+#include "base/failpoint.h"
+#include "base/mem.h"
+#include "base/wait.h"
+#include "config/config_list.h"
+#include "core/keeper.h"
+#include "kafka/client.h"
+#include "ledger/ledger_database.h"
+#include "parts/stage/bad_records.h"
+#include "parts/stage/batch_load.h"
+#include "parts/stage/pipeline.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Until the batch is staged nothing of it is kept, so a stop needn't wait for its SQL, or for a
+ * schema. */
+static bool is_stopped(void *arg)
+{
+    struct loop *loop = arg;
+
+    loop_alive(loop);
+    return stop_requested(&loop->stop);
+}
+
+struct patience sql_patience(struct job *job)
+{
+    return (struct patience){.timeout_ms = -1, .stopped = is_stopped, .arg = &job->runtime.loop};
+}
+
+bool sql_open(struct job *job, struct err *err)
+{
+    struct runtime *runtime = &job->runtime;
+    struct patience patience = sql_patience(job);
+    bool ran_idle = false;
+
+    if (!config_kind(runtime->config)->stages_batches) {
+        return true;
+    }
+    if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock), &job->sql,
+                       err) ||
+        !translator_open(runtime->config, runtime->ledger, runtime, &patience, &job->translator,
+                         err) ||
+        !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
+        return false;
+    }
+    mem_keep_longer();
+    job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
+    return stage_retry_open(job, err);
+}
+
+/* ---- the input ---- */
+
+/* A batch that is larger than batch.max.bytes ends where it was read to. Ranges of which nothing
+ * was read wait for the next one. */
+static void cut(struct staging *staging, const int64_t *until)
+{
+    struct batch *batch = &staging->job->active.plan;
+    struct records *records = &staging->job->active.records;
+    int32_t *epochs = staging->epochs;
+    uint32_t *moved = mem_array(batch->range_count, sizeof(*moved));
+    size_t kept = 0;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        if (until[i] < batch->ranges[i].until) {
+            batch->ranges[i].until = until[i];
+            batch->limited_by = LIMITED_MEMORY;
+        }
+        moved[i] = (uint32_t)kept;
+        if (batch->ranges[i].until > batch->ranges[i].from) {
+            epochs[kept] = epochs[i];
+            batch->ranges[kept++] = batch->ranges[i];
+        }
+    }
+    for (size_t i = 0; kept < batch->range_count && i < records->count; i++) {
+        records->items[i].range = moved[records->items[i].range];
+    }
+    batch->range_count = kept;
+    free(moved);
+}
+
+static void count_records(struct staging *staging)
+{
+    struct active_batch *active = &staging->job->active;
+
+    staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
+    for (size_t i = 0; i < active->plan.range_count; i++) {
+        staging->input_records[i] = (int64_t)records_count_range(&active->records, i);
+    }
+    active->plan.sql.records = (int64_t)active->records.count;
+}
+
+/* Where the inputs go on. */
+static void list_inputs(struct staging *staging)
+{
+    const struct batch *batch = &staging->job->active.plan;
+
+    free(staging->inputs);
+    staging->inputs = mem_array(batch->range_count, sizeof(*staging->inputs));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct definition_input *input = &batch->definition.inputs[batch->ranges[i].input];
+
+        staging->inputs[i] = (struct ledger_input){
+            .topic = input->topic,
+            .partition = batch->ranges[i].partition,
+            .next_offset = batch->ranges[i].until,
+            .leader_epoch = staging->epochs[i],
+        };
+        memcpy(staging->inputs[i].topic_id, input->topic_id, TOPIC_ID_SIZE);
+    }
+}
+
+static bool load(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    const struct batch *batch = &job->active.plan;
+    int64_t *from = mem_array(batch->range_count, sizeof(*from));
+    int64_t *until = mem_array(batch->range_count, sizeof(*until));
+    struct patience patience = sql_patience(job);
+    const struct batch_loader loader = {
+        .records = &job->active.records,
+        .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
+        .translator = job->translator,
+        .patience = &patience,
+    };
+    bool ok;
+
+    staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
+    if (staging->is_read_ahead) {
+        read_ahead_take(&job->ahead, from, staging->epochs, &job->active.records);
+    } else {
+        for (size_t i = 0; i < batch->range_count; i++) {
+            from[i] = batch->ranges[i].from;
+            staging->epochs[i] = batch->ranges[i].leader_epoch;
+        }
+    }
+    ok = batch_load(&loader, &job->reader, from, until, staging->epochs, err);
+    if (ok) {
+        cut(staging, until);
+        count_records(staging);
+        staging->is_loaded = true;
+    }
+    free(from);
+    free(until);
+    return ok;
+}
+
+/* ---- the transaction ---- */
+
+struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
+                                       const struct input_record *input)
+{
+    const struct range *range = &batch->ranges[input->range];
+    const struct own_bytes own = records_own(records, input);
+
+    return (struct ledger_record){
+        .topic = batch->definition.inputs[range->input].topic,
+        .partition = range->partition,
+        .offset = input->offset,
+        .timestamp_ms = input->timestamp_ms,
+        .key = own.key.at,
+        .key_size = own.key.size,
+        .value = own.value.at,
+        .value_size = own.value.size,
+        .headers = input->headers.at,
+        .headers_size = input->headers.size,
+    };
+}
+
+static bool store_set_aside(const struct staging *staging, struct err *err)
+{
+    const struct job *job = staging->job;
+    const struct user_sql_run *run = &staging->run;
+    size_t first = run->outbox->count - run->aside_count; /* the error records come last */
+    int64_t wall_ms = clock_wall_ms(&job->runtime.clock);
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+        const struct ledger_record record = sql_ledger_record(run->batch, run->records, input);
+        const struct outbox_record *error = &run->outbox->items[first + i];
+
+        ok = ledger_set_aside(job->runtime.ledger, job->active.plan.number, &record,
+                              run->asides[i].reason, run->outbox->topics[error->topic],
+                              error->partition, wall_ms, err);
+    }
+    return ok;
+}
+
+/* The outbox usually refers to the input for bytes that are unchanged. It keeps its own copy where
+ * the input may lose them: in a compacted topic, and for records that are retried. */
+static void pack_outbox(struct staging *staging)
+{
+    const struct definition *definition = &staging->job->active.plan.definition;
+    const struct topic_sides *metadata = &staging->job->topics.metadata;
+    bool *compacted = mem_array(definition->input_count, sizeof(*compacted));
+
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
+
+        compacted[i] =
+            staging->retry != NULL || info == NULL || !info->configured || info->compacted;
+    }
+    free(staging->packed);
+    staging->packed = outbox_pack(&staging->job->active.outbox, staging->run.batch, compacted,
+                                  &staging->packed_size);
+    free(compacted);
+}
+
+static struct ledger_staging staging_row(struct staging *staging)
+{
+    const struct job *job = staging->job;
+    const struct batch *batch = &job->active.plan;
+
+    list_inputs(staging);
+    return (struct ledger_staging){
+        .batch = batch->number,
+        .sql_ms = batch->sql.run_ms,
+        .rows_changed = batch->sql.rows_changed,
+        .outputs = (int64_t)job->active.outbox.count,
+        .outbox = staging->packed,
+        .outbox_size = staging->packed_size,
+        .rows = job->database != NULL ? &job->active.outbox.rows : NULL,
+        .inputs = staging->inputs,
+        .input_records = staging->input_records,
+        .input_count = batch->range_count,
+    };
+}
+
+/* What a batch leaves, beside the user's tables. */
+static bool staging_store(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct batch *batch = &job->active.plan;
+    const struct ledger_staging row = staging_row(staging);
+
+    if (row.rows != NULL &&
+        !ledger_database_put_rows(job->runtime.ledger, &job->active.outbox.rows, err)) {
+        return false;
+    }
+    if (!plan_store(&job->planner, batch, err) || !store_set_aside(staging, err) ||
+        !ledger_stage(job->runtime.ledger, &row, err)) {
+        return false;
+    }
+    if (staging->retry != NULL && !retry_store(staging, err)) {
+        return false;
+    }
+    return failpoint("stage-before-commit", err);
+}
+
+static void staging_count_partitions(struct staging *staging)
+{
+    const struct definition *definition = &staging->run.batch->definition;
+    const struct topic_sides *metadata = &staging->job->topics.metadata;
+
+    staging->partitions =
+        mem_grow(staging->partitions, definition->input_count + 1, sizeof(*staging->partitions));
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
+
+        staging->partitions[i] = info == NULL ? 0 : info->partitions;
+    }
+    staging->run.partitions = staging->partitions;
+}
+
+/* Runs the SQL over the records, and finds the outputs. */
+static bool staging_run(struct staging *staging, struct err *err)
+{
+    struct job *job = staging->job;
+    struct active_batch *active = &job->active;
+    struct batch_sql *sql = &active->plan.sql;
+    int64_t began_ms = wait_now_ms();
+
+    staging->run.batch = staging->retry == NULL ? &active->plan : retry_batch(staging->retry);
+    staging->run.records = &active->records;
+    staging->run.outbox = &active->outbox;
+    staging->run.limit = active->records.count;
+    staging->run.is_retry = staging->retry != NULL;
+    staging_count_partitions(staging);
+    staging->has_sql = staging->is_idle || staging->run.limit > 0;
+    if (staging->has_sql &&
+        !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {
+        return false;
+    }
+    if (translator_lacks(job->translator)) {
+        return err_set(err, ERR_TEMPORARY, 0, "the SQL sends records whose schema isn't known yet");
+    }
+    sql->run_ms = wait_now_ms() - began_ms;
+    sql->set_aside = (int64_t)staging->run.aside_count;
+    sql->rows_changed = staging->run.rows_changed + (int64_t)rows_count(&job->active.outbox.rows);
+    return staging_find_outputs(staging, err);
+}
+
+static bool is_in_memory(const struct staging *staging)
+{
+    return !staging->job->topics.keeper->stores_plans;
+}
+
+static bool steps(void *arg, struct err *err)
+{
+    struct staging *staging = arg;
+
+    if (!staging_run(staging, err)) {
+        return false;
+    }
+    if (is_in_memory(staging)) {
+        return staging->job->database == NULL ||
+               ledger_draw_digits(staging->job->active.outbox.rows.stamp, STAMP_SIZE, err);
+    }
+    pack_outbox(staging);
+    return staging_store(staging, err);
+}
+
+/* ---- all of it ---- */
+
+struct staging *staging_new(struct job *job)
+{
+    const struct active_batch *active = &job->active;
+    struct staging *staging = mem_zero(sizeof(*staging));
+
+    staging->job = job;
+    staging->is_idle = active->plan.range_count == 0;
+    staging->turn = (uint32_t)active->plan.number;
+    staging->default_topic = pipeline_default_topic(job->runtime.config);
+    staging->run = (struct user_sql_run){
+        .default_topic = staging->default_topic,
+        .two_clusters = job->runtime.config->two_clusters,
+        .time_ms = clock_wall_ms(&job->runtime.clock),
+        .memory_max = job->runtime.config->memory_max_bytes,
+        .stopped = is_stopped,
+        .stopped_arg = &job->runtime.loop,
+    };
+    translator_join(job->translator, &staging->run);
+    return staging;
+}
+
+void staging_plan(struct job *job, struct batch *batch)
+{
+    struct planner *planner = &job->planner;
+
+    batch->number = job->runtime.identity->batch + 1;
+    batch->started_ms = clock_now_ms(&job->runtime.clock);
+    batch->planned_wall_ms = clock_wall_ms(&job->runtime.clock);
+    batch->tick_ms = tick_take(&planner->tick, batch->started_ms, &batch->missed_ticks);
+    definition_copy(&job->topics.definition, &batch->definition);
+    batch->inputs_hash = definition_hash_inputs(&batch->definition);
+    plan_adopt(planner, batch);
+    job->staging = staging_new(job);
+    job->staging->is_idle = false;
+    job->staging->is_loaded = true;
+}
+
+static void staging_free(struct staging *staging)
+{
+    if (staging == NULL) {
+        return;
+    }
+    user_sql_drop_asides(&staging->run);
+    retry_free(staging->retry);
+    config_list_deinit(&staging->unknown);
+    free(staging->default_topic);
+    free(staging->partitions);
+    free(staging->inputs);
+    free(staging->input_records);
+    free(staging->epochs);
+    free(staging->reached);
+    free(staging->packed);
+    free(staging);
+}
+
+/* The transaction was rolled back. True: its cause is gone, so run it again. */
+static bool staging_mend(struct staging *staging, sql_table_creator *create, struct err *err)
+{
+    struct job *job = staging->job;
+    struct patience patience = sql_patience(job);
+
+    if (staging->unknown.count > 0) {
+        return staging_learn_topics(staging, err);
+    }
+    if (translator_lacks(job->translator)) {
+        return translator_learn(job->translator, &patience, err);
+    }
+    if (err->kind == ERR_CONTENT && bad_records_set_aside(job->runtime.config, job->runtime.ledger,
+                                                          job->sql, &staging->run, err)) {
+        return true;
+    }
+    if (!user_sql_lacks(job->sql)) {
+        return false;
+    }
+    if (create != NULL) {
+        return create(job, err);
+    }
+    return user_sql_create_lacking(job->sql, clock_wall_ms(&job->runtime.clock), err);
+}
+
+static bool staging_commit(struct staging *staging, sql_table_creator *create, struct err *err)
+{
+    struct job *job = staging->job;
+    /* The disk may still be writing when this returns, if the producer can hold records back. */
+    bool syncs_later = !is_in_memory(staging) && client_can_hold_sending();
+
+    for (;;) {
+        bool is_committed = syncs_later
+                                ? runtime_transaction_unsynced(&job->runtime, steps, staging, err)
+                                : runtime_transaction(&job->runtime, steps, staging, err);
+
+        if (is_committed) {
+            break;
+        }
+        if (!staging_mend(staging, create, err)) {
+            return false;
+        }
+    }
+    job->delivery.unsynced |= syncs_later;
+    return failpoint("stage-after-commit", err);
+}
+
+void sql_stored(struct job *job)
+{
+    plan_stored(&job->planner);
+    topics_settled(&job->topics, &job->active.plan, job->staging->inputs);
+    staging_free(job->staging);
+    job->staging = NULL;
+}
+
+static void staging_finish(struct staging *staging)
+{
+    struct job *job = staging->job;
+
+    staging_mark_reached(staging);
+    if (staging->has_sql) {
+        job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
+    }
+    if (!is_in_memory(staging)) {
+        sql_stored(job);
+    }
+    active_batch_stage(&job->active, job->topics.outputs.count);
+}
+
+bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
+{
+    if (job->staging == NULL) {
+        job->staging = staging_new(job);
+    }
+    /* An idle run has no input, and a retry has brought its own. */
+    if (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) {
+        return false;
+    }
+    if (!staging_commit(job->staging, create, err)) {
+        return false;
+    }
+    staging_finish(job->staging);
+    return true;
+}
+
+/* ---- a member's batch ---- */
+
+void sql_plan_unread(struct job *job, struct range *ranges, size_t count)
+{
+    staging_plan(job, &(struct batch){.ranges = ranges, .range_count = count});
+    job->staging->epochs = mem_array(count, sizeof(*job->staging->epochs));
+    for (size_t i = 0; i < count; i++) {
+        job->staging->epochs[i] = -1;
+    }
+    count_records(job->staging);
+}
+
+const struct user_sql_run *sql_last_run(const struct job *job)
+{
+    return &job->staging->run;
+}
+
+bool sql_store(struct job *job, struct err *err)
+{
+    struct staging *staging = job->staging;
+    struct batch *batch = &job->active.plan;
+    struct ledger_staging row = staging_row(staging);
+
+    row.outbox = "";
+    if (!plan_store(&job->planner, batch, err)) {
+        return false;
+    }
+    if (job->database != NULL) { /* it has what was set aside */
+        row.set_aside_elsewhere = batch->sql.set_aside;
+        row.refused_elsewhere = batch->sql.set_aside - (int64_t)staging->run.aside_count;
+    } else if (!store_set_aside(staging, err)) {
+        return false;
+    }
+    return ledger_stage(job->runtime.ledger, &row, err);
+}
+
+void sql_give_up(struct job *job)
+{
+    sql_drop_next(job);
+    staging_free(job->staging);
+    job->staging = NULL;
+}
+
+void sql_close(struct job *job)
+{
+    staging_free(job->staging);
+    job->staging = NULL;
+    translator_close(job->translator);
+    job->translator = NULL;
+    batch_deinit(&job->next.plan);
+}

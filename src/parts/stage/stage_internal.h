@@ -1,0 +1,64 @@
+/* A SQL pipeline's batch on its way to its outbox, as the files stage….c see it. Nobody else
+ * includes this. Main thread. */
+#ifndef STAGE_INTERNAL_H
+#define STAGE_INTERNAL_H
+
+#include "core/job_internal.h"
+
+struct staging {
+    struct job *job;
+    bool is_idle;       /* pipeline.idle.ms: the SQL runs though there is nothing to read */
+    bool is_read_ahead; /* job->ahead has the batch's first records */
+    bool is_loaded;     /* the input is in memory, and the plan ends where it does */
+    bool has_sql;       /* ranges may have no records, but a transaction's end: then no SQL runs */
+    struct user_sql_run run;
+    struct config_list unknown; /* output topics that rows name and the job doesn't know */
+    char *default_topic;
+    int32_t *partitions; /* of each input */
+    uint32_t turn;       /* of the next row without a key; another one in each batch */
+    struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
+
+    bool *reached; /* beside the outputs that there were when the SQL ran: a row goes there */
+    size_t reached_count;
+    void *packed; /* the outbox as the ledger keeps it */
+    size_t packed_size;
+
+    /* Beside the batch's ranges. */
+    struct ledger_input *inputs;
+    int64_t *input_records;
+    int32_t *epochs; /* leader epoch of the last record */
+};
+
+/* job->active has its plan. sql_stage frees the result. */
+struct staging *staging_new(struct job *job);
+
+/* Takes the tick, and makes `batch` the batch under way, with today's definition. The caller has
+ * set only its ranges and its limit. Its staging needn't read anything. */
+void staging_plan(struct job *job, struct batch *batch);
+
+/* ---- stage_retry.c ---- */
+
+/* The ranges that its records came from. */
+const struct batch *retry_batch(const struct retry *retry);
+
+/* [txn] The records are done. */
+MUST_CHECK bool retry_store(const struct staging *staging, struct err *err);
+void retry_free(struct retry *retry); /* accepts NULL */
+
+/* ---- stage_outputs.c ---- */
+
+/* [txn] Finds each row's output. The topics that rows have named so far are in the definition.
+ * False with `unknown` filled: rows name others. */
+MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
+
+/* Rows name these output topics, which aren't known yet. topics_refresh takes them up. */
+void staging_name_topics(struct topics *topics, const struct config_list *names);
+
+/* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
+ */
+MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
+
+/* Tells the outputs whether rows go there. */
+void staging_mark_reached(const struct staging *staging);
+
+#endif

@@ -1,0 +1,123 @@
+/* The input of a SQL pipeline's next batch is read while one batch is delivered.
+ *
+ *     a staged batch ─► there is a backlog: the next plan ─► its input is read ─► the batch before
+ *     is settled ─► the next one is the batch under way, and stage.c reads the rest of it
+ *          └ a stop, or a record's schema isn't known: nothing of the next batch is left
+ *
+ * The ledger learns nothing of the next batch here. A failure comes again when the batch has its
+ * turn, and counts only then. */
+#include "parts/stage/stage_internal.h"
+
+enum {
+    PLAN_WAIT_MS = 200,
+    READ_MS = 2, /* so soon there may be more records; later if there are none then */
+    REST_MS = 20,
+};
+
+static bool next_is_planned(const struct job *job)
+{
+    return job->next.plan.range_count > 0;
+}
+
+void sql_drop_next(struct job *job)
+{
+    if (next_is_planned(job)) {
+        job->planner.tick = job->next.tick_before;
+        batch_deinit(&job->next.plan);
+    }
+}
+
+/* A member's inputs move only when its batch is settled. So the plan has got the leader epochs from
+ * before that batch, and brokers would take these for a truncated log (I1). */
+static void next_take_epochs(struct job *job)
+{
+    struct batch *plan = &job->next.plan;
+
+    for (size_t i = 0; i < plan->range_count; i++) {
+        struct range *range = &plan->ranges[i];
+        int64_t before = batch_find_range(
+            &job->active.plan, plan->definition.inputs[range->input].topic, range->partition);
+
+        if (before >= 0) {
+            range->leader_epoch = job->staging->epochs[before];
+        }
+    }
+}
+
+void sql_plan_next(struct job *job)
+{
+    struct planner *planner = &job->planner;
+    struct next_batch *next = &job->next;
+    bool at_once = plan_next_at_once(&job->runtime, job->active.plan.limited_by);
+    struct err again;
+
+    tick_settled(&planner->tick, at_once);
+    if (!at_once || job->retries || !plan_is_due(planner)) {
+        return;
+    }
+    *next = (struct next_batch){.tick_before = planner->tick,
+                                .shard_changes = job->topics.shards.changes};
+    if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), &again) ||
+        !plan_prepare(planner, &planner->estimate, PLAN_WAIT_MS, &next->plan, &again) ||
+        !next_is_planned(job)) {
+        batch_deinit(&next->plan);
+        planner->tick = next->tick_before;
+        return;
+    }
+    if (job->staging != NULL) {
+        next_take_epochs(job);
+    }
+    read_ahead_begin(&job->ahead, job->reader.source, job->translator, &next->plan,
+                     (size_t)job->runtime.config->batch_max_bytes);
+    records_reserve(&job->ahead.records, job->active.records.count + SOURCE_TAKE_MAX);
+}
+
+/* No record was there: how long to wait for the next ones. */
+static int next_wait_longer(struct next_batch *next)
+{
+    int wait_ms = next->read_ms < READ_MS ? READ_MS : next->read_ms;
+
+    next->read_ms = 2 * wait_ms < REST_MS ? 2 * wait_ms : REST_MS;
+    return wait_ms;
+}
+
+int sql_read_next(struct job *job)
+{
+    if (!next_is_planned(job) || stop_requested(&job->runtime.loop.stop)) {
+        return REST_MS;
+    }
+    if (read_ahead_step(&job->ahead)) {
+        job->next.read_ms = 0;
+        return 0;
+    }
+    if (job->ahead.lacks_schema) {
+        sql_drop_next(job);
+        return REST_MS;
+    }
+    return read_ahead_is_enough(&job->ahead) ? REST_MS : next_wait_longer(&job->next);
+}
+
+void sql_begin_next(struct job *job)
+{
+    struct batch *plan = &job->next.plan;
+
+    if (!next_is_planned(job)) {
+        return;
+    }
+    if (job->ahead.lacks_schema || stop_requested(&job->runtime.loop.stop)) {
+        sql_drop_next(job);
+        return;
+    }
+    if (job->delivery.interrupted || job->next.shard_changes != job->topics.shards.changes) {
+        sql_drop_next(job); /* a rebalance comes first */
+        return;
+    }
+    plan->number = job->runtime.identity->batch + 1;  /* a member's ledger has counted on since */
+    plan->started_ms = job->delivery.acknowledged_ms; /* with the end of the batch before */
+    if (job->planner.tick.interval_ms == 0) {
+        plan->tick_ms = plan->started_ms;
+    }
+    plan_adopt(&job->planner, plan);
+    job->staging = staging_new(job);
+    job->staging->is_read_ahead = true;
+}

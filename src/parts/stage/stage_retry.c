@@ -1,0 +1,316 @@
+/* Records that were set aside go through today's SQL once more, because a person wants that
+ * (oncesink-recover retry).
+ *
+ *     wanted records ─► from the ledger into memory, up to batch.max.bytes ─► a batch without
+ *     ranges ─► stage.c: the SQL's tables, the outbox, and that these records are done, in one
+ *     transaction ─► delivered as every staged batch ─► the next ones, before anything else is read
+ *
+ * For the SQL they have the topics, partitions and offsets that they came from, so a batch in
+ * memory has ranges for them. It isn't stored: no input moves. The outbox has all of their bytes,
+ * since the inputs may have deleted them. What fails again is set aside again, also with
+ * on.bad.record=stop.
+ *
+ * Rows that the database has refused come the same way, if the ledger has their records. The others
+ * come first, in batches of their own: these have the rows as they were, and no SQL runs. */
+#include "parts/stage/stage_internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "core/keeper.h"
+#include "ledger/ledger_refused.h"
+#include "parts/stage/batch_load.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Writing a table takes locks of PostgreSQL until the transaction ends, and it has few. */
+enum { RETRY_TABLES_MAX = 64 };
+
+struct retry {
+    struct batch from; /* what the SQL sees */
+    int64_t *rows;     /* their ids in the source */
+    size_t count;
+    size_t strange; /* records of topics that the job doesn't read */
+    bool has_rows;  /* and no records */
+};
+
+void retry_free(struct retry *retry)
+{
+    if (retry != NULL) {
+        batch_deinit(&retry->from);
+        free(retry->rows);
+        free(retry);
+    }
+}
+
+const struct batch *retry_batch(const struct retry *retry)
+{
+    return &retry->from;
+}
+
+struct loading {
+    struct retry *retry;
+    struct records *records;
+    struct rows rows;
+    size_t bytes_max;
+    bool is_full;
+};
+
+static void retry_note(struct retry *retry, int64_t row)
+{
+    retry->rows = mem_grow(retry->rows, retry->count + 1, sizeof(*retry->rows));
+    retry->rows[retry->count++] = row;
+}
+
+/* ---- records ---- */
+
+/* The last range, or a new one after it: the records are sorted. */
+static struct range *range_for(struct batch *batch, uint32_t input, int32_t partition)
+{
+    struct range *last = batch->range_count == 0 ? NULL : &batch->ranges[batch->range_count - 1];
+
+    if (last != NULL && last->input == input && last->partition == partition) {
+        return last;
+    }
+    batch->ranges = mem_grow(batch->ranges, batch->range_count + 1, sizeof(*batch->ranges));
+    last = &batch->ranges[batch->range_count++];
+    *last = (struct range){.input = input, .partition = partition, .leader_epoch = -1};
+    return last;
+}
+
+static bool loading_take_record(void *arg, int64_t row, const struct ledger_record *record)
+{
+    struct loading *loading = arg;
+    struct retry *retry = loading->retry;
+    struct batch *batch = &retry->from;
+    int input = definition_find_input(&batch->definition, record->topic);
+    struct range *range;
+
+    if (input < 0) {
+        retry->strange++;
+        return true;
+    }
+    range = range_for(batch, (uint32_t)input, record->partition);
+    if (record->offset < range->until) {
+        return true; /* it was set aside twice, and the next batch has the other one */
+    }
+    range->from = range->until == 0 ? record->offset : range->from;
+    range->until = record->offset + 1;
+    records_add(loading->records,
+                &(struct input_record){
+                    .key = {.at = record->key, .size = record->key_size},
+                    .value = {.at = record->value, .size = record->value_size},
+                    .headers = {.at = record->headers, .size = record->headers_size},
+                    .offset = record->offset,
+                    .timestamp_ms = record->timestamp_ms,
+                    .range = (uint32_t)(batch->range_count - 1),
+                    .leader_epoch = -1,
+                });
+    retry_note(retry, row);
+    loading->is_full = records_size(loading->records) >= loading->bytes_max;
+    return !loading->is_full;
+}
+
+bool sql_reload_retried(struct job *job, struct batch *from, struct records *records,
+                        struct err *err)
+{
+    struct retry retry = {0};
+    struct loading loading = {.retry = &retry, .records = records, .bytes_max = SIZE_MAX};
+    bool ok;
+
+    definition_copy(&job->active.plan.definition, &retry.from.definition);
+    ok = ledger_retry_load(job->runtime.ledger, job->active.plan.number, loading_take_record,
+                           &loading, err);
+    records_sort(records, retry.from.range_count);
+    *from = retry.from;
+    free(retry.rows);
+    return ok;
+}
+
+/* ---- rows ---- */
+
+/* With the same lines, the two tables would be equal. */
+static bool table_takes_lines(const struct rows_table *table, struct rows *one)
+{
+    struct rows_table filled = *table;
+    size_t sizes[2];
+    void *packed[2];
+    bool is_same;
+
+    filled.lines = one->tables[0].lines;
+    filled.count = one->tables[0].count;
+    packed[0] = rows_pack(&(struct rows){.tables = &filled, .table_count = 1}, &sizes[0]);
+    packed[1] = rows_pack(one, &sizes[1]);
+    is_same = sizes[0] == sizes[1] && memcmp(packed[0], packed[1], sizes[0]) == 0;
+    free(packed[0]);
+    free(packed[1]);
+    return is_same;
+}
+
+/* The rows keep their order: a parent stays before its children. */
+static bool loading_take_row(void *arg, int64_t id, struct rows *one)
+{
+    struct loading *loading = arg;
+    struct rows *rows = &loading->rows;
+    struct rows_table *last = rows->table_count == 0 ? NULL : &rows->tables[rows->table_count - 1];
+
+    if (last != NULL && table_takes_lines(last, one)) {
+        buffer_put(&last->lines, one->tables[0].lines.at, one->tables[0].lines.size);
+        last->count++;
+    } else {
+        rows->tables = mem_grow(rows->tables, rows->table_count + 1, sizeof(*rows->tables));
+        rows->tables[rows->table_count++] = one->tables[0];
+        one->table_count = 0;
+    }
+    retry_note(loading->retry, id);
+    loading->is_full =
+        rows->table_count == RETRY_TABLES_MAX || rows_size(rows) >= loading->bytes_max;
+    return !loading->is_full;
+}
+
+/* ---- a batch of them ---- */
+
+bool stage_retry_open(struct job *job, struct err *err)
+{
+    if (!ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err)) {
+        return false;
+    }
+    if (job->retries && job->topics.keeper->shares_inputs) {
+        log_warning("records in this ledger wait for a retry, which only a process without "
+                    "group.share can do");
+        job->retries = false;
+    }
+    return true;
+}
+
+static bool ledger_load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+                             void *arg, struct err *err)
+{
+    return job->database == NULL || ledger_refused_load(job->runtime.ledger, take, arg, err);
+}
+
+static bool ledger_load_records(struct job *job,
+                                bool (*take)(void *arg, int64_t id,
+                                             const struct ledger_record *record),
+                                void *arg, struct err *err)
+{
+    return ledger_retry_load(job->runtime.ledger, LEDGER_RETRY_WANTED, take, arg, err);
+}
+
+const struct retry_source RETRY_FROM_LEDGER = {.load_rows = ledger_load_rows,
+                                               .load_records = ledger_load_records};
+
+/* The records after the first `count` wait for a later batch. */
+static void loading_cut(struct loading *loading, size_t count)
+{
+    const struct input_record *last = &loading->records->items[count - 1];
+    struct batch *from = &loading->retry->from;
+
+    loading->records->count = count;
+    loading->retry->count = count;
+    loading->is_full = true;
+    from->range_count = last->range + 1;
+    from->ranges[last->range].until = last->offset + 1;
+}
+
+static bool loading_translate(struct loading *loading, struct job *job, struct err *err)
+{
+    const struct batch *from = &loading->retry->from;
+    struct records *records = loading->records;
+    struct patience patience = sql_patience(job);
+    const struct batch_loader loader = {
+        .records = records,
+        .bytes_max = loading->bytes_max,
+        .translator = job->translator,
+    };
+
+    for (size_t i = 0; i < records->count; i++) {
+        const struct range *range = &from->ranges[records->items[i].range];
+
+        if (!translator_read(job->translator, records, i,
+                             from->definition.inputs[range->input].topic, &patience, err)) {
+            return false;
+        }
+        if (batch_load_is_overfull(&loader)) {
+            loading_cut(loading, i + 1);
+        }
+    }
+    return true;
+}
+
+static bool loading_run(struct loading *loading, struct job *job, const struct retry_source *source,
+                        struct err *err)
+{
+    if (!source->load_rows(job, loading_take_row, loading, err)) {
+        return false;
+    }
+    loading->retry->has_rows = loading->retry->count > 0;
+    if (loading->retry->has_rows) {
+        return true; /* rows have a batch of their own */
+    }
+    return source->load_records(job, loading_take_record, loading, err) &&
+           loading_translate(loading, job, err);
+}
+
+bool sql_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
+{
+    struct retry *retry = mem_zero(sizeof(*retry));
+    struct records records = {0};
+    struct loading loading = {.retry = retry,
+                              .records = &records,
+                              .bytes_max = (size_t)job->runtime.config->batch_max_bytes};
+
+    definition_copy(&job->topics.definition, &retry->from.definition);
+    retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
+    if (!loading_run(&loading, job, source, err)) {
+        rows_deinit(&loading.rows);
+        records_deinit(&records);
+        retry_free(retry);
+        return false;
+    }
+    if (retry->count == 0) {
+        if (retry->strange > 0) {
+            log_warning("%zu records that shall go through the SQL again wait for their topics, "
+                        "which input.topics doesn't have",
+                        retry->strange);
+        }
+        job->retries = false;
+        retry_free(retry);
+        return true;
+    }
+    staging_plan(job,
+                 &(struct batch){.limited_by = loading.is_full ? LIMITED_MEMORY : LIMITED_NONE});
+    retry->from.planned_wall_ms = job->active.plan.planned_wall_ms;
+    records_sort(&records, retry->from.range_count);
+    job->active.records = records;
+    job->active.outbox.rows = loading.rows;
+    job->staging->retry = retry;
+    return true;
+}
+
+const int64_t *sql_retried(const struct job *job, size_t *count_out)
+{
+    const struct retry *retry = job->staging->retry;
+
+    *count_out = retry == NULL ? 0 : retry->count;
+    return retry == NULL ? NULL : retry->rows;
+}
+
+bool retry_store(const struct staging *staging, struct err *err)
+{
+    const struct job *job = staging->job;
+    const struct retry *retry = staging->retry;
+    int64_t batch = job->active.plan.number;
+
+    if (!ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err)) {
+        return false;
+    }
+    if (retry->has_rows) {
+        return runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+                             "%zu rows that were refused go to the database again", retry->count);
+    }
+    return runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+                         "%zu records that were set aside went through the SQL again, and %zu were "
+                         "set aside again",
+                         retry->count, staging->run.aside_count);
+}

@@ -1,0 +1,54 @@
+#include "parts/stage/table_check.h"
+
+#include "base/mem.h"
+#include "parts/stage/bad_records.h"
+#include "table/target.h"
+
+/* The job may go on without the record. */
+static bool check_aside(const struct config *config, struct ledger *ledger, struct user_sql *sql,
+                        struct user_sql_run *run, const struct user_sql_aside *aside,
+                        struct err *err)
+{
+    const struct input_record *input = &run->records->items[aside->record];
+    const struct range *range = &run->batch->ranges[input->range];
+    const struct ledger_record record = {.topic = run->batch->definition.inputs[range->input].topic,
+                                         .partition = range->partition,
+                                         .offset = input->offset};
+    bool skipped;
+
+    if (!ledger_is_skipped(ledger, &record, &skipped, err)) {
+        return false;
+    }
+    if (!skipped) {
+        char *name = bad_records_name(run, aside->record);
+        char *cause = user_sql_explain(sql, run, aside);
+        char *advice = bad_records_advice(config, run, aside->record);
+
+        err_set(err, ERR_DECISION, 0, "%s doesn't fit the table (%s%s): change the table, %s", name,
+                aside->reason, cause, advice);
+        free(name);
+        free(cause);
+        free(advice);
+    }
+    return skipped;
+}
+
+bool output_table_check(const struct config *config, struct ledger *ledger, struct user_sql *sql,
+                        struct user_sql_run *run, struct err *err)
+{
+    const struct targets *targets = user_sql_targets(sql);
+    bool must_stop = run->batch->definition.on_bad_record == ON_BAD_RECORD_STOP;
+
+    if (targets == NULL) {
+        return true;
+    }
+    for (size_t i = 0; must_stop && i < run->aside_count; i++) {
+        if (!check_aside(config, ledger, sql, run, &run->asides[i], err)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        target_watch_end(targets->items[i], run->batch, run->records);
+    }
+    return true;
+}

@@ -1,0 +1,315 @@
+#include "table/fk_order.h"
+
+#include "table/rounds.h"
+
+enum {
+    ABSENT = ' ',          /* among roles: the column isn't written */
+    DELETED_BITS = 1 << 16 /* two keys may share one: that only costs a phase */
+};
+
+/* Where one of the rows' tables belongs. */
+struct layout_slot {
+    size_t phase;
+    bool is_late; /* it has a parent's deletes */
+    size_t rank;
+    size_t target;
+    size_t index; /* in the rows, before they are sorted */
+};
+
+/* The rows' table that a target's next rows go to. */
+struct layout_open {
+    size_t index; /* plus 1; 0 = none */
+    char *roles;  /* beside the target's columns */
+};
+
+struct layout_table {
+    struct layout_open early, late;
+    /* What `late` deletes. */
+    bool deletes_unknown; /* keys that can't be told by their texts, or all */
+    uint8_t *deleted;     /* a bit for each key's hash */
+};
+
+void layout_init(struct layout *layout, struct rows *rows, const struct targets *targets,
+                 bool is_retry)
+{
+    assert(rows->table_count == 0);
+    *layout = (struct layout){.rows = rows,
+                              .settings = &targets->config->table,
+                              .is_retry = is_retry,
+                              .tables = mem_array(targets->count, sizeof(*layout->tables)),
+                              .table_count = targets->count};
+}
+
+/* ---- phases ---- */
+
+static bool open_is_current(const struct layout *layout, const struct layout_open *open)
+{
+    return open->index > 0 && layout->places[open->index - 1].phase == layout->phase;
+}
+
+/* The bit of the row's key. False: another text may be the same key. */
+static bool row_bit(const struct row *row, const struct table_def *def, size_t *bit_out)
+{
+    uint64_t hash = STEPS_HASH_FIRST;
+
+    for (size_t i = 0; row->key != NULL && i < row->key->count; i++) {
+        size_t column = row->key->columns[i];
+
+        if (!column_tells_apart(&def->columns[column], row->cells[column].text)) {
+            return false;
+        }
+        hash = steps_hash(hash, row->cells[column].text);
+    }
+    *bit_out = (hash ^ hash >> 32) % DELETED_BITS;
+    return row->key != NULL;
+}
+
+static void layout_note_delete(const struct layout *layout, struct layout_table *table,
+                               const struct row *row, const struct table_def *def)
+{
+    size_t bit;
+
+    if (!open_is_current(layout, &table->late)) {
+        free(table->deleted);
+        table->deleted = mem_zero(DELETED_BITS / 8);
+        table->deletes_unknown = false;
+    }
+    if (row_bit(row, def, &bit)) {
+        table->deleted[bit / 8] |= (uint8_t)(1U << bit % 8);
+    } else {
+        table->deletes_unknown = true;
+    }
+}
+
+/* True: the table's waiting deletes must come before this row. */
+static bool layout_needs_deletes(const struct layout *layout, const struct layout_table *table,
+                                 const struct row *row, const struct table_def *def)
+{
+    size_t bit;
+
+    if (!open_is_current(layout, &table->late)) {
+        return false;
+    }
+    if (def->order != ORDER_FREE || row->op != ROW_WRITE || table->deletes_unknown) {
+        return true;
+    }
+    return !row_bit(row, def, &bit) || (table->deleted[bit / 8] & 1U << bit % 8) != 0;
+}
+
+/* ---- the rows' tables ---- */
+
+static char role_of(const struct table_def *def, const struct table_key *key,
+                    const struct table_settings *settings, size_t index)
+{
+    if (table_key_has(key, index)) {
+        return ROWS_KEY;
+    }
+    if (settings->version != NULL && strcmp(settings->version, def->columns[index].name) == 0) {
+        return ROWS_VERSION;
+    }
+    return ROWS_VALUE;
+}
+
+static struct rows_table *rows_add_with_roles(struct rows *rows, const struct target *target,
+                                              const char *roles)
+{
+    struct rows_table *table = rows_add_table(rows, mem_text(target->name));
+
+    table->roles = mem_zero(target->def->count + 1);
+    for (size_t i = 0; i < target->def->count; i++) {
+        if (roles[i] != ABSENT) {
+            table->roles[table->column_count] = roles[i];
+            rows_add_column(table, mem_text(target->def->columns[i].name));
+        }
+    }
+    rows_add_column(table, mem_text(ROWS_DELETES));
+    return table;
+}
+
+/* A delete by a key needs no more than that key, and a truncate nothing. */
+static bool open_takes(const struct layout_open *open, const struct row *row, const char *roles)
+{
+    if (row->op == ROW_TRUNCATE) {
+        return true;
+    }
+    if (row->key == NULL || (row->op != ROW_DELETE && row->op != ROW_MOVE)) {
+        return strcmp(open->roles, roles) == 0;
+    }
+    for (size_t i = 0; roles[i] != '\0'; i++) {
+        if ((roles[i] == ROWS_KEY) != (open->roles[i] == ROWS_KEY)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static struct rows_table *layout_open(struct layout *layout, const struct target *target,
+                                      const struct row *row, bool is_late)
+{
+    struct layout_table *table = &layout->tables[target->index];
+    struct layout_open *open = is_late ? &table->late : &table->early;
+    char *roles = buffer_room(&layout->roles, target->def->count + 1);
+    size_t index = layout->rows->table_count;
+
+    for (size_t i = 0; i < target->def->count; i++) {
+        roles[i] = ABSENT;
+        if (row->cells[i].kind != CELL_ABSENT) {
+            roles[i] = role_of(target->def, row->key, layout->settings, i);
+        }
+    }
+    roles[target->def->count] = '\0';
+    if (open_is_current(layout, open) && open_takes(open, row, roles)) {
+        return &layout->rows->tables[open->index - 1];
+    }
+    free(open->roles);
+    *open = (struct layout_open){.index = index + 1, .roles = mem_text(roles)};
+    layout->places = mem_grow(layout->places, index + 1, sizeof(*layout->places));
+    layout->places[index] = (struct layout_slot){.phase = layout->phase,
+                                                 .is_late = is_late,
+                                                 .rank = target->rank,
+                                                 .target = target->index,
+                                                 .index = index};
+    return rows_add_with_roles(layout->rows, target, roles);
+}
+
+/* ---- a line ---- */
+
+static void line_put_cells(struct rows_table *table, const struct table_def *def,
+                           const struct cell *cells, const char *roles)
+{
+    static const enum rows_mark MARKS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
+                                           [CELL_MISSING] = ROWS_MISSING,
+                                           [CELL_KEPT] = ROWS_KEPT,
+                                           [CELL_UNAVAILABLE] = ROWS_UNAVAILABLE};
+
+    for (size_t i = 0; i < def->count; i++) {
+        enum cell_kind kind = cells[i].kind;
+
+        if (roles[i] == ABSENT) {
+            continue;
+        }
+        if (kind <= CELL_NULL || (kind == CELL_DEFAULT && def->columns[i].fallback == NULL)) {
+            rows_put_null(table);
+        } else if (kind < CELL_TEXT) {
+            rows_put_mark(table, MARKS[kind]);
+        } else if (kind == CELL_TEXT) {
+            rows_put_text(table, cells[i].text);
+        } else if (kind == CELL_BYTES) {
+            rows_put_blob(table, cells[i].text);
+        } else {
+            rows_put_number(table, cells[i].text);
+        }
+    }
+}
+
+void layout_add(struct layout *layout, const struct target *target, const struct row *row,
+                const struct rows_origin *origin, bool is_one_partition)
+{
+    static const enum rows_op OPS[] = {[ROW_WRITE] = ROWS_WRITE,
+                                       [ROW_DELETE] = ROWS_DELETE,
+                                       [ROW_TRUNCATE] = ROWS_TRUNCATE,
+                                       [ROW_MOVE] = ROWS_MOVE,
+                                       [ROW_REPLACE] = ROWS_REPLACE};
+    const struct table_def *def = target->def;
+    struct layout_table *table = &layout->tables[target->index];
+    bool is_late = target->is_parent && (row->op == ROW_DELETE || row->op == ROW_TRUNCATE) &&
+                   def->parts[FROM_DELETED] == NULL;
+    bool has_others = row->op == ROW_MOVE || row->op == ROW_REPLACE;
+    struct rows_table *rows;
+    const char *roles;
+
+    assert(row->op != ROW_SKIP);
+    if (is_late) {
+        layout_note_delete(layout, table, row, def);
+    } else if (layout_needs_deletes(layout, table, row, def) ||
+               (has_others && target->is_parent && layout->deepest > target->rank)) {
+        layout->phase++;
+        layout->deepest = 0;
+    }
+    layout->deepest = target->rank > layout->deepest ? target->rank : layout->deepest;
+    rows = layout_open(layout, target, row, is_late);
+    rows->is_retry = layout->is_retry;
+    rows->is_one_partition = is_one_partition;
+    roles = is_late ? table->late.roles : table->early.roles;
+    if (has_others) {
+        layout->others.lines.size = 0;
+        rows_open(&layout->others, origin);
+        line_put_cells(&layout->others, def, row->others, roles);
+    }
+    layout->size -= rows->lines.size;
+    rows_open(rows, origin);
+    line_put_cells(rows, def, row->cells, roles);
+    rows_put_op(rows, OPS[row->op], has_others ? &layout->others : NULL);
+    rows_close(rows);
+    layout->size += rows->lines.size;
+}
+
+/* ---- the end ---- */
+
+static int size_compare(size_t a, size_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int place_compare(const void *a, const void *b)
+{
+    const struct layout_slot *first = a;
+    const struct layout_slot *second = b;
+
+    if (first->phase != second->phase) {
+        return size_compare(first->phase, second->phase);
+    }
+    if (first->is_late != second->is_late) {
+        return first->is_late ? 1 : -1;
+    }
+    if (first->rank != second->rank) {
+        return first->is_late ? size_compare(second->rank, first->rank)
+                              : size_compare(first->rank, second->rank);
+    }
+    if (first->target != second->target) {
+        return size_compare(first->target, second->target);
+    }
+    return size_compare(first->index, second->index);
+}
+
+void layout_finish(struct layout *layout)
+{
+    struct rows *rows = layout->rows;
+
+    if (rows->table_count > 1) {
+        struct rows_table *sorted = mem_array(rows->table_count, sizeof(*sorted));
+
+        qsort(layout->places, rows->table_count, sizeof(*layout->places), place_compare);
+        for (size_t i = 0; i < rows->table_count; i++) {
+            sorted[i] = rows->tables[layout->places[i].index];
+        }
+        free(rows->tables);
+        rows->tables = sorted;
+    }
+    for (size_t i = 0; i < layout->table_count; i++) {
+        free(layout->tables[i].early.roles);
+        free(layout->tables[i].late.roles);
+        free(layout->tables[i].deleted);
+    }
+    free(layout->tables);
+    free(layout->places);
+    buffer_deinit(&layout->roles);
+    buffer_deinit(&layout->others.lines);
+}
+
+void layout_add_shape(struct rows *rows, const struct target *target,
+                      const struct table_settings *settings)
+{
+    const struct table_def *def = target->def;
+    const struct table_key *key = row_usual_key(def, settings);
+    char *roles = mem_zero(def->count + 1);
+
+    for (size_t i = 0; i < def->count; i++) {
+        roles[i] = role_of(def, key, settings, i);
+        if (roles[i] != ROWS_KEY && def->columns[i].maker != MADE_NEVER) {
+            roles[i] = ABSENT;
+        }
+    }
+    (void)rows_add_with_roles(rows, target, roles);
+    free(roles);
+}

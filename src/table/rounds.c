@@ -1,0 +1,148 @@
+#include "table/rounds.h"
+
+#include <string.h>
+
+struct planning {
+    enum table_order order;
+    bool may_reorder;
+    struct step **latest; /* of each key, by its hash */
+    size_t room;
+    const struct step *source_first; /* all rows since have the same source */
+    uint32_t floor;                  /* no later row gets a lower round */
+    uint32_t top;                    /* the highest round so far, */
+    uint8_t top_statement;           /* … and the statement of its last row */
+};
+
+/* Where the latest step with that key is, or belongs. */
+static struct step **planning_find(const struct planning *planning, struct bytes key)
+{
+    uint64_t hash = steps_hash(STEPS_HASH_FIRST, key);
+    size_t at = (hash ^ hash >> 32) & (planning->room - 1);
+
+    for (const struct step *found; (found = planning->latest[at]) != NULL;) {
+        if (found->key.size == key.size && memcmp(found->key.at, key.at, (size_t)key.size) == 0) {
+            break;
+        }
+        at = (at + 1) & (planning->room - 1);
+    }
+    return &planning->latest[at];
+}
+
+/* Nothing of `earlier` is left after `later`. A write doesn't undo a delete: that may have had
+ * effects on other tables, and on columns that aren't written. */
+static bool step_overwrites(const struct step *later, const struct step *earlier)
+{
+    if (later->erases) {
+        return true;
+    }
+    if (!later->writes || !earlier->writes) {
+        return false;
+    }
+    if (later->kept != 0 && later->kept != earlier->kept) {
+        return false;
+    }
+    return later->has_rank && earlier->has_rank && later->source == earlier->source &&
+           later->rank >= earlier->rank;
+}
+
+static bool planning_may_leave_out(const struct planning *planning, const struct step *earlier,
+                                   const struct step *later)
+{
+    if (planning->order != ORDER_FREE || earlier->is_needed) {
+        return false;
+    }
+    /* The earlier row may be refused, and that must show. Only a row that would be refused, too,
+     * may replace it. */
+    if (earlier->may_need_row && (!later->writes || later->kept != earlier->kept)) {
+        return false;
+    }
+    if (planning->may_reorder || later->erases) {
+        return step_overwrites(later, earlier);
+    }
+    /* Keys aren't exact here: a row in between may have this key in another spelling. So leave
+     * `earlier` out only if all since are in its statement and from its source. Otherwise the table
+     * would keep that spelling, or miss the comparison with `earlier`. */
+    if (earlier->round != planning->top || earlier < planning->source_first) {
+        return false;
+    }
+    return step_overwrites(later, earlier);
+}
+
+static uint32_t planning_round(const struct planning *planning, const struct step *step,
+                               struct step *earlier)
+{
+    uint32_t round = planning->floor;
+
+    if (earlier != NULL && earlier->round >= planning->floor) {
+        round = earlier->round + 1;
+        if (planning_may_leave_out(planning, earlier, step)) {
+            round = earlier->round;
+            earlier->round = ROUND_LEFT_OUT;
+        }
+    }
+    if (planning->may_reorder || round > planning->top) {
+        return round;
+    }
+    return planning->top + (step->statement == planning->top_statement ? 0 : 1);
+}
+
+static int step_compare(const void *a, const void *b)
+{
+    const struct step *first = *(struct step *const *)a;
+    const struct step *second = *(struct step *const *)b;
+
+    if (first->round != second->round) {
+        return first->round < second->round ? -1 : 1;
+    }
+    if (first->statement != second->statement) {
+        return first->statement < second->statement ? -1 : 1;
+    }
+    return (first > second) - (first < second);
+}
+
+struct step **steps_plan(struct step *steps, size_t count, enum table_order order)
+{
+    struct planning planning = {
+        .order = order, .may_reorder = order == ORDER_FREE, .room = 16, .floor = 1};
+    struct step **plan = mem_grow(NULL, count + 1, sizeof(*plan));
+    bool is_sorted = true;
+
+    /* Two texts may be one key, whose rows must stay in their order. */
+    for (size_t i = 0; i < count; i++) {
+        planning.may_reorder &= steps[i].key_is_exact || steps[i].is_alone;
+    }
+    while (planning.room < 2 * count) {
+        planning.room *= 2;
+    }
+    planning.latest = mem_array(planning.room, sizeof(*planning.latest));
+    for (size_t i = 0; i < count; i++) {
+        struct step *step = plan[i] = &steps[i];
+
+        if (i == 0 || step->source != steps[i - 1].source) {
+            planning.source_first = step;
+        }
+        if (step->is_alone || order == ORDER_SINGLE) {
+            step->round = planning.top + 1;
+            planning.floor = step->round + 1;
+        } else if (step->key.size < 0) {
+            step->round = planning_round(&planning, step, NULL);
+        } else {
+            struct step **latest = planning_find(&planning, step->key);
+
+            step->round = planning_round(&planning, step, *latest);
+            *latest = step;
+        }
+        if (step->round >= planning.top) {
+            planning.top = step->round;
+            planning.top_statement = step->statement;
+        }
+    }
+    for (size_t i = 1; is_sorted && i < count; i++) {
+        is_sorted = step_compare(&plan[i - 1], &plan[i]) < 0;
+    }
+    if (!is_sorted) {
+        qsort(plan, count, sizeof(*plan), step_compare);
+    }
+    free(planning.latest);
+    return plan;
+}

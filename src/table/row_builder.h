@@ -1,0 +1,49 @@
+/* What row.c and row_key.c share. Main thread. */
+#ifndef ROW_BUILDER_H
+#define ROW_BUILDER_H
+
+#include "table/row.h"
+
+/* How a record tells its row. */
+enum row_finding {
+    FIND_NOTHING,   /* each record is a new row */
+    FIND_BY_KEY,    /* by the record's key; what that lacks is in the value */
+    FIND_BY_VALUE,  /* by fields of the value */
+    FIND_BY_BEFORE, /* a change event without a key: a row that equals its `before` */
+};
+
+struct making {
+    struct row *row;
+    struct table_def *def;
+    const struct row_source *source;
+    struct change *change;
+    struct cell_rules rules;
+    enum row_finding finding;
+};
+
+/* ---- row.c ---- */
+
+/* Fills row->fault with "SUBJECT: WHY". Returns false. */
+bool making_refuse(struct making *making, const char *subject, const char *why);
+
+/* The same for a key or a value that has no fields. `name`: "key" or "value". */
+bool making_refuse_part(struct making *making, const struct change_part *part, const char *name);
+
+/* Fills the cell of a column that gets a part of the record itself, such as kafka_offset. */
+bool making_fill_part(struct making *making, struct cell *cell, const struct column *column,
+                      bool in_key);
+
+/* ---- row_key.c ---- */
+
+/* Sets `finding` and row->key. */
+bool making_choose_key(struct making *making);
+
+/* The new key of the change tells each column of the row's key, and these may be updated. */
+bool making_can_move(const struct making *making);
+
+/* Fills the cells of the key's columns, from `key` or else from `value`. False without a fault: a
+ * tombstone doesn't tell them. */
+bool making_fill_key(struct making *making, struct cell *cells, const struct change_part *key,
+                     const struct change_part *value);
+
+#endif

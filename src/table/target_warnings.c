@@ -1,0 +1,243 @@
+/* A column whose name no field has is NULL in each row, and a field without a column is left out.
+ * Nobody sees either in time, so the log tells of them. */
+#include "table/target.h"
+
+#include "base/log.h"
+#include "config/config_list.h"
+#include "table/strbuf.h"
+#include "table/rounds.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <yyjson.h>
+
+enum {
+    SAMPLE_RECORDS = 1000, /* so many records should have each optional field once */
+    SHOWN_MAX = 400,       /* bytes of names in a message */
+    LEFT_OUT_MAX = 200,    /* fields: with more, their names are data */
+};
+
+static void list_add(struct buffer *list, const char *name)
+{
+    if (list->size < SHOWN_MAX) {
+        script_list(list, ", ", "%.*s", err_fit(name, SHOWN_MAX), name);
+    }
+}
+
+char *target_field_names(const struct change *change)
+{
+    yyjson_obj_iter fields = yyjson_obj_iter_with(change->row.json);
+    struct buffer names = {0};
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
+        list_add(&names, change_json_name(name));
+    }
+    return script_take(&names);
+}
+
+/* ---- fields without a column ---- */
+
+/* Fields of the first batch may be left out on purpose, so only later ones are a warning. */
+static void watch_tell_left_out(const struct target *target, const struct lack *lack)
+{
+    char *statement =
+        lack_statement(lack, target->def, target->def->name, target->def->in_database);
+    struct buffer names = {0};
+
+    for (size_t i = 0; i < lack->count; i++) {
+        list_add(&names, lack->columns[i].name);
+    }
+    log_line(target->watch.has_batch ? LOG_WARNING : LOG_INFO,
+             "%s has no column for these %sfields, which are left out: %s. To keep them from now "
+             "on, set output.create.columns = true, or: %s",
+             target->def->name, target->watch.has_batch ? "new " : "", script_text(&names),
+             statement);
+    buffer_deinit(&names);
+    free(statement);
+}
+
+static void watch_extras(struct target *target, const struct change *change, const struct row *row)
+{
+    struct target_watch *watch = &target->watch;
+    struct lack lack = {0};
+    uint64_t hash = STEPS_HASH_FIRST;
+
+    for (size_t i = 0; i < row->extra_count; i++) {
+        yyjson_val *name = row->extras[i];
+
+        /* With its zero byte if it has a value: only then is its type known. */
+        hash = steps_hash(hash,
+                          (struct bytes){.at = change_json_name(name),
+                                         .size = (int64_t)yyjson_get_len(name) +
+                                                 !yyjson_is_null(yyjson_obj_iter_get_val(name))});
+    }
+    if (hash == watch->left_out_hash) {
+        return;
+    }
+    watch->left_out_hash = hash;
+    for (size_t i = 0; i < row->extra_count && watch->left_out.count < LEFT_OUT_MAX; i++) {
+        const char *name = yyjson_get_str(row->extras[i]);
+
+        if (!config_list_has(&watch->left_out, name) &&
+            lack_add_field(&lack, target->def, change, row->extras[i])) {
+            config_list_add(&watch->left_out, mem_text(name));
+        }
+    }
+    if (lack_has_columns(&lack)) {
+        watch_tell_left_out(target, &lack);
+    }
+    lack_deinit(&lack);
+}
+
+void target_watch_row(struct target *target, const struct change *change, const struct row *row,
+                      size_t index)
+{
+    if (row->op == ROW_SKIP) {
+        target->watch.new_tombstones++;
+    }
+    if (change->has_lost_types && warn_once(&target->def->warned, WARN_OF_FORM)) {
+        log_warning("%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
+                    "set output.table.types = debezium. And a null comes as 0 or '', unless the "
+                    "converter has optional.for.nullables=true",
+                    target->def->name);
+    }
+    target->watch.has_events |= change->event != NULL;
+    if (yyjson_obj_size(change->row.json) == 0) {
+        return;
+    }
+    target->watch.records++;
+    target->watch.last_record = index + 1;
+    /* With the whole value in a column, no field is lost. */
+    if (row->extra_count > 0 && target->def->parts[FROM_VALUE] == NULL) {
+        watch_extras(target, change, row);
+    }
+}
+
+/* ---- columns without a field ---- */
+
+/* The names are the same, apart from case and underscores. */
+static bool is_alike(const char *column, const char *field)
+{
+    for (;; column++, field++) {
+        column += *column == '_';
+        field += *field == '_';
+        if (tolower((unsigned char)*column) != tolower((unsigned char)*field)) {
+            return false;
+        }
+        if (*column == '\0') {
+            return true;
+        }
+    }
+}
+
+static bool is_misspelt(const struct column *column, const struct change *change)
+{
+    yyjson_obj_iter fields = yyjson_obj_iter_with(change->row.json);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
+        if (is_alike(column->name, change_json_name(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_for_field(const struct table_def *def, size_t index)
+{
+    const struct column *column = &def->columns[index];
+
+    return column->source == FROM_FIELD && column->maker == MADE_NEVER &&
+           !table_key_has(table_def_primary(def), index) &&
+           !change_is_envelope_name(column->name, column->name_size);
+}
+
+/* Warns of columns that no field fills. Those with a default may be meant so. It waits for many
+ * records, since a field may be optional, unless a schema names all fields. */
+static void watch_columns(struct target *target, const struct change *last)
+{
+    struct table_def *def = target->def;
+    struct buffer empty = {0};
+    bool is_certain = target->watch.records >= SAMPLE_RECORDS || last->row.type != NULL;
+    bool has_any = false;
+
+    for (size_t i = 0; i < def->count; i++) {
+        const struct column *column = &def->columns[i];
+        bool is_spelt;
+
+        if (!is_for_field(def, i) || column->has_field) {
+            has_any |= is_for_field(def, i);
+            continue;
+        }
+        if (was_warned(column->warned, WARN_OF_EMPTY)) { /* before the table has changed */
+            continue;
+        }
+        is_spelt = is_misspelt(column, last);
+        is_certain |= is_spelt;
+        if (is_spelt || column->fallback == NULL) {
+            list_add(&empty, column->name);
+        }
+    }
+    if (empty.size > 0 && (is_certain || !has_any) && warn_once(&def->warned, WARN_OF_EMPTY)) {
+        char *fields = target_field_names(last);
+
+        log_warning("output.table: columns of %s stay empty, as no record has fields of these "
+                    "names: %s. The records have: %s. Name the columns as the fields are written, "
+                    "with the same capitals",
+                    target->name, empty.at, fields);
+        free(fields);
+        for (size_t i = 0; i < def->count; i++) {
+            (void)warn_once(&def->columns[i].warned, WARN_OF_EMPTY);
+        }
+    }
+    buffer_deinit(&empty);
+}
+
+/* ---- tombstones ---- */
+
+static int digits_of(int64_t number)
+{
+    int digits = 0;
+
+    for (; number > 0; number /= 10) {
+        digits++;
+    }
+    return digits;
+}
+
+static void watch_tombstones(struct target *target)
+{
+    struct target_watch *watch = &target->watch;
+    int64_t before = watch->tombstones;
+
+    watch->tombstones += watch->new_tombstones;
+    if (watch->has_events || digits_of(watch->tombstones) == digits_of(before)) {
+        return;
+    }
+    if (warn_once(&target->def->warned, WARN_OF_TOMBSTONES)) {
+        log_warning("%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
+                    "doesn't tell its row. To delete rows, give the records the table's whole key, "
+                    "and set output.table.key = key",
+                    target->def->name, watch->tombstones);
+    } else {
+        log_info("%s: %" PRId64 " tombstones were skipped since the start", target->def->name,
+                 watch->tombstones);
+    }
+}
+
+void target_watch_end(struct target *target, const struct batch *batch,
+                      const struct records *records)
+{
+    struct target_watch *watch = &target->watch;
+    struct change last;
+
+    if (watch->new_tombstones > 0) {
+        watch_tombstones(target);
+    }
+    if (watch->last_record > 0 && !was_warned(target->def->warned, WARN_OF_EMPTY)) {
+        change_read(&last, target_schemas(target), batch, records, watch->last_record - 1);
+        watch_columns(target, &last);
+        change_deinit(&last);
+    }
+    watch->has_batch |= watch->last_record > 0;
+    target_begin_run(target);
+}

@@ -1,0 +1,141 @@
+/* A table keeps the results of the release that has filled it: each rule of table/compat.h. */
+#include "support_scene.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define OLDER .schema = 12 /* 0.2 */
+#define OLD   .schema = 19 /* 0.3 */
+
+#define BY_TEXT     "(id TEXT PRIMARY KEY, a)"
+#define WRAPPED_KEY "{'schema':{},'payload':{'id':1}}"
+
+#define KEYS                                                                                       \
+    .records = {"{'id':1} {'a':1}", WRAPPED_KEY " {'a':2}", "{'id':2} {'a':3}", "{'id':2} -"}
+
+static void a_table_of_0_2_keeps_whole_keys_even_if_it_is_empty(void **state)
+{
+    (void)state;
+    PLAY(BY_TEXT, OLDER, KEYS, .rows = "'{'id':1}'|1; '" WRAPPED_KEY "'|2");
+    PLAY(BY_TEXT, OLD, KEYS, .rows = "'1'|2");
+    PLAY(BY_TEXT, KEYS, .rows = "'1'|2");
+}
+
+#define DIGITS                                                                                     \
+    "(a TEXT, b TEXT, paid TEXT, price TEXT, PRIMARY KEY (a, b))",                                 \
+        .records = {"{'a':true,'b':1.50} {'paid':true,'price':1.50}", "{'a':false,'b':2.0} {}",    \
+                    "{'a':false,'b':2.0} -"}
+
+static void a_table_of_0_2_keeps_sqlites_texts_of_numbers(void **state)
+{
+    (void)state;
+    PLAY(DIGITS, OLDER, .rows = "'1'|'1.5'|'1'|'1.5'");
+    PLAY(DIGITS, OLD, .rows = "'true'|'1.50'|'true'|'1.50'");
+}
+
+#define GONE .records = {"1 " DELETE("{'id':1}")}
+
+static void a_table_of_0_2_takes_an_event_for_a_row(void **state)
+{
+    (void)state;
+    PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLDER, GONE, .rows = "'1'|'d'");
+    PLAY("(kafka_key TEXT PRIMARY KEY, kafka_value TEXT)", OLDER, GONE,
+         .rows = "'1'|'" DELETE("{'id':1}") "'");
+    PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLD, .before = "INSERT INTO t VALUES (1, 'c')", GONE,
+         .rows = "");
+    PLAY(BY_TEXT, OLDER, .records = {"1 {'a':1,'__deleted':'true'}"}, .rows = "'1'|1");
+}
+
+static void what_only_looks_like_an_envelope_is_a_row_with_every_ledger(void **state)
+{
+    static const int SCHEMAS[] = {12, 19, 0};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(SCHEMAS) / sizeof(SCHEMAS[0]); i++) {
+        PLAY("(op TEXT NOT NULL)", .schema = SCHEMAS[i], GONE, .rows = "'d'");
+        PLAY("(schema TEXT, payload TEXT)", .schema = SCHEMAS[i],
+             .records = {"- {'schema':'v1','payload':'hello'}"}, .rows = "'v1'|'hello'");
+    }
+}
+
+#define TYPES                                                                                      \
+    "(day TEXT, price TEXT, named DATE)",                                                          \
+        .records = {"- " TYPED(DAY_FIELD("day") "," CENTS_FIELD("price") "," DAY_FIELD("named"),   \
+                               "{'day':1,'price':'B88=','named':1}")}
+
+static void a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended(void **state)
+{
+    (void)state;
+    PLAY(TYPES, OLD, .rows = "'1'|'19.99'|'1970-01-02'");
+    PLAY(TYPES, .rows = "'1970-01-02'|'19.99'|'1970-01-02'");
+}
+
+#define PRICE_KEY TYPED(CENTS_FIELD("id"), "{'id':'B88='}")
+
+static void a_table_of_0_3_finds_its_rows_by_the_keys_old_form(void **state)
+{
+    (void)state;
+    PLAY(BY_TEXT, OLD, .before = "INSERT INTO t VALUES ('B88=', 1)",
+         .records = {PRICE_KEY " {'a':2}"}, .rows = "'B88='|2");
+    PLAY(BY_TEXT, .records = {PRICE_KEY " {'a':2}"}, .rows = "'19.99'|2");
+}
+
+static void a_table_of_0_2_takes_no_types(void **state)
+{
+    (void)state;
+    PLAY("(day DATE)", OLDER, .settings.types = TABLE_TYPES_DEBEZIUM, .records = {"- {'day':1}"},
+         .rows = "1");
+    PLAY("(day DATE)", OLD, .settings.types = TABLE_TYPES_DEBEZIUM, .records = {"- {'day':1}"},
+         .rows = "'1970-01-02'");
+}
+
+#define FROM_12 "UPDATE oncesink_ledger SET upgraded_from = 12;"
+#define WHOLE   "INSERT INTO t VALUES ('{\"id\":1}', 1);"
+#define COUNTED                                                                                    \
+    .records = {"{'id':1} {'a':2}", "{'id':1} {'a':3}"}, .query = "SELECT count(*) FROM t"
+
+static void keys_in_the_forms_of_both_releases_are_warned_of_once(void **state)
+{
+    (void)state;
+    PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED,
+         .rows = "2", .warnings = {"To fill it again: oncesink-recover restart-from-beginning"});
+    PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE, COUNTED, .rows = "1");
+    PLAY(BY_TEXT, OLD, .before = WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED, .rows = "2");
+}
+
+static void a_table_that_is_made_later_gets_todays_rules(void **state)
+{
+    (void)state;
+    PLAY(NULL, OLDER, .settings.create_tables = true,
+         .records = {"{'id':'x'} " INSERT("{'id':'x'}")}, .rows = "'x'",
+         .warnings = {"are guessed"});
+}
+
+static void the_corrections_hold_for_a_table_of_0_2_too(void **state)
+{
+    (void)state;
+    PLAY("(n TEXT, a, body TEXT)", OLDER,
+         .records = {"- {'n':18446744073709551615,'\\u0061':5,'body':'a\\u0000b'}"},
+         .query = "SELECT n, a, hex(body) FROM t", .rows = "'18446744073709551615'|5|'610062'");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_table_of_0_2_keeps_whole_keys_even_if_it_is_empty),
+        cmocka_unit_test(a_table_of_0_2_keeps_sqlites_texts_of_numbers),
+        cmocka_unit_test(a_table_of_0_2_takes_an_event_for_a_row),
+        cmocka_unit_test(what_only_looks_like_an_envelope_is_a_row_with_every_ledger),
+        cmocka_unit_test(a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended),
+        cmocka_unit_test(a_table_of_0_3_finds_its_rows_by_the_keys_old_form),
+        cmocka_unit_test(a_table_of_0_2_takes_no_types),
+        cmocka_unit_test(keys_in_the_forms_of_both_releases_are_warned_of_once),
+        cmocka_unit_test(a_table_that_is_made_later_gets_todays_rules),
+        cmocka_unit_test(the_corrections_hold_for_a_table_of_0_2_too),
+    };
+
+    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+}
