@@ -97,7 +97,7 @@ static bool ask_topics(struct check *check, struct err *err)
         const char *input = config->input_topics.items[i];
 
         topic_sides_add(&check->metadata, SIDE_INPUTS, mem_text(input));
-        if (!config_is_sql(config)) {
+        if (!config_stages_batches(config)) {
             topic_sides_add(&check->metadata, SIDE_OUTPUTS,
                             config_topic_name(config->output_topic, input));
         }
@@ -402,7 +402,7 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
                       config_client_connection(config, side, "metadata.broker.list"), "answer");
         }
         check_inputs(&check);
-        if (!config_is_sql(config)) {
+        if (!config_stages_batches(config)) {
             check_targets(&check, true, config->output_topic);
         }
         if (check.default_topic != NULL) {
@@ -411,13 +411,13 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         if (uses_errors(config)) {
             check_targets(&check, false, config->error_topic);
         }
-        if (!config_is_sql(config) || sends_rows) {
+        if (!config_stages_batches(config) || sends_rows) {
             check_codec(&check);
         }
         if (config->group_share) {
             check_shared_ids(&check);
         }
-        if (config_is_sql(config) && config_format_asks_registry(config)) {
+        if (config_stages_batches(config) && config_format_asks_registry(config)) {
             check_registry(&check);
         }
         if (config->database != NULL) {

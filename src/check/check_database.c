@@ -16,33 +16,33 @@ enum { ANSWER_MS = 10000 };
 
 struct checking {
     struct check *check;
-    struct database_visit *visit;
+    struct database_admin *admin;
     struct ledger *scratch;
-    struct user_sql *sql;
-    struct database_standing standing;
+    struct pipeline *pipeline;
+    struct database_progress progress;
 };
 
 static bool checking_ask_shared(struct checking *it, struct err *err)
 {
     struct database_shared state = {0};
-    bool ok = database_visit_ask_shared(it->visit, &state, err);
-    const char *name = database_visit_name(it->visit);
+    bool ok = database_admin_ask_shared(it->admin, &state, err);
+    const char *name = database_admin_name(it->admin);
 
     if (ok && state.job.is_shared) {
         check_say(it->check, "database", name,
                   "has the offsets of %zu partitions; %" PRId64 " wait in oncesink_set_aside",
                   state.offsets.count, state.entries.waiting);
         check_shared_offsets(it->check, &state.offsets);
-    } else if (ok && state.job.place.batch > 0) {
+    } else if (ok && state.job.written.batch > 0) {
         check_say(it->check, "database", name,
                   "has the rows of batch %" PRId64
                   " of one process: the first start shares the job",
-                  state.job.place.batch);
+                  state.job.written.batch);
     } else if (ok) {
         check_say(it->check, "database", name, "answers");
         check_shared_offsets(it->check, &state.offsets);
     }
-    it->standing.found = state.job;
+    it->progress.found = state.job;
     shared_offsets_deinit(&state.offsets);
     return ok;
 }
@@ -51,21 +51,21 @@ static bool checking_ask_shared(struct checking *it, struct err *err)
 static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
-    struct database_standing *standing = &it->standing;
+    struct database_progress *progress = &it->progress;
     struct ledger *own = check_open_ledger(config);
     struct ledger *ledger = own != NULL ? own : it->scratch;
     struct err trouble;
     bool ok;
 
-    standing->is_alone = user_sql_is_for_database(it->sql);
-    ok = database_visit_ask(it->visit, ledger, true, standing, err);
+    progress->fills_only_database = pipeline_is_for_database(it->pipeline);
+    ok = database_admin_ask(it->admin, ledger, true, progress, err);
     if (ok) {
-        const char *name = database_visit_name(it->visit);
-        int64_t batch = standing->found.place.batch;
+        const char *name = database_admin_name(it->admin);
+        int64_t batch = progress->found.written.batch;
 
         check_say(it->check, "database", name,
                   batch == 0 ? "answers" : "has the rows of batch %" PRId64, batch);
-        if (!database_standing_check(standing, config, ledger, name, &trouble)) {
+        if (!database_progress_check(progress, config, ledger, name, &trouble)) {
             check_fault(it->check, "%s", trouble.text);
         }
     }
@@ -79,7 +79,7 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
     struct buffer text = {0};
     struct table_def *def;
 
-    if (!database_visit_find_table(it->visit, rows->name, &def, err)) {
+    if (!database_admin_find_table(it->admin, rows->name, &def, err)) {
         return false;
     }
     for (size_t c = 0; c < rows->column_count; c++) {
@@ -93,18 +93,18 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
         is_key = rows->roles != NULL
                      ? rows->roles[c] == ROWS_KEY
                      : table_key_has(table_def_primary(def), (size_t)(column - def->columns));
-        script_list(&text, ", ", "%s %s%s", column->name, column->type, is_key ? " (key)" : "");
+        strbuf_list(&text, ", ", "%s %s%s", column->name, column->type, is_key ? " (key)" : "");
     }
-    check_say(it->check, "table", def->name, "%s", script_text(&text));
+    check_say(it->check, "table", def->name, "%s", strbuf_text(&text));
     buffer_deinit(&text);
     return rows->column_count == (rows_follow_topic(rows) ? 1 : 0) ||
-           database_visit_try_rows(it->visit, def, rows, err);
+           database_admin_try_rows(it->admin, def, rows, err);
 }
 
 /* It is created as the job would create it. */
 static bool checking_try_missing(struct checking *it, struct target *target, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(it->sql);
+    const struct targets *targets = output_table_targets(it->pipeline->table);
     char *statement;
     bool ok;
 
@@ -115,21 +115,21 @@ static bool checking_try_missing(struct checking *it, struct target *target, str
         check_fault(it->check, "%s", err->text);
         return true;
     }
-    if (!lack_has_columns(&target->lack)) {
+    if (!ddl_has_columns(&target->ddl)) {
         check_say(it->check, "table", target->name, "is created when its first record comes");
         return true;
     }
     statement = target_statement(targets, target);
     check_say(it->check, "table", target->name, "will be created: %s", statement);
-    ok = database_visit_try_create(it->visit, target, statement, err);
+    ok = database_admin_try_create(it->admin, target, statement, err);
     free(statement);
     return ok;
 }
 
 static bool checking_write(struct checking *it, struct err *err)
 {
-    const struct rows *shape = user_sql_shape(it->sql);
-    const struct targets *targets = user_sql_targets(it->sql);
+    const struct rows *shape = pipeline_shape(it->pipeline);
+    const struct targets *targets = output_table_targets(it->pipeline->table);
     bool ok = true;
 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
@@ -142,7 +142,7 @@ static bool checking_write(struct checking *it, struct err *err)
             ok = checking_try_missing(it, targets->items[i], err);
             continue;
         }
-        layout_add_shape(&rows, targets->items[i], &targets->config->table);
+        fk_order_add_shape(&rows, targets->items[i], &targets->config->table);
         ok = checking_try_rows(it, &rows.tables[0], err);
         rows_deinit(&rows);
     }
@@ -159,22 +159,22 @@ void check_database(struct check *check)
     const struct config *config = check->config;
     struct checking it = {
         .check = check,
-        .visit = database_visit_new(config, (struct patience){.timeout_ms = ANSWER_MS})};
+        .admin = database_admin_new(config, (struct patience){.timeout_ms = ANSWER_MS})};
     bool is_shared = config_shares_database(config);
     struct err err;
 
     if (!ledger_scratch_open(config->ledger_path, config->job_name, false, &it.scratch, &err) ||
-        !pipeline_open(config, it.scratch, 0, &it.sql, &err) ||
+        !pipeline_open(config, it.scratch, 0, &it.pipeline, &err) ||
         !(is_shared ? checking_ask_shared(&it, &err) : checking_compare(&it, &err))) {
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
-    } else if (!database_visit_rehearse(it.visit, it.sql, &it.standing, &err) ||
+    } else if (!database_admin_dry_run(it.admin, it.pipeline, &it.progress, &err) ||
                !checking_write(&it, &err) ||
-               (is_shared &&
-                !database_visit_find_orders(it.visit, it.sql, checking_warn, check, &err))) {
+               (is_shared && !database_admin_find_foreign_keys(it.admin, it.pipeline, checking_warn,
+                                                               check, &err))) {
         check_fault(check, "%s", err.text);
     }
-    user_sql_close(it.sql);
+    pipeline_close(it.pipeline);
     ledger_close(it.scratch);
-    database_visit_free(it.visit);
+    database_admin_free(it.admin);
 }

@@ -90,7 +90,7 @@ static bool check_shared_offset(struct check *check, const struct shared_offsets
                                 const struct group_offset *item)
 {
     const struct shared_offset *row = shared_offsets_find(offsets, item->topic, item->partition);
-    bool is_alone = item->ours && item->text.hold == MARK_ALONE;
+    bool is_of_lone_process = item->ours && item->text.hold == MARK_ALONE;
     const char *path = config_path(check->config);
 
     if (row != NULL && is_other_topic(check, item->topic, row->topic_id)) {
@@ -100,7 +100,8 @@ static bool check_shared_offset(struct check *check, const struct shared_offsets
                     item->topic, path, item->topic);
         return true;
     }
-    if (item->offset >= 0 && !is_alone && !shared_offsets_have_topic(offsets, item->topic)) {
+    if (item->offset >= 0 && !is_of_lone_process &&
+        !shared_offsets_have_topic(offsets, item->topic)) {
         check_fault(check,
                     "the group has offsets of '%s', and the database has nothing of it: it may be "
                     "another database. If it is the right one: oncesink-recover mend %s",
@@ -175,7 +176,7 @@ static void check_first_start(struct check *check)
 {
     const struct config *config = check->config;
 
-    if (!config->group_share || !config_is_sql(config) || config->database != NULL ||
+    if (!config->group_share || !config_stages_batches(config) || config->database != NULL ||
         check->fullest_offsets == 0) {
         return;
     }
@@ -210,7 +211,7 @@ void check_ledger(struct check *check)
                 check,
                 "the job has run with another ledger: use that one (ledger.path), or, if "
                 "it is lost, %s %s",
-                config_is_sql(check->config)
+                config_stages_batches(check->config)
                     ? "start over, with empty tables: oncesink-recover restart-from-beginning"
                     : "oncesink-recover rebuild",
                 config_path(check->config));

@@ -44,7 +44,7 @@ enum { TABLE_BYTES = 1 << 20 }; /* see batch_load_is_overfull */
 
 struct table_sample {
     const struct check *check;
-    struct translator *translator;
+    struct serde *serde;
     struct records records;
 };
 
@@ -54,7 +54,7 @@ static bool table_sample_take(void *arg, rd_kafka_message_t *message)
     const struct batch_loader loader = {
         .records = &sample->records,
         .bytes_max = TABLE_BYTES,
-        .translator = sample->translator,
+        .serde = sample->serde,
         .patience = &sample->check->patience,
     };
     struct err err;
@@ -99,8 +99,7 @@ void check_sample_table(const struct check *check, struct ledger *ledger, struct
     int64_t offsets = input.topic == NULL ? 0 : table_sample_find(check, input.topic, &end);
     struct err err;
 
-    if (offsets > 0 &&
-        translator_open(check->config, ledger, NULL, NULL, &sample.translator, &err)) {
+    if (offsets > 0 && serde_open(check->config, ledger, NULL, NULL, &sample.serde, &err)) {
         check_read_newest(check, &end, offsets < TABLE_RECORDS ? offsets : TABLE_RECORDS,
                           table_sample_take, &sample);
     }
@@ -108,9 +107,9 @@ void check_sample_table(const struct check *check, struct ledger *ledger, struct
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
-        lack_add_change(&target->lack, true, &check->config->table, &change);
+        ddl_add_change(&target->ddl, &DIALECT_POSTGRES, &check->config->table, &change);
         change_deinit(&change);
     }
     records_deinit(&sample.records);
-    translator_close(sample.translator);
+    serde_close(sample.serde);
 }

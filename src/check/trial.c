@@ -28,8 +28,8 @@ static const struct patience PATIENCE = {.timeout_ms = REGISTRY_MS};
 struct trial {
     const struct config *config;
     struct ledger *ledger;
-    struct user_sql *sql;
-    struct translator *translator;
+    struct pipeline *pipeline;
+    struct serde *serde;
     struct record_json *json;
     FILE *in;
     FILE *out;
@@ -44,7 +44,7 @@ struct trial {
     struct records records;
     int64_t *lines; /* of the records */
     struct outbox outbox;
-    struct user_sql_run run;
+    struct batch_run run;
     char *default_topic;
 };
 
@@ -78,21 +78,20 @@ static bool trial_open(struct trial *trial, bool whole, struct err *err)
     const struct config *config = trial->config;
 
     return ledger_scratch_open(config->ledger_path, config->job_name, whole, &trial->ledger, err) &&
-           pipeline_open(config, trial->ledger, 0, &trial->sql, err) &&
-           (!whole || database_columns_learn(config, trial->sql, err)) &&
-           translator_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL,
-                           &trial->translator, err);
+           pipeline_open(config, trial->ledger, 0, &trial->pipeline, err) &&
+           (!whole || database_columns_learn(config, trial->pipeline, err)) &&
+           serde_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL, &trial->serde, err);
 }
 
 static void trial_close(struct trial *trial)
 {
-    user_sql_drop_asides(&trial->run);
+    batch_run_drop_asides(&trial->run);
     outbox_deinit(&trial->outbox);
     records_deinit(&trial->records);
     batch_deinit(&trial->batch);
-    translator_close(trial->translator);
+    serde_close(trial->serde);
     record_json_close(trial->json);
-    user_sql_close(trial->sql);
+    pipeline_close(trial->pipeline);
     ledger_close(trial->ledger);
     free(trial->default_topic);
     free(trial->lines);
@@ -103,7 +102,7 @@ static void trial_close(struct trial *trial)
 static bool print_text(const struct trial *trial, FILE *out, struct err *err)
 {
     char *text = NULL;
-    bool ok = user_sql_print_fill(trial->sql, &text, err);
+    bool ok = output_table_print_sql(trial->pipeline->table, &text, err);
     char *rest = ok ? text : NULL;
     const char *line;
 
@@ -123,7 +122,7 @@ bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *se
               (config->output_table == NULL || config->database != NULL || !show_sql ||
                print_text(&trial, out, err));
 
-    *sends_rows_out = ok && user_sql_sends(trial.sql);
+    *sends_rows_out = ok && pipeline_sends(trial.pipeline);
     trial_close(&trial);
     return ok;
 }
@@ -214,11 +213,11 @@ static bool add_record(struct trial *trial, const struct record_line *line, stru
     trial->lines = mem_grow(trial->lines, trial->records.count, sizeof(*trial->lines));
     trial->lines[trial->records.count - 1] = trial->line_number;
     if (line->is_json) {
-        translator_give_types(trial->translator, &trial->records, trial->records.count - 1);
+        serde_give_types(trial->serde, &trial->records, trial->records.count - 1);
         return true;
     }
-    return translator_read(trial->translator, &trial->records, trial->records.count - 1, topic,
-                           &PATIENCE, err);
+    return serde_read(trial->serde, &trial->records, trial->records.count - 1, topic, &PATIENCE,
+                      err);
 }
 
 /* The lines as records_sort puts the records. */
@@ -313,8 +312,8 @@ static bool run_once(struct trial *trial, struct err *err)
     if (!ledger_begin(trial->ledger, err)) {
         return false;
     }
-    if (!pipeline_run(trial->config, trial->ledger, trial->sql, &trial->run, err) ||
-        translator_lacks(trial->translator)) {
+    if (!pipeline_run(trial->config, trial->ledger, trial->pipeline, &trial->run, err) ||
+        serde_needs_schemas(trial->serde)) {
         ledger_rollback(trial->ledger);
         return false;
     }
@@ -344,18 +343,18 @@ static void print_database_rows(struct trial *trial)
 /* The run was rolled back. True: its cause is gone, so run it again. */
 static bool trial_mend(struct trial *trial, struct err *err)
 {
-    if (translator_lacks(trial->translator)) {
-        return translator_learn(trial->translator, &PATIENCE, err);
+    if (serde_needs_schemas(trial->serde)) {
+        return serde_learn(trial->serde, &PATIENCE, err);
     }
     if (err->kind == ERR_CONTENT &&
-        bad_records_set_aside(trial->config, trial->ledger, trial->sql, &trial->run, err)) {
+        bad_records_set_aside(trial->config, trial->ledger, trial->pipeline, &trial->run, err)) {
         return true;
     }
-    if (!user_sql_lacks(trial->sql)) {
+    if (!output_table_needs_ddl(trial->pipeline->table)) {
         return false;
     }
-    return trial->config->database != NULL ? database_columns_imagine(trial->sql, err)
-                                           : user_sql_create_lacking(trial->sql, 0, err);
+    return trial->config->database != NULL ? database_columns_assume_created(trial->pipeline, err)
+                                           : output_table_run_ddl(trial->pipeline->table, 0, err);
 }
 
 static bool run_batch(struct trial *trial, struct err *err)
@@ -363,8 +362,8 @@ static bool run_batch(struct trial *trial, struct err *err)
     trial->run.limit = trial->records.count;
     trial->run.lines = trial->lines;
     trial->run.memory_max = trial->config->memory_max_bytes + ledger_scratch_memory();
-    user_sql_drop_asides(&trial->run);
-    translator_join(trial->translator, &trial->run);
+    batch_run_drop_asides(&trial->run);
+    serde_join(trial->serde, &trial->run);
     while (!run_once(trial, err)) {
         if (!trial_mend(trial, err)) {
             return false;
@@ -430,7 +429,7 @@ bool trial_run(const struct config *config, FILE *in, FILE *out, struct err *err
     }
     define(config, &trial.batch.definition);
     trial.default_topic = pipeline_default_topic(config);
-    trial.run = (struct user_sql_run){
+    trial.run = (struct batch_run){
         .batch = &trial.batch,
         .records = &trial.records,
         .default_topic = trial.default_topic,

@@ -152,7 +152,7 @@ bool config_format_check(const struct config *config, struct err *err)
 {
     bool is_asked = config_format_asks_registry(config);
 
-    if (!config_is_sql(config)) {
+    if (!config_stages_batches(config)) {
         return check_without_sql(config, err);
     }
     if (is_asked && config->registry.url == NULL) {

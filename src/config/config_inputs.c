@@ -162,7 +162,7 @@ static bool gives_a_name(const char *form, const char *topic)
 /* Brokers refuse a question with a name that is too long, also for all other topics in it. */
 static bool has_room(const struct config *config, const char *topic)
 {
-    return (config_is_sql(config) || gives_a_name(config->output_topic, topic)) &&
+    return (config_stages_batches(config) || gives_a_name(config->output_topic, topic)) &&
            (config->on_bad_record != ON_BAD_RECORD_SET_ASIDE ||
             gives_a_name(config->error_topic, topic));
 }

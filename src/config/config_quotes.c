@@ -57,7 +57,7 @@ static void warn_of_rest(const struct config_kafka *setting)
     }
 }
 
-void config_odd_warn(const struct config *config)
+void config_quotes_warn(const struct config *config)
 {
     for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
         const struct config_given *given = config_row_given(config, &CONFIG_ROWS[i]);
@@ -77,7 +77,7 @@ void config_odd_warn(const struct config *config)
     }
 }
 
-char *config_odd_login(const struct config *config, enum side side)
+char *config_quotes_login(const struct config *config, enum side side)
 {
     static const char *const NAMES[] = {"sasl.username", "sasl.password"};
 

@@ -6,10 +6,10 @@
 #include "config/config.h"
 
 /* Warns of each such text, but doesn't show it. */
-void config_odd_warn(const struct config *config);
+void config_quotes_warn(const struct config *config);
 
 /* The user's name or password on that side that has such characters: its setting and what is odd,
  * as the end of a sentence; the caller frees it. NULL = neither has. */
-char *config_odd_login(const struct config *config, enum side side);
+char *config_quotes_login(const struct config *config, enum side side);
 
 #endif

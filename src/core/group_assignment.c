@@ -6,32 +6,33 @@
 #include <stdlib.h>
 #include <string.h>
 
-void shards_deinit(struct shards *shards)
+void group_assignment_deinit(struct group_assignment *assignment)
 {
-    for (size_t i = 0; i < shards->count; i++) {
-        free(shards->items[i].topic);
+    for (size_t i = 0; i < assignment->count; i++) {
+        free(assignment->items[i].topic);
     }
-    free(shards->items);
-    *shards = (struct shards){.shared = shards->shared, .changes = shards->changes + 1};
+    free(assignment->items);
+    *assignment =
+        (struct group_assignment){.shared = assignment->shared, .changes = assignment->changes + 1};
 }
 
 /* Where the partition is, or belongs. */
-static size_t find(const struct shards *shards, const char *topic, int32_t partition,
+static size_t find(const struct group_assignment *assignment, const char *topic, int32_t partition,
                    bool *is_there)
 {
     size_t from = 0;
-    size_t until = shards->count;
+    size_t until = assignment->count;
 
     *is_there = false;
     while (from < until && !*is_there) {
         size_t middle = from + (until - from) / 2;
-        const struct shard *shard = &shards->items[middle];
-        int order = strcmp(shard->topic, topic);
+        const struct assigned_partition *item = &assignment->items[middle];
+        int order = strcmp(item->topic, topic);
 
-        if (order == 0 && shard->partition == partition) {
+        if (order == 0 && item->partition == partition) {
             *is_there = true;
             from = middle;
-        } else if (order < 0 || (order == 0 && shard->partition < partition)) {
+        } else if (order < 0 || (order == 0 && item->partition < partition)) {
             from = middle + 1;
         } else {
             until = middle;
@@ -40,59 +41,62 @@ static size_t find(const struct shards *shards, const char *topic, int32_t parti
     return from;
 }
 
-enum shard_state shards_state(const struct shards *shards, const char *topic, int32_t partition)
+enum assignment_state group_assignment_state(const struct group_assignment *assignment,
+                                             const char *topic, int32_t partition)
 {
     bool is_there;
     size_t at;
 
-    if (!shards->shared) {
-        return SHARD_OURS;
+    if (!assignment->shared) {
+        return PARTITION_OWNED;
     }
-    at = find(shards, topic, partition, &is_there);
-    return is_there ? shards->items[at].state : SHARD_AWAY;
+    at = find(assignment, topic, partition, &is_there);
+    return is_there ? assignment->items[at].state : PARTITION_ELSEWHERE;
 }
 
-void shards_set(struct shards *shards, const char *topic, int32_t partition, enum shard_state state)
+void group_assignment_set(struct group_assignment *assignment, const char *topic, int32_t partition,
+                          enum assignment_state state)
 {
     bool is_there;
-    size_t at = find(shards, topic, partition, &is_there);
-    struct shard *shard;
+    size_t at = find(assignment, topic, partition, &is_there);
+    struct assigned_partition *item;
 
-    shards->changes++;
-    if (is_there && state == SHARD_AWAY) {
-        free(shards->items[at].topic);
-        shards->count--;
-        memmove(&shards->items[at], &shards->items[at + 1],
-                (shards->count - at) * sizeof(*shards->items));
+    assignment->changes++;
+    if (is_there && state == PARTITION_ELSEWHERE) {
+        free(assignment->items[at].topic);
+        assignment->count--;
+        memmove(&assignment->items[at], &assignment->items[at + 1],
+                (assignment->count - at) * sizeof(*assignment->items));
         return;
     }
-    if (!is_there && state != SHARD_AWAY) {
-        shards->items = mem_grow(shards->items, shards->count + 1, sizeof(*shards->items));
-        shard = &shards->items[at];
-        memmove(shard + 1, shard, (shards->count - at) * sizeof(*shard));
-        *shard = (struct shard){.topic = mem_text(topic), .partition = partition};
-        shards->count++;
+    if (!is_there && state != PARTITION_ELSEWHERE) {
+        assignment->items =
+            mem_grow(assignment->items, assignment->count + 1, sizeof(*assignment->items));
+        item = &assignment->items[at];
+        memmove(item + 1, item, (assignment->count - at) * sizeof(*item));
+        *item = (struct assigned_partition){.topic = mem_text(topic), .partition = partition};
+        assignment->count++;
         is_there = true;
     }
     if (is_there) {
-        shards->items[at].state = state;
+        assignment->items[at].state = state;
     }
 }
 
-bool shards_any(const struct shards *shards, enum shard_state state)
+bool group_assignment_any(const struct group_assignment *assignment, enum assignment_state state)
 {
     size_t at = 0;
 
-    while (at < shards->count && shards->items[at].state != state) {
+    while (at < assignment->count && assignment->items[at].state != state) {
         at++;
     }
-    return at < shards->count;
+    return at < assignment->count;
 }
 
-void shards_give_again(struct shards *shards)
+void group_assignment_reassign(struct group_assignment *assignment)
 {
-    shards->changes++;
-    for (size_t i = 0; i < shards->count; i++) {
-        shards->items[i].state = SHARD_GIVEN;
+    assignment->changes++;
+    for (size_t i = 0; i < assignment->count; i++) {
+        assignment->items[i].state = PARTITION_ASSIGNED;
     }
 }

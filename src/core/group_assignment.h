@@ -6,36 +6,37 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum shard_state {
-    SHARD_AWAY,  /* another process has it, or nobody */
-    SHARD_GIVEN, /* the group has given it to us: it must be taken over before it is read (G2) */
-    SHARD_OURS,
+enum assignment_state {
+    PARTITION_ELSEWHERE, /* another process has it, or nobody */
+    PARTITION_ASSIGNED, /* the group has given it to us: it must be taken over before it is read (G2) */
+    PARTITION_OWNED,
 };
 
-struct shard {
+struct assigned_partition {
     char *topic;
     int32_t partition;
-    enum shard_state state;
+    enum assignment_state state;
 };
 
 /* Zero: the job isn't shared, and every partition is ours. */
-struct shards {
+struct group_assignment {
     bool shared;
-    struct shard *items; /* those that aren't away */
+    struct assigned_partition *items; /* those that aren't away */
     size_t count;
     uint64_t changes; /* grows whenever other partitions may be ours */
 };
 
-void shards_deinit(struct shards *shards);
+void group_assignment_deinit(struct group_assignment *assignment);
 
-enum shard_state shards_state(const struct shards *shards, const char *topic, int32_t partition);
-void shards_set(struct shards *shards, const char *topic, int32_t partition,
-                enum shard_state state);
+enum assignment_state group_assignment_state(const struct group_assignment *assignment,
+                                             const char *topic, int32_t partition);
+void group_assignment_set(struct group_assignment *assignment, const char *topic, int32_t partition,
+                          enum assignment_state state);
 
 /* Is there a partition in that state? */
-bool shards_any(const struct shards *shards, enum shard_state state);
+bool group_assignment_any(const struct group_assignment *assignment, enum assignment_state state);
 
 /* There is a new producer: each partition that is ours must be taken over again (G4). */
-void shards_give_again(struct shards *shards);
+void group_assignment_reassign(struct group_assignment *assignment);
 
 #endif

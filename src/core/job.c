@@ -56,12 +56,12 @@ static void plan_ahead(void *arg)
 
 static int read_next(void *arg)
 {
-    return sql_read_next(arg);
+    return stage_read_next(arg);
 }
 
 static bool read_gaps(void *arg, struct err *err)
 {
-    return watch_look(&((struct job *)arg)->recovery, false, err);
+    return late_writes_look(&((struct job *)arg)->recovery, false, err);
 }
 
 /* Each step of a batch's way learns of those below it. */
@@ -137,12 +137,12 @@ static bool open_ledger(struct job *job, struct err *err)
     if (found) {
         active_batch_find(&job->active);
     }
-    if (!sql_open(job, err)) {
+    if (!stage_open(job, err)) {
         return false;
     }
     job->database = database_new(job);
     job->recovery.database = job->database;
-    job->recovery.sql = job->sql;
+    job->recovery.pipeline = job->pipeline;
     return reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
 }
 
@@ -193,7 +193,7 @@ static void close_job(struct job *job)
     delivery_producer_end(&job->delivery, true);
     delivery_close(&job->delivery);
     database_free(job->database);
-    sql_close(job);
+    stage_close(job);
     reader_close(&job->reader);
     read_ahead_drop(&job->ahead);
     membership_free(job->delivery.membership);
@@ -205,7 +205,7 @@ static void close_job(struct job *job)
     client_free_admins(job->runtime.admin);
     client_reaper_wait();
     free(job->runtime.transactional_id);
-    user_sql_close(job->sql);
+    pipeline_close(job->pipeline);
     ledger_close(job->runtime.ledger);
     active_batch_deinit(&job->active);
 }
@@ -292,7 +292,7 @@ static bool prepare_rest(struct job *job, struct err *err)
         return true;
     }
     if (job->active.plan.is_staged) {
-        return sql_refill(job, err);
+        return stage_refill(job, err);
     }
     return job->topics.paused_count == 0 || topic_pause_shorten(&job->delivery, err);
 }
@@ -325,7 +325,7 @@ static bool deliver_batch(struct job *job, struct err *err)
         }
         if (deliver_with_one_producer(job, err)) {
             active_batch_move(&job->active, MOVE_ACKNOWLEDGE);
-            return watch_step(&job->recovery, job->active.recovered, err);
+            return late_writes_step(&job->recovery, job->active.recovered, err);
         }
         if (!can_go_on(job, err)) {
             return false;
@@ -349,7 +349,7 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
     if (!delivery_producer_check_cluster(&job->delivery, err)) {
         return false;
     }
-    kept = watch_headers(&job->recovery, &lost);
+    kept = late_writes_check_headers(&job->recovery, &lost);
     if (!kept && lost.kind != ERR_DECISION) {
         *err = lost;
         return false;
@@ -386,7 +386,7 @@ static bool change_keeper(struct job *job, struct err *err)
         }
     }
     delivery_producer_end(&job->delivery, false);
-    watch_end(&job->recovery); /* gaps between a transaction's records are aborted ones */
+    late_writes_end(&job->recovery); /* gaps between a transaction's records are aborted ones */
     job->topics.keeper = keeper;
     job->mark.written_ms = 0;
     job->mark.is_first = job->mark.must_be_first = true;
@@ -431,16 +431,16 @@ static bool begin_ticks(struct job *job, struct err *err)
 /* A SQL pipeline's batch is read as a whole, and its SQL run. The next one is begun meanwhile. */
 static bool prepare_batch(struct job *job, struct err *err)
 {
-    if (job->sql == NULL) {
+    if (job->pipeline == NULL) {
         return true;
     }
     if (job->database != NULL && !database_prepare(job->database, err)) {
         return false;
     }
-    if (!sql_stage(job, job->database != NULL ? database_create_lacking : NULL, err)) {
+    if (!stage_batch(job, job->database != NULL ? database_run_ddl : NULL, err)) {
         return false;
     }
-    sql_plan_next(job);
+    stage_plan_next(job);
     return true;
 }
 
@@ -449,14 +449,14 @@ static bool run_batch(struct job *job, struct err *err)
     if (!prepare_batch(job, err) || !deliver_batch(job, err) || !check_and_settle(job, true, err)) {
         return false;
     }
-    if (job->database != NULL && !database_note_sent(job->database, err)) {
+    if (job->database != NULL && !database_ack_sent(job->database, err)) {
         return false;
     }
     return job_keep_ledger_small(job, err);
 }
 
 /* An error that is about one topic only pauses that topic (topic_pause_add). After trouble that
- * passes, a member takes its partitions again (members_begin_again). */
+ * passes, a member takes its partitions again (members_reacquire). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;
@@ -471,7 +471,7 @@ static bool loop(struct job *job, struct err *err)
                       ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
                       : run_batch(job, err);
 
-        if (!ok && !members_begin_again(job, err)) {
+        if (!ok && !members_reacquire(job, err)) {
             return false;
         }
     }

@@ -101,7 +101,7 @@ static bool plan(struct job *job, struct err *err)
     }
     /* Records that wait for a retry go before new ones. */
     if (job->active.phase == PHASE_IDLE && job->retries &&
-        !sql_plan_retry(job, database_retry_source(job->database), err)) {
+        !stage_plan_retry(job, database_retry_source(job->database), err)) {
         return false;
     }
     return job->active.phase != PHASE_IDLE ||
@@ -129,7 +129,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     if (*done_out) {
         return true;
     }
-    if (!watch_step(&job->recovery, false, err) ||
+    if (!late_writes_step(&job->recovery, false, err) ||
         (job->delivery.membership != NULL && !members_step(job, &nothing_ours, err))) {
         return false;
     }
@@ -137,7 +137,8 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
         job->planner.planned_ms = clock_now_ms(&runtime->clock); /* caps don't add up meanwhile */
         loop_wait(&runtime->loop, JOB_STEP_MS);
         /* What the group has given may be newer than what we know of the topics. */
-        return !shards_any(&job->topics.shards, SHARD_GIVEN) || start_refresh(job, err);
+        return !group_assignment_any(&job->topics.assignment, PARTITION_ASSIGNED) ||
+               start_refresh(job, err);
     }
     wait_ms = tick_wait(&job->planner.tick, clock_now_ms(&runtime->clock));
     if (wait_ms > 0) {

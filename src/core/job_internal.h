@@ -22,13 +22,13 @@ struct job {
     struct recovery recovery;
     struct status *status; /* what others are told */
 
-    struct user_sql *sql;          /* the pipeline; NULL = records are relayed as they are */
-    struct translator *translator; /* of keys and values; NULL = SQL sees them as they are */
-    struct database *database;     /* NULL = output.database isn't set */
-    struct staging *staging;       /* its batch that the ledger hasn't got yet; NULL = none */
-    struct next_batch next;        /* planned while the batch before is delivered */
-    struct read_ahead ahead;       /* reads its input */
-    bool retries;                  /* stage_retry.c: records wait to go through the SQL again */
+    struct pipeline *pipeline; /* the pipeline; NULL = records are relayed as they are */
+    struct serde *serde;       /* of keys and values; NULL = SQL sees them as they are */
+    struct database *database; /* NULL = output.database isn't set */
+    struct staging *staging;   /* its batch that the ledger hasn't got yet; NULL = none */
+    struct next_batch next;    /* planned while the batch before is delivered */
+    struct read_ahead ahead;   /* reads its input */
+    bool retries;              /* stage_retry.c: records wait to go through the SQL again */
 
     /* rebalance.c: several processes share the job. */
     int64_t look_ms;  /* job clock: when to look at the group's members next */

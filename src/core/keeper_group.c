@@ -65,7 +65,7 @@ static bool begin_anew(struct recovery *recovery, struct err *err)
         return false;
     }
     if (recovery->topics->keeper == &KEEPER_MEMBERS) {
-        shards_give_again(&recovery->topics->shards);
+        group_assignment_reassign(&recovery->topics->assignment);
         return members_take_over(recovery, err);
     }
     /* The marks of topics that are gone aren't read. */

@@ -125,7 +125,7 @@ static void after_look(const struct output_scan *scan, bool recovered)
     for (size_t i = 0; recovered && i < outputs->count; i++) {
         outputs->items[i].alone = true;
     }
-    watch_begin(recovery, recovered ? 0 : settle_ms(recovery));
+    late_writes_begin(recovery, recovered ? 0 : settle_ms(recovery));
 }
 
 static bool note_found(struct recovery *recovery, const struct output_scan *scan, struct err *err)
@@ -289,7 +289,7 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
         active_batch_move(active, MOVE_READ_BACK);
         return true;
     }
-    if (!watch_look(recovery, false, err) ||
+    if (!late_writes_look(recovery, false, err) ||
         !runtime_new_incarnation(recovery->runtime, active->producers_replaced > 1, err)) {
         return false;
     }

@@ -31,22 +31,22 @@ static void watch(struct recovery *recovery, bool watched)
     }
 }
 
-void watch_begin(struct recovery *recovery, int64_t after_ms)
+void late_writes_begin(struct recovery *recovery, int64_t after_ms)
 {
     watch(recovery, true);
-    recovery->watch_until_ms = clock_now_ms(&recovery->runtime->clock) + WATCH_MS;
+    recovery->late_writes_until_ms = clock_now_ms(&recovery->runtime->clock) + WATCH_MS;
     recovery->look_ms = wait_now_ms() + after_ms;
 }
 
-void watch_end(struct recovery *recovery)
+void late_writes_end(struct recovery *recovery)
 {
     watch(recovery, false);
-    recovery->watch_until_ms = 0;
+    recovery->late_writes_until_ms = 0;
     output_reader_free(recovery->reader); /* it would go on fetching what we write */
     recovery->reader = NULL;
 }
 
-bool watch_look(struct recovery *recovery, bool ends, struct err *err)
+bool late_writes_look(struct recovery *recovery, bool ends, struct err *err)
 {
     struct outputs *outputs = &recovery->topics->outputs;
     int64_t wall_ms = clock_wall_ms(&recovery->runtime->clock);
@@ -70,13 +70,13 @@ bool watch_look(struct recovery *recovery, bool ends, struct err *err)
     return ok;
 }
 
-bool watch_step(struct recovery *recovery, bool now, struct err *err)
+bool late_writes_step(struct recovery *recovery, bool now, struct err *err)
 {
-    if (recovery->watch_until_ms == 0 || (!now && wait_now_ms() < recovery->look_ms)) {
+    if (recovery->late_writes_until_ms == 0 || (!now && wait_now_ms() < recovery->look_ms)) {
         return true;
     }
     recovery->look_ms = wait_now_ms() + LOOK_MS;
-    if (!watch_look(recovery, true, err)) {
+    if (!late_writes_look(recovery, true, err)) {
         if (now || err->kind != ERR_TEMPORARY) {
             return false;
         }
@@ -85,8 +85,8 @@ bool watch_step(struct recovery *recovery, bool now, struct err *err)
         topics_recheck_soon(recovery->topics);
         return true;
     }
-    if (clock_now_ms(&recovery->runtime->clock) >= recovery->watch_until_ms) {
-        watch_end(recovery);
+    if (clock_now_ms(&recovery->runtime->clock) >= recovery->late_writes_until_ms) {
+        late_writes_end(recovery);
     }
     return true;
 }
@@ -155,7 +155,7 @@ static bool read_some(struct recovery *recovery, struct output_span *spans, size
     return ok;
 }
 
-bool watch_headers(struct recovery *recovery, struct err *err)
+bool late_writes_check_headers(struct recovery *recovery, struct err *err)
 {
     const struct definition *definition = &recovery->active->plan.definition;
     const struct outputs *outputs = &recovery->topics->outputs;

@@ -11,17 +11,17 @@
 #include "core/recovery.h"
 
 /* The outputs were looked through up to their ends. The next look is due `after_ms` from now. */
-void watch_begin(struct recovery *recovery, int64_t after_ms);
+void late_writes_begin(struct recovery *recovery, int64_t after_ms);
 
 /* Nothing late can matter any more. */
-void watch_end(struct recovery *recovery);
+void late_writes_end(struct recovery *recovery);
 
 /* Looks at what stands between our records since the last look; with `ends` also at what is after
  * them. Nothing may be on its way then. */
-MUST_CHECK bool watch_look(struct recovery *recovery, bool ends, struct err *err);
+MUST_CHECK bool late_writes_look(struct recovery *recovery, bool ends, struct err *err);
 
 /* Nothing is on its way: the same with `ends`, if it is due, or if `now`. */
-MUST_CHECK bool watch_step(struct recovery *recovery, bool now, struct err *err);
+MUST_CHECK bool late_writes_step(struct recovery *recovery, bool now, struct err *err);
 
 /* Do the outputs keep our headers (C3)? Something between the job and the brokers could remove
  * them. Then a recovery would find nothing of its batch, and send it a second time.
@@ -33,6 +33,6 @@ MUST_CHECK bool watch_step(struct recovery *recovery, bool now, struct err *err)
  *
  * With output.provenance=positions there are no headers (R7). Then it looks in each batch whether
  * others stand between its records. */
-MUST_CHECK bool watch_headers(struct recovery *recovery, struct err *err);
+MUST_CHECK bool late_writes_check_headers(struct recovery *recovery, struct err *err);
 
 #endif

@@ -62,7 +62,7 @@ static struct ends ends_to_ask(const struct planner *planner, int64_t now_ms)
         .items = mem_array(topics->inputs.count, sizeof(*ends.items)),
         .asked_ms = now_ms,
         .counted_ms = topics->counted_ms,
-        .shard_changes = topics->shards.changes,
+        .assignment_changes = topics->assignment.changes,
     };
 
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
@@ -77,7 +77,7 @@ static struct ends ends_to_ask(const struct planner *planner, int64_t now_ms)
 static bool ends_are_current(const struct planner *planner, const struct ends *ends)
 {
     return ends->counted_ms == planner->topics->counted_ms &&
-           ends->shard_changes == planner->topics->shards.changes;
+           ends->assignment_changes == planner->topics->assignment.changes;
 }
 
 /* A lower end than our offset isn't truncation until a newer leader says so (rule I2). */

@@ -42,7 +42,7 @@ static void producer_on_log(const rd_kafka_t *handle, int level, const char *fac
     struct producer *producer = handle != NULL ? rd_kafka_opaque(handle) : NULL;
 
     if (producer != NULL) {
-        repeats_hear(&producer->repeats, handle, level, facility, line);
+        resend_guard_hear(&producer->resend_guard, handle, level, facility, line);
     } else {
         client_log(handle, level, facility, line);
     }
@@ -67,7 +67,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     producer->fd = -1;
     producer->outputs = options->outputs;
     producer->first_alone = !options->transactional && !client_sends_in_order();
-    repeats_init(&producer->repeats, options->config, options->brokers);
+    resend_guard_init(&producer->resend_guard, options->config, options->brokers);
     send_window_init(&producer->window,
                      &(struct send_window_options){
                          .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
@@ -181,7 +181,7 @@ void producer_poll(struct producer *producer, int timeout_ms)
     rd_kafka_poll(producer->handle, timeout_ms);
     send_window_look(&producer->window);
     if (producer->in_flight > 0) {
-        repeats_look(&producer->repeats, producer->handle);
+        resend_guard_look(&producer->resend_guard, producer->handle);
     }
     producer_look_for_fatal(producer);
 }

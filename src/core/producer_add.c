@@ -153,7 +153,8 @@ static void note_first(struct producer *producer, int64_t *heard_ms)
     if (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > silence_ms_max) {
         *heard_ms = FIRST_UNDER_WAY;
     }
-    producer->has_sent_old = producer->has_sent_old || repeats_has_old(&producer->repeats);
+    producer->has_sent_old =
+        producer->has_sent_old || resend_guard_has_old(&producer->resend_guard);
 }
 
 /* A copied record that waits for its partition holds the memory of the answer that it came in. So
@@ -207,9 +208,9 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     }
 #endif
     if (producer->in_flight == 0) {
-        repeats_reset(&producer->repeats);
+        resend_guard_reset(&producer->resend_guard);
     }
-    repeats_add(&producer->repeats, record->timestamp_ms);
+    resend_guard_add(&producer->resend_guard, record->timestamp_ms);
     /* Look at each result: a refused record doesn't make its transaction fail. That would be
      * committed without the record. */
     record->is_odd_lap = producer->is_odd_lap;

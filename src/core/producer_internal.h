@@ -49,7 +49,7 @@ struct producer {
     struct suspect *suspects;
     size_t suspect_count;
     atomic_bool tainted; /* set by broker threads */
-    struct repeats repeats;
+    struct resend_guard resend_guard;
 };
 
 /* Hands the open bundles to librdkafka. */

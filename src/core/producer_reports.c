@@ -69,10 +69,10 @@ void producer_break(struct producer *producer, rd_kafka_resp_err_t code, const c
     if (is_forbidden(fatal)) {
         code = fatal;
         why = fatal_text;
-    } else if (fatal == REPEATS_ENDED && code < 0) { /* a broker's own code would say more */
-        code = producer->repeats.doubt;
+    } else if (fatal == RESEND_GUARD_ENDED && code < 0) { /* a broker's own code would say more */
+        code = producer->resend_guard.doubt;
         topic = NULL;
-        why = repeats_reason(fatal_text);
+        why = resend_guard_reason(fatal_text);
     }
     producer->broken = true;
     producer->by_content = client_errors_kind(code) == ERR_CONTENT;
@@ -120,7 +120,7 @@ static const char *words_of(rd_kafka_resp_err_t code)
  * sent. librdkafka's status doesn't always say so (kafka/resend_guard.c). */
 static bool has_not_arrived(const struct producer *producer, const rd_kafka_message_t *message)
 {
-    return producer->repeats.doubt == RD_KAFKA_RESP_ERR_NO_ERROR &&
+    return producer->resend_guard.doubt == RD_KAFKA_RESP_ERR_NO_ERROR &&
            rd_kafka_message_status(message) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED &&
            (message->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
             client_errors_kind(message->err) == ERR_CONTENT);

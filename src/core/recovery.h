@@ -18,10 +18,10 @@ struct recovery {
     struct topics *topics;
     struct active_batch *active;
     struct delivery *delivery;
-    struct database *database;    /* the job's; NULL = it has none */
-    const struct user_sql *sql;   /* the same */
-    struct output_reader *reader; /* made when it is needed, ended when it isn't */
-    struct fencings fencings;     /* job clock: when we were last fenced by ourselves (T6) */
+    struct database *database;       /* the job's; NULL = it has none */
+    const struct pipeline *pipeline; /* the same */
+    struct output_reader *reader;    /* made when it is needed, ended when it isn't */
+    struct fencings fencings;        /* job clock: when we were last fenced by ourselves (T6) */
     int64_t headers_checked; /* late_writes.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
@@ -30,8 +30,8 @@ struct recovery {
     bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
 
     /* late_writes.c */
-    int64_t watch_until_ms; /* job clock; 0 = nothing late can come any more */
-    int64_t look_ms;        /* CLOCK_MONOTONIC: when to look next */
+    int64_t late_writes_until_ms; /* job clock; 0 = nothing late can come any more */
+    int64_t look_ms;              /* CLOCK_MONOTONIC: when to look next */
 };
 
 #endif

@@ -139,7 +139,7 @@ static bool settle_steps(void *arg, struct err *err)
     }
     /* A member of a shared job stores the plan only now, with its outcome. */
     if (job->active.plan.number != runtime->identity->batch) {
-        ok = job->active.plan.is_staged ? sql_store(job, err)
+        ok = job->active.plan.is_staged ? stage_store(job, err)
                                         : plan_store(&job->planner, &job->active.plan, err);
         if (!ok) {
             return false;
@@ -210,9 +210,10 @@ static void end_batch(struct job *job, enum batch_move move)
 
 void settle_nothing(struct job *job)
 {
-    if (job->sql != NULL && job->topics.keeper->shares_inputs) {
-        sql_give_up(job);
-        shards_give_again(&job->topics.shards); /* some of the batch may be committed (G7) */
+    if (job->pipeline != NULL && job->topics.keeper->shares_inputs) {
+        stage_give_up(job);
+        group_assignment_reassign(
+            &job->topics.assignment); /* some of the batch may be committed (G7) */
     }
     end_batch(job, MOVE_DROP);
 }
@@ -222,7 +223,7 @@ static void apply(struct job *job, const struct settlement *settlement)
 {
     if (!job->topics.keeper->stores_plans) {
         if (job->active.plan.is_staged) {
-            sql_stored(job);
+            stage_stored(job);
         } else {
             plan_stored(&job->planner);
         }
@@ -279,8 +280,8 @@ bool settle_batch(struct job *job, bool join, struct err *err)
         if (job->topics.keeper->shares_inputs) {
             members_settled(job);
         }
-        if (job->sql != NULL) {
-            sql_begin_next(job);
+        if (job->pipeline != NULL) {
+            stage_begin_next(job);
         }
     }
     if (ok && settling.next.range_count > 0) {

@@ -81,7 +81,7 @@ static bool arrange_batch(struct job *job, struct err *err)
         return false;
     }
     outputs_begin(outputs, &active->plan);
-    if (active->plan.is_staged && !sql_load_outbox(job, err)) {
+    if (active->plan.is_staged && !stage_load_outbox(job, err)) {
         return false;
     }
     delivered_init(&active->delivered, active_batch_sources(active), outputs->count);

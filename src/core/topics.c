@@ -434,7 +434,8 @@ bool topics_reads_input(const struct topics *topics, const struct definition *de
                         const struct ledger_input *input)
 {
     return definition_find_input(definition, input->topic) >= 0 &&
-           shards_state(&topics->shards, input->topic, input->partition) == SHARD_OURS;
+           group_assignment_state(&topics->assignment, input->topic, input->partition) ==
+               PARTITION_OWNED;
 }
 
 int64_t topics_next_input(const struct topics *topics, int64_t input)
@@ -445,9 +446,9 @@ int64_t topics_next_input(const struct topics *topics, int64_t input)
     for (size_t i = (size_t)(input + 1); i < topics->inputs.count; i++) {
         /* Looking a topic up in the definition is slow, so do it once for all its partitions. */
         bool is_known = known != NULL && strcmp(items[i].topic, known) == 0;
-        bool is_read = is_known
-                           ? shards_state(&topics->shards, known, items[i].partition) == SHARD_OURS
-                           : topics_reads_input(topics, &topics->definition, &items[i]);
+        bool is_read = is_known ? group_assignment_state(&topics->assignment, known,
+                                                         items[i].partition) == PARTITION_OWNED
+                                : topics_reads_input(topics, &topics->definition, &items[i]);
 
         if (is_read) {
             return (int64_t)i;
@@ -499,5 +500,5 @@ void topics_close(struct topics *topics)
     topic_pause_close(topics);
     ledger_inputs_deinit(&topics->inputs);
     outputs_deinit(&topics->outputs);
-    shards_deinit(&topics->shards);
+    group_assignment_deinit(&topics->assignment);
 }

@@ -54,9 +54,9 @@ struct topics {
     size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
     size_t named_count;
-    struct ledger_inputs inputs; /* per input partition: where the next batch begins */
-    struct outputs outputs;      /* per output partition: where the next record can stand */
-    struct shards shards;        /* which inputs this process has */
+    struct ledger_inputs inputs;        /* per input partition: where the next batch begins */
+    struct outputs outputs;             /* per output partition: where the next record can stand */
+    struct group_assignment assignment; /* which inputs this process has */
 };
 
 /* ── the order of things ─────────────────────────────────────────────────────────────────────── */

@@ -30,7 +30,7 @@ static const enum field_kind KINDS[] = {
     [AVRO_UUID] = FIELD_UUID,
 };
 
-void avro_note_meaning(struct avro_type *type, yyjson_val *object)
+void avro_note_logical_type(struct avro_type *type, yyjson_val *object)
 {
     const char *name = yyjson_get_str(yyjson_obj_get(object, "connect.name"));
     const char *base = yyjson_get_str(yyjson_obj_get(object, "connect.type"));

@@ -295,7 +295,7 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
         return NULL;
     }
     add_named(build, type);
-    avro_note_meaning(type, value);
+    avro_note_logical_type(type, value);
     if (kind == AVRO_FIXED) {
         type->is_fixed = true;
         type->size = number_of(value, "size", none);
@@ -356,7 +356,7 @@ static const struct avro_type *build_object(struct build *build, yyjson_val *val
         return plain;
     }
     type = new_type(build, plain->kind, 0);
-    avro_note_meaning(type, value);
+    avro_note_logical_type(type, value);
     set_logical(type, value);
     return type;
 }

@@ -96,7 +96,7 @@ struct avro_choice avro_choice_of(const struct avro_type *choice, const struct a
                                   uint64_t value);
 
 /* Sets the `meaning` of a type that has its kind and name, from its object in the schema. */
-void avro_note_meaning(struct avro_type *type, yyjson_val *object);
+void avro_note_logical_type(struct avro_type *type, yyjson_val *object);
 
 /* Brings all defaults into binary form, while their JSON is there. ERR_SETTINGS: they are
  * too large. */

@@ -15,7 +15,7 @@ static const struct {
     const char *name;
     enum field_kind kind;
     int digits;
-} MEANINGS[] = {
+} LOGICAL_TYPES[] = {
     {CONNECT "Decimal", FIELD_DECIMAL, 0},
     {CONNECT "Date", FIELD_DATE, 0},
     {CONNECT "Time", FIELD_TIME, 3},
@@ -130,20 +130,20 @@ void field_type_mean(struct field_type *type, const char *name, yyjson_val *para
 {
     size_t at = 0;
 
-    while (at < sizeof(MEANINGS) / sizeof(MEANINGS[0]) &&
-           (name == NULL || strcmp(MEANINGS[at].name, name) != 0)) {
+    while (at < sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0]) &&
+           (name == NULL || strcmp(LOGICAL_TYPES[at].name, name) != 0)) {
         at++;
     }
-    if (at == sizeof(MEANINGS) / sizeof(MEANINGS[0])) {
+    if (at == sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0])) {
         return;
     }
-    if (MEANINGS[at].kind == FIELD_DECIMAL) {
+    if (LOGICAL_TYPES[at].kind == FIELD_DECIMAL) {
         field_type_make_decimal(type, field_text(parameters, "scale"),
                                 field_text(parameters, "connect.decimal.precision"));
         return;
     }
-    type->kind = MEANINGS[at].kind;
-    type->digits = MEANINGS[at].digits;
+    type->kind = LOGICAL_TYPES[at].kind;
+    type->digits = LOGICAL_TYPES[at].digits;
     if (type->kind == FIELD_BITS) {
         /* A `bit varying` without a limit has the length INT_MAX. */
         (void)field_parameter(field_text(parameters, "length"), 1, INT_MAX - 1, &type->digits);

@@ -66,7 +66,7 @@ struct field_type {
     bool is_required; /* never null */
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
      * integer, and null can be 0 or "". */
-    bool has_lost_meanings;
+    bool has_lost_logical_types;
     char *name; /* of a struct's member; else NULL */
     /* A struct's members. A list has one, its items; a map one, its values. */
     struct field_type *members;

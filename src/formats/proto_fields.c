@@ -169,7 +169,7 @@ void proto_fields(const struct proto_message *message, struct field_type *type)
 {
     field_build(type, (struct field_source){.describe = proto_describe_root, .part = message});
     /* The converter leaves no mark of its own, but Debezium's change events have this form. */
-    type->has_lost_meanings =
+    type->has_lost_logical_types =
         proto_is_called(message, "Envelope") && field_type_member(type, "op") != NULL &&
         field_type_member(field_type_member(type, "source"), "connector") != NULL;
 }

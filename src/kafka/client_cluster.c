@@ -113,7 +113,7 @@ void client_cluster_untrusted(const char *broker, int x509_error)
 
 void client_cluster_note_login(const struct config *config, enum side side)
 {
-    char *odd = config_odd_login(config, side);
+    char *odd = config_quotes_login(config, side);
 
     pthread_mutex_lock(&trouble_lock);
     free(troubles[side].odd_login);

@@ -57,7 +57,7 @@ static void on_error(rd_kafka_t *client, int code_number, const char *reason, vo
     if (code == RD_KAFKA_RESP_ERR__FATAL) {
         code = rd_kafka_fatal_error(client, text, sizeof(text));
         /* A refused record has a line of its own, and so has a producer that we have ended. */
-        log_line(code == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE || code == REPEATS_ENDED
+        log_line(code == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE || code == RESEND_GUARD_ENDED
                      ? LOG_DEBUG
                      : LOG_WARNING,
                  "%s: fatal for this handle: %s: %s", rd_kafka_name(client),

@@ -22,57 +22,60 @@ enum { AGES_IN_MEMORY = 2 };
 
 enum { REASON_SIZE = 512 };
 
-static void repeats_learn_age(struct repeats *repeats)
+static void resend_guard_learn_age(struct resend_guard *resend_guard)
 {
-    repeats->age_ms_max = broker_settings_producer_memory_ms(repeats->brokers) / AGES_IN_MEMORY;
+    resend_guard->age_ms_max =
+        broker_settings_producer_memory_ms(resend_guard->brokers) / AGES_IN_MEMORY;
 }
 
-void repeats_init(struct repeats *repeats, const struct config *config,
-                  const struct broker_settings *brokers)
+void resend_guard_init(struct resend_guard *resend_guard, const struct config *config,
+                       const struct broker_settings *brokers)
 {
-    repeats->brokers = brokers;
-    repeats->user_debugs = false;
+    resend_guard->brokers = brokers;
+    resend_guard->user_debugs = false;
     for (size_t i = 0; i < config->kafka_count; i++) {
-        repeats->user_debugs |= config->kafka[i].client != CONFIG_CONSUMER &&
-                                strcmp(config->kafka[i].name, "debug") == 0;
+        resend_guard->user_debugs |= config->kafka[i].client != CONFIG_CONSUMER &&
+                                     strcmp(config->kafka[i].name, "debug") == 0;
     }
-    repeats_reset(repeats);
+    resend_guard_reset(resend_guard);
 }
 
-void repeats_reset(struct repeats *repeats)
+void resend_guard_reset(struct resend_guard *resend_guard)
 {
-    repeats->doubt = RD_KAFKA_RESP_ERR_NO_ERROR;
-    repeats->is_forgotten = false;
-    repeats->oldest_ms = INT64_MAX;
-    repeats_learn_age(repeats);
+    resend_guard->doubt = RD_KAFKA_RESP_ERR_NO_ERROR;
+    resend_guard->is_forgotten = false;
+    resend_guard->oldest_ms = INT64_MAX;
+    resend_guard_learn_age(resend_guard);
 }
 
-bool repeats_has_old(const struct repeats *repeats)
+bool resend_guard_has_old(const struct resend_guard *resend_guard)
 {
-    return repeats->oldest_ms < CLOCK_SYSTEM.wall_ms(NULL) - repeats->age_ms_max;
+    return resend_guard->oldest_ms < CLOCK_SYSTEM.wall_ms(NULL) - resend_guard->age_ms_max;
 }
 
 /* Any thread. In spite of its name, rd_kafka_test_fatal_error is the way to stop a producer without
  * waiting for its threads. It needs the client's lock, which is free at that debug line: librdkafka
  * raises its own fatal errors right behind it. */
-static void repeats_judge(const struct repeats *repeats, rd_kafka_t *producer, const char *output)
+static void resend_guard_judge(const struct resend_guard *resend_guard, rd_kafka_t *producer,
+                               const char *output)
 {
-    rd_kafka_resp_err_t doubt = repeats->doubt;
+    rd_kafka_resp_err_t doubt = resend_guard->doubt;
     char reason[REASON_SIZE];
 
     if (doubt == RD_KAFKA_RESP_ERR_NO_ERROR ||
-        !(repeats->is_forgotten || repeats_has_old(repeats))) {
+        !(resend_guard->is_forgotten || resend_guard_has_old(resend_guard))) {
         return;
     }
     snprintf(reason, sizeof(reason), "a request for %.270s may be written (%s), and %s", output,
              rd_kafka_err2str(doubt),
-             repeats->is_forgotten ? "a broker has lost track of the producer"
-                                   : "brokers may not recognise records with such old timestamps "
-                                     "again (producer.id.expiration.ms)");
-    rd_kafka_test_fatal_error(producer, REPEATS_ENDED, reason);
+             resend_guard->is_forgotten
+                 ? "a broker has lost track of the producer"
+                 : "brokers may not recognise records with such old timestamps "
+                   "again (producer.id.expiration.ms)");
+    rd_kafka_test_fatal_error(producer, RESEND_GUARD_ENDED, reason);
 }
 
-const char *repeats_reason(const char *fatal_text)
+const char *resend_guard_reason(const char *fatal_text)
 {
     const char *reason = strstr(fatal_text, "a request for ");
 
@@ -99,8 +102,8 @@ static rd_kafka_resp_err_t failure_code(const char *words)
     return RD_KAFKA_RESP_ERR_UNKNOWN;
 }
 
-static void repeats_note_failure(struct repeats *repeats, rd_kafka_t *producer, const char *line,
-                                 const char *words)
+static void resend_guard_note_failure(struct resend_guard *resend_guard, rd_kafka_t *producer,
+                                      const char *line, const char *words)
 {
     rd_kafka_resp_err_t code = failure_code(words);
     const char *behind_broker = strstr(line, ": ");
@@ -116,42 +119,42 @@ static void repeats_note_failure(struct repeats *repeats, rd_kafka_t *producer, 
     case RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER:
         /* librdkafka may take a new epoch now, and number the records of all partitions anew (its
          * #4953). No broker recognises a request after that. */
-        repeats->is_forgotten = true;
+        resend_guard->is_forgotten = true;
         break;
     default:
         if (strstr(words, "(actions Permanent") != NULL) {
             return; /* it isn't repeated: its records are reported */
         }
-        repeats->doubt = code;
+        resend_guard->doubt = code;
         if (behind_broker != NULL) {
             snprintf(output, sizeof(output), "%.*s", (int)strcspn(behind_broker + 2, ":"),
                      behind_broker + 2);
         }
     }
-    repeats_judge(repeats, producer, output);
+    resend_guard_judge(resend_guard, producer, output);
 }
 
-void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
-                  const char *facility, const char *line)
+void resend_guard_hear(struct resend_guard *resend_guard, const rd_kafka_t *producer, int level,
+                       const char *facility, const char *line)
 {
     static const char ERROR[] = " error: ";
     const char *error = strcmp(facility, "MSGSET") == 0 ? strstr(line, ERROR) : NULL;
 
-    if (level < LOG_DEBUG || repeats->user_debugs) {
+    if (level < LOG_DEBUG || resend_guard->user_debugs) {
         client_log(producer, level, facility, line);
     }
     if (error != NULL) {
-        repeats_note_failure(repeats, (rd_kafka_t *)(uintptr_t)producer, line,
-                             error + strlen(ERROR));
+        resend_guard_note_failure(resend_guard, (rd_kafka_t *)(uintptr_t)producer, line,
+                                  error + strlen(ERROR));
     } else if (strcmp(facility, "FAIL") == 0 && strstr(line, "(_PURGE_QUEUE)") != NULL) {
         /* A purge cuts a connection on which a request is half sent. librdkafka then reports those
          * that wait for their answers as never sent. */
-        repeats->doubt = RD_KAFKA_RESP_ERR__TRANSPORT;
+        resend_guard->doubt = RD_KAFKA_RESP_ERR__TRANSPORT;
     }
 }
 
-void repeats_look(struct repeats *repeats, rd_kafka_t *producer)
+void resend_guard_look(struct resend_guard *resend_guard, rd_kafka_t *producer)
 {
-    repeats_learn_age(repeats);
-    repeats_judge(repeats, producer, "an output");
+    resend_guard_learn_age(resend_guard);
+    resend_guard_judge(resend_guard, producer, "an output");
 }

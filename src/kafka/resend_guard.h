@@ -19,46 +19,46 @@
 #include <stdatomic.h>
 
 /* The fatal error of an ended producer. librdkafka itself never makes this one fatal. */
-#define REPEATS_ENDED RD_KAFKA_RESP_ERR__OUTDATED
+#define RESEND_GUARD_ENDED RD_KAFKA_RESP_ERR__OUTDATED
 
-struct repeats {
+struct resend_guard {
     const struct broker_settings *brokers;
     bool user_debugs; /* the settings ask for librdkafka's debug lines */
 
     /* Brokers' threads use these, too. */
     _Atomic int64_t age_ms_max;        /* of a record that isn't old */
-    _Atomic int64_t oldest_ms;         /* the lowest timestamp since repeats_reset */
+    _Atomic int64_t oldest_ms;         /* the lowest timestamp since resend_guard_reset */
     atomic_bool is_forgotten;          /* a broker has said so: all records count as old */
     _Atomic rd_kafka_resp_err_t doubt; /* how the last request in doubt has failed; 0 = none has */
 };
 
 /* `brokers`: of the outputs' cluster, borrowed; NULL = Kafka's defaults. */
-void repeats_init(struct repeats *repeats, const struct config *config,
-                  const struct broker_settings *brokers);
+void resend_guard_init(struct resend_guard *resend_guard, const struct config *config,
+                       const struct broker_settings *brokers);
 
 /* No record may be on its way. */
-void repeats_reset(struct repeats *repeats);
+void resend_guard_reset(struct resend_guard *resend_guard);
 
 /* For each record, before librdkafka has it. −1, no timestamp, is old for brokers, too. */
-static inline void repeats_add(struct repeats *repeats, int64_t timestamp_ms)
+static inline void resend_guard_add(struct resend_guard *resend_guard, int64_t timestamp_ms)
 {
-    if (timestamp_ms < repeats->oldest_ms) {
-        repeats->oldest_ms = timestamp_ms;
+    if (timestamp_ms < resend_guard->oldest_ms) {
+        resend_guard->oldest_ms = timestamp_ms;
     }
 }
 
 /* May a broker forget the producer over a record that was added? Any thread. */
-bool repeats_has_old(const struct repeats *repeats);
+bool resend_guard_has_old(const struct resend_guard *resend_guard);
 
 /* Takes each log line of a producer (client_options.hear), on the thread that writes it. May end
  * the producer. Passes the line on to client_log; a debug line only if the user has set `debug`. */
-void repeats_hear(struct repeats *repeats, const rd_kafka_t *producer, int level,
-                  const char *facility, const char *line);
+void resend_guard_hear(struct resend_guard *resend_guard, const rd_kafka_t *producer, int level,
+                       const char *facility, const char *line);
 
 /* To be called often while records are on their way, as they age. May end the producer. */
-void repeats_look(struct repeats *repeats, rd_kafka_t *producer);
+void resend_guard_look(struct resend_guard *resend_guard, rd_kafka_t *producer);
 
 /* For people: the part of an ended producer's fatal error that says why. */
-const char *repeats_reason(const char *fatal_text);
+const char *resend_guard_reason(const char *fatal_text);
 
 #endif

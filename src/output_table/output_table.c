@@ -4,7 +4,7 @@
  *                                              │          └ it doesn't fit: it is set aside
  *                                              └ its table lacks something: the run ends, and
  *                                                tells what all of its records need */
-#include "sql/sqlite_table.h"
+#include "output_table/output_table_internal.h"
 
 #include "base/log.h"
 #include "config/config_list.h"
@@ -19,117 +19,35 @@ enum {
     VALUE_SHOWN = 200,           /* bytes of it in a message */
 };
 
-struct filling {
-    struct user_sql *sql;
-    struct user_sql_run *run;
+struct table_run {
+    struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
+    struct batch_run *run;
     struct targets *targets;
     struct target **inputs; /* the target of each */
     struct row row;
-    struct layout layout;
+    struct fk_order fk_order;
     uint32_t *order;
     size_t count;
-    bool lacks; /* a table lacks what a record needs */
+    bool needs_ddl; /* a table lacks what a record needs */
 };
-
-/* ---- opening ---- */
-
-static bool fill_open_target(struct user_sql *sql, struct target *target, int64_t wall_ms,
-                             struct err *err)
-{
-    const struct config *config = sql->fill->targets->config;
-
-    if (!fill_catalog_ask(sql, target, err)) {
-        return false;
-    }
-    /* What the ledger remembers of the database may be old: it is judged when that has answered. */
-    if (config->database != NULL) {
-        return true;
-    }
-    if (!target_check(sql->fill->targets, target, err)) {
-        return false;
-    }
-    if (target->def == NULL && !config->table.create_tables) {
-        return fill_catalog_create(sql, target, wall_ms, err);
-    }
-    return target->def == NULL || fill_write_prepare(sql, target, err);
-}
-
-bool fill_open(struct user_sql *sql, const struct config *config, int64_t wall_ms, struct err *err)
-{
-    bool ok = true;
-
-    sql->fill = mem_zero(sizeof(*sql->fill));
-    sql->fill->targets = targets_new(config);
-    for (size_t i = 0; ok && i < sql->fill->targets->count; i++) {
-        ok = fill_open_target(sql, sql->fill->targets->items[i], wall_ms, err);
-    }
-    return ok;
-}
-
-void fill_close(struct fill *fill)
-{
-    if (fill == NULL) {
-        return;
-    }
-    for (size_t i = 0; i < fill->targets->count; i++) {
-        fill_write_forget(fill, fill->targets->items[i]);
-    }
-    targets_free(fill->targets);
-    free(fill->tables);
-    free(fill);
-}
-
-struct targets *user_sql_targets(const struct user_sql *sql)
-{
-    return sql->fill == NULL ? NULL : sql->fill->targets;
-}
-
-bool user_sql_lacks(const struct user_sql *sql)
-{
-    for (size_t i = 0; sql->fill != NULL && i < sql->fill->targets->count; i++) {
-        if (sql->fill->targets->items[i]->is_lacking) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool user_sql_create_lacking(struct user_sql *sql, int64_t wall_ms, struct err *err)
-{
-    struct targets *targets = sql->fill->targets;
-    bool ok = ledger_begin(sql->ledger, err);
-
-    for (size_t i = 0; ok && i < targets->count; i++) {
-        if (targets->items[i]->is_lacking) {
-            ok = fill_catalog_create(sql, targets->items[i], wall_ms, err);
-        }
-    }
-    if (ledger_finish(sql->ledger, ok, err)) {
-        return true;
-    }
-    for (size_t i = 0; i < targets->count; i++) {
-        targets->items[i]->asked_ms = 0; /* what it knows was rolled back */
-    }
-    return false;
-}
 
 /* ---- a record ---- */
 
-static struct target *filling_target(const struct filling *filling, size_t record)
+static struct target *table_run_target(const struct table_run *table_run, size_t record)
 {
-    const struct user_sql_run *run = filling->run;
+    const struct batch_run *run = table_run->run;
 
-    return filling->inputs[run->batch->ranges[run->records->items[record].range].input];
+    return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
 }
 
 /* A sample has the partitions that it names. */
-static bool filling_has_one_partition(const struct filling *filling, size_t record)
+static bool table_run_has_one_partition(const struct table_run *table_run, size_t record)
 {
-    const struct user_sql_run *run = filling->run;
+    const struct batch_run *run = table_run->run;
     uint32_t input = run->batch->ranges[run->records->items[record].range].input;
     size_t ranges = 0;
 
-    if (filling_target(filling, record)->topics.count > 1) {
+    if (table_run_target(table_run, record)->topics.count > 1) {
         return false;
     }
     if (run->partitions != NULL) {
@@ -143,160 +61,162 @@ static bool filling_has_one_partition(const struct filling *filling, size_t reco
 
 /* Debezium sends a change of a key as a delete and an insert. True: the insert for the delete at
  * `at` of the order follows soon. Its header has the old key, perhaps inside Connect's envelope. */
-static bool filling_finds_new_key(const struct filling *filling, const struct change *change,
-                                  size_t at)
+static bool table_run_finds_new_key(const struct table_run *table_run, const struct change *change,
+                                    size_t at)
 {
     size_t size;
     char *key = change_json_write(change->key.json, &size);
     bool is_found = false;
 
     for (size_t next = at + 1;
-         !is_found && next < filling->count && next < at + NEW_KEY_DISTANCE_MAX; next++) {
-        size_t record = filling->order[next];
-        struct bytes old = change_old_key(&filling->run->records->items[record]);
+         !is_found && next < table_run->count && next < at + NEW_KEY_DISTANCE_MAX; next++) {
+        size_t record = table_run->order[next];
+        struct bytes old = change_old_key(&table_run->run->records->items[record]);
 
         is_found = old.size > 0 && memmem(old.at, (size_t)old.size, key, size) != NULL &&
-                   filling_target(filling, record) == filling_target(filling, filling->order[at]);
+                   table_run_target(table_run, record) ==
+                       table_run_target(table_run, table_run->order[at]);
     }
     free(key);
     return is_found;
 }
 
 /* `at`: the record's place in the order; SIZE_MAX = it has none yet. */
-static bool filling_make_row(struct filling *filling, struct change *change, size_t record,
-                             size_t at)
+static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                               size_t at)
 {
-    struct target *target = filling_target(filling, record);
-    struct row_source source = {.settings = &filling->targets->config->table,
+    struct target *target = table_run_target(table_run, record);
+    struct row_source source = {.settings = &table_run->targets->config->table,
                                 .is_one_topic = target->topics.count <= 1,
-                                .is_one_partition = filling_has_one_partition(filling, record)};
+                                .is_one_partition = table_run_has_one_partition(table_run, record)};
 
     if (!source.is_one_partition && change->new_key.json != NULL && change->key.json != NULL &&
         at != SIZE_MAX) {
-        source.new_key_follows = filling_finds_new_key(filling, change, at);
+        source.new_key_follows = table_run_finds_new_key(table_run, change, at);
     }
-    return row_make(&filling->row, target->def, &source, change);
+    return row_make(&table_run->row, target->def, &source, change);
 }
 
-static void filling_read(const struct filling *filling, struct change *change, size_t record)
+static void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
 {
-    change_read(change, target_schemas(filling_target(filling, record)), filling->run->batch,
-                filling->run->records, record);
+    change_read(change, target_schemas(table_run_target(table_run, record)), table_run->run->batch,
+                table_run->run->records, record);
 }
 
-static bool filling_set_aside(struct filling *filling, size_t record, const char *reason,
-                              struct err *err)
+static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
+                                struct err *err)
 {
-    struct user_sql_run *run = filling->run;
+    struct batch_run *run = table_run->run;
     struct input_record *input = &run->records->items[record];
     const char *topic =
         run->batch->definition.inputs[run->batch->ranges[input->range].input].error_topic;
-    const char *why = user_table_topic_fault(run, topic);
+    const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
 
     if (why != NULL) {
         return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
                        why);
     }
-    input->place = RECORD_SET_ASIDE;
-    user_sql_add_aside(run, record, reason);
+    input->fate = RECORD_SET_ASIDE;
+    batch_run_add_aside(run, record, reason);
     return true;
 }
 
 /* ---- what a table lacks ---- */
 
 /* The row is made. */
-static void filling_note_extras(struct filling *filling, struct target *target,
-                                const struct change *change)
+static void table_run_note_extras(struct table_run *table_run, struct target *target,
+                                  const struct change *change)
 {
-    const struct row *row = &filling->row;
+    const struct row *row = &table_run->row;
 
-    if (!filling->targets->config->table.create_columns || !released_opens_envelopes(target->def)) {
+    if (!table_run->targets->config->table.create_columns || !compat_opens_envelopes(target->def)) {
         return;
     }
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
-        if (lack_add_field(&target->lack, target->def, change, row->extras[i])) {
-            filling->lacks = target->is_lacking = true;
+        if (ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
+            table_run->needs_ddl = target->needs_ddl = true;
         }
     }
 }
 
 /* The table is missing: notes the columns that this record needs. While none is known, a delete is
  * skipped, and a row without fields is set aside. */
-static bool filling_note_missing(struct filling *filling, struct target *target,
-                                 const struct change *change, size_t record, struct err *err)
+static bool table_run_note_missing(struct table_run *table_run, struct target *target,
+                                   const struct change *change, size_t record, struct err *err)
 {
-    const struct config *config = filling->targets->config;
+    const struct config *config = table_run->targets->config;
 
-    lack_add_change(&target->lack, config->database != NULL, &config->table, change);
-    if (lack_has_columns(&target->lack) || !config->table.create_tables) {
-        filling->lacks = target->is_lacking = true;
+    ddl_add_change(&target->ddl, table_run->targets->dialect, &config->table, change);
+    if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
+        table_run->needs_ddl = target->needs_ddl = true;
         return true;
     }
     if (change->op >= CHANGE_DELETE) {
         return true;
     }
-    return filling_set_aside(filling, record,
-                             "value: no JSON object with fields, of which a table could be created",
-                             err);
+    return table_run_set_aside(
+        table_run, record, "value: no JSON object with fields, of which a table could be created",
+        err);
 }
 
 /* ---- all records ---- */
 
-static bool filling_write(struct filling *filling, struct target *target, size_t record,
-                          struct err *err)
+static bool table_run_write(struct table_run *table_run, struct target *target, size_t record,
+                            struct err *err)
 {
-    struct user_sql_run *run = filling->run;
+    struct batch_run *run = table_run->run;
     struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
-    bool is_one_partition = filling_has_one_partition(filling, record);
+    bool is_one_partition = table_run_has_one_partition(table_run, record);
 
-    if (filling->row.op == ROW_SKIP) {
+    if (table_run->row.op == ROW_SKIP) {
         return true;
     }
-    if (!target->def->in_database) {
-        filling->sql->last = input;
-        return fill_write(filling->sql, target, &filling->row, is_one_partition, err);
+    if (target->def->dialect->is_ledger) {
+        return sqlite_table_write(table_run->sqlite, target, input, &table_run->row,
+                                  is_one_partition, err);
     }
-    layout_add(&filling->layout, target, &filling->row,
-               &(struct rows_origin){
-                   .input = range->input, .partition = range->partition, .offset = input->offset},
-               is_one_partition);
-    return run->memory_max == 0 || filling->layout.size <= (size_t)run->memory_max ||
-           err_set(err, ERR_DECISION, 0, "output.table: " USER_SQL_NEEDS_MEMORY);
+    fk_order_add(&table_run->fk_order, target, &table_run->row,
+                 &(struct rows_origin){
+                     .input = range->input, .partition = range->partition, .offset = input->offset},
+                 is_one_partition);
+    return run->memory_max == 0 || table_run->fk_order.size <= (size_t)run->memory_max ||
+           err_set(err, ERR_DECISION, 0, "output.table: " BATCH_RUN_NEEDS_MEMORY);
 }
 
 /* Once something is lacking, records are only looked at. */
-static bool filling_take(struct filling *filling, struct change *change, size_t at, struct err *err)
+static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
+                           struct err *err)
 {
-    size_t record = filling->order[at];
-    struct target *target = filling_target(filling, record);
-    struct row *row = &filling->row;
+    size_t record = table_run->order[at];
+    struct target *target = table_run_target(table_run, record);
+    struct row *row = &table_run->row;
     bool fits;
 
     if (target->def == NULL) {
-        return filling_note_missing(filling, target, change, record, err);
+        return table_run_note_missing(table_run, target, change, record, err);
     }
-    fits = filling_make_row(filling, change, record, at);
-    filling_note_extras(filling, target, change);
-    if (filling->lacks) {
+    fits = table_run_make_row(table_run, change, record, at);
+    table_run_note_extras(table_run, target, change);
+    if (table_run->needs_ddl) {
         return true;
     }
-    if (fits && !filling_write(filling, target, record, err)) {
+    if (fits && !table_run_write(table_run, target, record, err)) {
         return false;
     }
     if (row->fault[0] != '\0') {
-        return filling_set_aside(filling, record, row->fault, err);
+        return table_run_set_aside(table_run, record, row->fault, err);
     }
-    target_watch_row(target, change, row, record);
+    target_warnings_row(target, change, row, record);
     return true;
 }
 
 /* A record that doesn't fit must not change the others' order of time. It could if its timestamp is
  * later than that of the next record in its partition. So such records are tried first, and set
  * aside before the order is made. */
-static bool filling_weed(struct filling *filling, struct err *err)
+static bool table_run_prefilter(struct table_run *table_run, struct err *err)
 {
-    const struct user_sql_run *run = filling->run;
+    const struct batch_run *run = table_run->run;
     const struct input_record *items = run->records->items;
     const struct input_record *next = NULL;
     bool ok = true;
@@ -307,38 +227,39 @@ static bool filling_weed(struct filling *filling, struct err *err)
     for (size_t i = run->limit; ok && i-- > run->first;) {
         struct change change;
 
-        if (items[i].place == RECORD_IN_BATCH && next != NULL && next->range == items[i].range &&
-            next->timestamp_ms < items[i].timestamp_ms && filling_target(filling, i)->def != NULL) {
-            filling_read(filling, &change, i);
-            if (!filling_make_row(filling, &change, i, SIZE_MAX)) {
-                ok = filling_set_aside(filling, i, filling->row.fault, err);
+        if (items[i].fate == RECORD_IN_BATCH && next != NULL && next->range == items[i].range &&
+            next->timestamp_ms < items[i].timestamp_ms &&
+            table_run_target(table_run, i)->def != NULL) {
+            table_run_read(table_run, &change, i);
+            if (!table_run_make_row(table_run, &change, i, SIZE_MAX)) {
+                ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
             }
             change_deinit(&change);
         }
-        next = items[i].place == RECORD_IN_BATCH ? &items[i] : next;
+        next = items[i].fate == RECORD_IN_BATCH ? &items[i] : next;
     }
     return ok;
 }
 
 static int aside_compare(const void *a, const void *b)
 {
-    size_t first = ((const struct user_sql_aside *)a)->record;
-    size_t second = ((const struct user_sql_aside *)b)->record;
+    size_t first = ((const struct batch_aside *)a)->record;
+    size_t second = ((const struct batch_aside *)b)->record;
 
     return (first > second) - (first < second);
 }
 
-static bool filling_take_all(struct filling *filling, struct err *err)
+static bool table_run_take_all(struct table_run *table_run, struct err *err)
 {
-    struct user_sql_run *run = filling->run;
-    bool ok = filling_weed(filling, err);
+    struct batch_run *run = table_run->run;
+    bool ok = table_run_prefilter(table_run, err);
 
-    filling->order = change_order(run->records, run->first, run->limit, &filling->count);
-    for (size_t at = 0; ok && at < filling->count; at++) {
+    table_run->order = change_order(run->records, run->first, run->limit, &table_run->count);
+    for (size_t at = 0; ok && at < table_run->count; at++) {
         struct change change;
 
-        filling_read(filling, &change, filling->order[at]);
-        ok = filling_take(filling, &change, at, err);
+        table_run_read(table_run, &change, table_run->order[at]);
+        ok = table_run_take(table_run, &change, at, err);
         change_deinit(&change);
     }
     /* Their error topics get them in the order of their offsets. */
@@ -346,67 +267,65 @@ static bool filling_take_all(struct filling *filling, struct err *err)
         qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
               aside_compare);
     }
-    if (ok && filling->lacks) {
+    if (ok && table_run->needs_ddl) {
         return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
     }
     return ok;
 }
 
 /* Finds each input's table. The database's were asked for before the run. */
-static bool filling_init(struct filling *filling, struct user_sql *sql, struct user_sql_run *run,
-                         struct err *err)
+static bool table_run_init(struct table_run *table_run, struct output_table *table,
+                           struct batch_run *run, struct err *err)
 {
     const struct definition *definition = &run->batch->definition;
-    struct targets *targets = sql->fill->targets;
+    struct targets *targets = table->targets;
     bool ok = true;
 
-    *filling = (struct filling){.sql = sql, .run = run, .targets = targets};
-    filling->inputs = mem_array(definition->input_count, sizeof(*filling->inputs));
+    *table_run = (struct table_run){.sqlite = table->sqlite, .run = run, .targets = targets};
+    table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
     for (size_t i = 0; i < definition->input_count; i++) {
-        filling->inputs[i] = targets_find(targets, definition->inputs[i].topic);
+        table_run->inputs[i] = targets_find(targets, definition->inputs[i].topic);
     }
-    for (size_t i = 0; ok && targets->config->database == NULL && i < targets->count; i++) {
+    for (size_t i = 0; ok && table->sqlite != NULL && i < targets->count; i++) {
         struct target *target = targets->items[i];
 
-        ok = (target->asked_ms > 0 || fill_catalog_ask(sql, target, err)) &&
+        ok = (target->asked_ms > 0 || output_table_load(table, target, err)) &&
              target_check(targets, target, err);
     }
     return ok;
 }
 
-bool fill_run(struct user_sql *sql, struct err *err)
+bool output_table_run(struct output_table *table, struct batch_run *run, struct err *err)
 {
-    struct targets *targets = sql->fill->targets;
-    struct filling filling;
+    struct targets *targets = table->targets;
+    struct table_run table_run;
     bool ok;
 
-    sql->phase = USER_SQL_OFF;
-    ok = filling_init(&filling, sql, sql->run, err);
-    sql->phase = USER_SQL_RUNNING;
+    batch_run_begin(run, &(struct rows){0});
+    ok = table_run_init(&table_run, table, run, err);
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
     }
-    for (size_t i = 0; i < sql->fill->table_count; i++) {
-        sql->fill->tables[i].looks = 0;
-    }
     targets_rank(targets);
-    if (ok && targets->config->database != NULL) {
-        layout_init(&filling.layout, &sql->run->outbox->rows, targets, sql->run->is_retry);
-        ok = filling_take_all(&filling, err);
-        layout_finish(&filling.layout);
+    if (ok && table->sqlite != NULL) {
+        sqlite_tables_begin_run(table->sqlite, run);
+        ok = table_run_take_all(&table_run, err);
+        sqlite_tables_end_run(table->sqlite);
     } else if (ok) {
-        ok = filling_take_all(&filling, err);
+        fk_order_init(&table_run.fk_order, &run->outbox->rows, targets, run->is_retry);
+        ok = table_run_take_all(&table_run, err);
+        fk_order_finish(&table_run.fk_order);
     }
-    row_deinit(&filling.row);
-    free(filling.order);
-    free(filling.inputs);
+    row_deinit(&table_run.row);
+    free(table_run.order);
+    free(table_run.inputs);
     return ok;
 }
 
 /* ---- for messages ---- */
 
-static char *filling_explain(struct filling *filling, struct change *change, size_t record,
-                             const char *reason)
+static char *table_run_explain(struct table_run *table_run, struct change *change, size_t record,
+                               const char *reason)
 {
     struct bytes key = change->record->key;
     char *shown;
@@ -419,10 +338,10 @@ static char *filling_explain(struct filling *filling, struct change *change, siz
     } else if (strstr(reason, ": missing") != NULL && !change_part_is_null(&change->row)) {
         shown = target_field_names(change);
         cause = mem_print("; the record has %s", shown[0] == '\0' ? "no fields" : shown);
-    } else if (filling_target(filling, record)->def != NULL &&
-               !filling_make_row(filling, change, record, SIZE_MAX) &&
-               filling->row.culprit != NULL) {
-        shown = change_json_write(filling->row.culprit, NULL);
+    } else if (table_run_target(table_run, record)->def != NULL &&
+               !table_run_make_row(table_run, change, record, SIZE_MAX) &&
+               table_run->row.culprit != NULL) {
+        shown = change_json_write(table_run->row.culprit, NULL);
         cause = mem_print("; it is %.*s", err_fit(shown, VALUE_SHOWN), shown);
     } else {
         return mem_text("");
@@ -431,20 +350,20 @@ static char *filling_explain(struct filling *filling, struct change *change, siz
     return cause;
 }
 
-char *user_sql_explain(struct user_sql *sql, struct user_sql_run *run,
-                       const struct user_sql_aside *aside)
+char *output_table_explain(struct output_table *table, struct batch_run *run,
+                           const struct batch_aside *aside)
 {
-    struct filling filling;
+    struct table_run table_run;
     struct change change;
     struct err unused; /* the run has done the same */
     char *cause = NULL;
 
-    if (filling_init(&filling, sql, run, &unused)) {
-        filling_read(&filling, &change, aside->record);
-        cause = filling_explain(&filling, &change, aside->record, aside->reason);
+    if (table_run_init(&table_run, table, run, &unused)) {
+        table_run_read(&table_run, &change, aside->record);
+        cause = table_run_explain(&table_run, &change, aside->record, aside->reason);
         change_deinit(&change);
     }
-    row_deinit(&filling.row);
-    free(filling.inputs);
+    row_deinit(&table_run.row);
+    free(table_run.inputs);
     return cause != NULL ? cause : mem_text("");
 }

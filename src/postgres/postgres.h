@@ -71,7 +71,7 @@ bool postgres_may_be_value(const struct postgres *postgres);
 
 /* The last error was ERR_DECISION, but has the code for all that has no other: XX000. Poolers use
  * it for trouble that passes. */
-bool postgres_may_pass(const struct postgres *postgres);
+bool postgres_may_be_transient(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);

@@ -207,10 +207,10 @@ bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job, co
 
     assert(count > 0);
     for (size_t i = 0; i < count; i++) {
-        script_add(&rest, "%s%" PRId64, i == 0 ? " AND state = 'wanted' AND id IN (" : ",", ids[i]);
+        strbuf_add(&rest, "%s%" PRId64, i == 0 ? " AND state = 'wanted' AND id IN (" : ",", ids[i]);
     }
-    script_add(&rest, ") RETURNING 1");
-    ok = postgres_job_run(postgres, "DELETE FROM oncesink_set_aside", job, script_text(&rest), err);
+    strbuf_add(&rest, ") RETURNING 1");
+    ok = postgres_job_run(postgres, "DELETE FROM oncesink_set_aside", job, strbuf_text(&rest), err);
     buffer_deinit(&rest);
     if (ok && (size_t)postgres_row_count(postgres) != count) {
         return err_set(err, ERR_TEMPORARY, 0,
@@ -219,8 +219,8 @@ bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job, co
     return ok;
 }
 
-bool postgres_aside_note_sent(struct postgres *postgres, const char *job,
-                              const struct shared_offsets *partitions, struct err *err)
+bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
+                             const struct shared_offsets *partitions, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);
@@ -246,22 +246,22 @@ bool postgres_aside_choose(struct postgres *postgres, const char *job,
     struct buffer rest = {0};
     bool ok;
 
-    script_add(&rest, " AND state = 'kept'");
+    strbuf_add(&rest, " AND state = 'kept'");
     if (which != NULL) {
         char *topic = postgres_quote_text(which->topic);
 
-        script_add(&rest,
+        strbuf_add(&rest,
                    " AND topic = %s AND %" PRId32 " IN (partition, -1) AND %" PRId64
                    " IN (record_offset, -1)",
                    topic, which->partition, which->offset);
         free(topic);
     }
-    script_add(&rest, "%s) SELECT reason, count(*) FROM chosen GROUP BY 1 ORDER BY 2 DESC, 1",
+    strbuf_add(&rest, "%s) SELECT reason, count(*) FROM chosen GROUP BY 1 ORDER BY 2 DESC, 1",
                want ? " RETURNING reason" : "");
     ok = postgres_job_run(postgres,
                           want ? "WITH chosen AS (UPDATE oncesink_set_aside SET state = 'wanted'"
                                : "WITH chosen AS (SELECT reason FROM oncesink_set_aside",
-                          job, script_text(&rest), err);
+                          job, strbuf_text(&rest), err);
     for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
         take(arg, postgres_text(postgres, row, 0), postgres_number(postgres, row, 1));
     }

@@ -61,8 +61,8 @@ MUST_CHECK bool postgres_aside_delete_wanted(struct postgres *postgres, const ch
                                              const int64_t *ids, size_t count, struct err *err);
 
 /* M5, the note: Kafka has the dead letters below each partition's `until`. */
-MUST_CHECK bool postgres_aside_note_sent(struct postgres *postgres, const char *job,
-                                         const struct shared_offsets *partitions, struct err *err);
+MUST_CHECK bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
+                                        const struct shared_offsets *partitions, struct err *err);
 
 /* ---- for oncesink-recover ---- */
 

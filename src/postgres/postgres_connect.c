@@ -68,9 +68,9 @@ static void servers_add(struct servers *servers, const struct server *server,
     const char *comma = servers->count == 0 ? "" : ",";
 
     if (!server_is(server, silent)) {
-        script_add(&servers->hosts, "%s%s", comma, server->host);
-        script_add(&servers->addresses, "%s%s", comma, server->address);
-        script_add(&servers->ports, "%s%s", comma, server->port);
+        strbuf_add(&servers->hosts, "%s%s", comma, server->host);
+        strbuf_add(&servers->addresses, "%s%s", comma, server->address);
+        strbuf_add(&servers->ports, "%s%s", comma, server->port);
         servers->count++;
     }
 }
@@ -179,9 +179,9 @@ static PGconn *postgres_start(const struct config *config, const struct servers 
         {"dbname", config->database},
         {"password", config->database_password},
         {"client_encoding", "UTF8"},
-        {"host", script_text(&servers->hosts)},
-        {"hostaddr", script_text(&servers->addresses)},
-        {"port", script_text(&servers->ports)},
+        {"host", strbuf_text(&servers->hosts)},
+        {"hostaddr", strbuf_text(&servers->addresses)},
+        {"port", strbuf_text(&servers->ports)},
     };
     enum { COUNT = sizeof(settings) / sizeof(settings[0]) };
     const char *names[COUNT + 1] = {NULL};
@@ -228,11 +228,11 @@ static bool postgres_refuse_connection(const struct postgres *postgres, struct e
         }
         is_refused = line_is_refusal(line);
         lines.size = is_refused ? 0 : lines.size;
-        script_list(&lines, "; ", "%s", line);
+        strbuf_list(&lines, "; ", "%s", line);
     }
     is_refused |= pq.PQconnectionNeedsPassword(postgres->connection) != 0;
     err_set(err, is_refused ? ERR_SETTINGS : ERR_TEMPORARY, 0, "PostgreSQL: %s",
-            script_text(&lines));
+            strbuf_text(&lines));
     text_clean(err->text, sizeof(err->text));
     buffer_deinit(&lines);
     free(words);

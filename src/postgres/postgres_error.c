@@ -165,7 +165,7 @@ bool postgres_may_be_value(const struct postgres *postgres)
     return postgres->may_be_value;
 }
 
-bool postgres_may_pass(const struct postgres *postgres)
+bool postgres_may_be_transient(const struct postgres *postgres)
 {
     return postgres->may_pass;
 }

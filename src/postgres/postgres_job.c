@@ -21,16 +21,17 @@
 static void job_take_row(const struct postgres *postgres, struct postgres_job *found)
 {
     enum { LEDGER, BATCH, STAMP, INCARNATION };
-    struct rows_written *place = &found->place;
+    struct rows_written *written = &found->written;
 
     *found = (struct postgres_job){.has_table = true};
     if (postgres_row_count(postgres) > 0) {
-        snprintf(place->ledger, sizeof(place->ledger), "%s", postgres_text(postgres, 0, LEDGER));
-        place->batch = postgres_number(postgres, 0, BATCH);
-        snprintf(place->stamp, sizeof(place->stamp), "%s", postgres_text(postgres, 0, STAMP));
+        snprintf(written->ledger, sizeof(written->ledger), "%s",
+                 postgres_text(postgres, 0, LEDGER));
+        written->batch = postgres_number(postgres, 0, BATCH);
+        snprintf(written->stamp, sizeof(written->stamp), "%s", postgres_text(postgres, 0, STAMP));
         snprintf(found->incarnation, sizeof(found->incarnation), "%s",
                  postgres_text(postgres, 0, INCARNATION));
-        found->is_shared = strcmp(place->ledger, SHARED) == 0;
+        found->is_shared = strcmp(written->ledger, SHARED) == 0;
     }
 }
 
@@ -70,7 +71,7 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
     enum { TOPIC, PARTITION, OFFSET, TOPIC_ID, BEGAN, RETRIED, REREAD };
 
     *inputs_out = (struct ledger_inputs){0};
-    if (found->place.batch == 0) {
+    if (found->written.batch == 0) {
         return true; /* the table may be missing, too */
     }
     if (!postgres_job_run(postgres,
@@ -146,7 +147,7 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     fprintf(out,
             "UPDATE oncesink_job SET (" PLACE ") = ('%s', %" PRId64 ", '%s', '%s'), "
             "written = now(), offsets = '[",
-            now->place.ledger, now->place.batch, now->place.stamp, now->incarnation);
+            now->written.ledger, now->written.batch, now->written.stamp, now->incarnation);
     for (size_t i = 0; i < inputs->count; i++) {
         const struct ledger_input *input = &inputs->items[i];
 

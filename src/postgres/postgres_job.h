@@ -30,7 +30,7 @@
 
 /* What the row says. Without a row, all is zero. */
 struct postgres_job {
-    struct rows_written place;
+    struct rows_written written;
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     bool has_table;

@@ -41,22 +41,22 @@ void array_end(struct buffer *array, size_t count)
 
 /* ---- the columns ---- */
 
-static size_t writing_count_key(const struct writing *writing, const struct table_key *key)
+static size_t writer_count_key(const struct postgres_writer *writer, const struct table_key *key)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct column *column = writing->slots[i].column;
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
 
-        count += column != NULL && table_key_has(key, (size_t)(column - writing->def->columns));
+        count += column != NULL && table_key_has(key, (size_t)(column - writer->def->columns));
     }
     return count;
 }
 
-static bool writing_writes(const struct writing *writing, const struct column *column)
+static bool writer_writes(const struct postgres_writer *writer, const struct column *column)
 {
-    for (size_t i = 0; i < writing->width; i++) {
-        if (writing->slots[i].column == column) {
+    for (size_t i = 0; i < writer->width; i++) {
+        if (writer->slots[i].column == column) {
             return true;
         }
     }
@@ -65,22 +65,22 @@ static bool writing_writes(const struct writing *writing, const struct column *c
 
 /* ON CONFLICT needs an index of just the key's columns, which is checked at once. And it checks the
  * row as a new one, whose other columns have their defaults. */
-static bool writing_can_upsert(const struct writing *writing)
+static bool writer_can_upsert(const struct postgres_writer *writer)
 {
-    const struct table_def *def = writing->def;
+    const struct table_def *def = writer->def;
     size_t columns = 0;
     bool has_index = false;
 
-    for (size_t i = 0; i < writing->width; i++) {
-        columns += writing->slots[i].is_key ? 1 : 0;
+    for (size_t i = 0; i < writer->width; i++) {
+        columns += writer->slots[i].is_key ? 1 : 0;
     }
     for (size_t k = 0; k < def->key_count; k++) {
         bool is_ours = def->keys[k].count == columns;
 
-        for (size_t i = 0; is_ours && i < writing->width; i++) {
+        for (size_t i = 0; is_ours && i < writer->width; i++) {
             is_ours =
-                !writing->slots[i].is_key ||
-                table_key_has(&def->keys[k], (size_t)(writing->slots[i].column - def->columns));
+                !writer->slots[i].is_key ||
+                table_key_has(&def->keys[k], (size_t)(writer->slots[i].column - def->columns));
         }
         if (is_ours && def->keys[k].is_deferrable) {
             return false;
@@ -89,9 +89,9 @@ static bool writing_can_upsert(const struct writing *writing)
     }
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
-        bool may_fail = column->is_checked || (column->is_required && column->fallback == NULL);
+        bool may_fail = column->is_checked || (column->is_required && column->default_expr == NULL);
 
-        if (may_fail && column->maker == MADE_NEVER && !writing_writes(writing, column)) {
+        if (may_fail && column->generation == GENERATED_NEVER && !writer_writes(writer, column)) {
             return false;
         }
     }
@@ -107,297 +107,297 @@ static int64_t column_size_max(const struct column *column)
     return size == NULL ? INT64_MAX : strtoll(size + 1, NULL, 10);
 }
 
-static bool writing_find_columns(struct writing *writing, struct err *err)
+static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
 {
-    const struct rows_table *rows = writing->from->rows;
-    const struct table_key *primary = table_def_primary(writing->def);
+    const struct rows_table *rows = writer->from->rows;
+    const struct table_key *primary = table_def_primary(writer->def);
     bool has_column = false;
 
-    for (size_t i = 0; i < writing->width; i++) {
+    for (size_t i = 0; i < writer->width; i++) {
         const char *name = rows->columns[i];
-        struct column *column = table_def_column(writing->def, name, strlen(name), i);
+        struct column *column = table_def_column(writer->def, name, strlen(name), i);
         bool is_key = rows->roles != NULL && rows->roles[i] == ROWS_KEY;
 
         /* A table that follows a topic takes those columns that it still has. */
         if (column == NULL && (is_key || !rows_follow_topic(rows))) {
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
-                           writing->def->name, name);
+                           writer->def->name, name);
         }
-        writing->slots[i] =
+        writer->slots[i] =
             (struct slot){.column = column, .size_max = column_size_max(column), .is_key = is_key};
-        writing->slots[i].is_plain = column == NULL || !plain_looks_at(column);
-        writing->is_keyed |= is_key;
+        writer->slots[i].is_plain = column == NULL || !coerce_applies_to(column);
+        writer->is_keyed |= is_key;
         has_column |= column != NULL;
         if (column != NULL && column->source != FROM_FIELD && rows_follow_topic(rows)) {
-            writing->newest.parts[column->source] = column;
+            writer->guard.parts[column->source] = column;
         }
         if (rows->roles != NULL && rows->roles[i] == ROWS_VERSION) {
-            writing->newest.version = column;
+            writer->guard.version = column;
         }
     }
     if (rows->roles == NULL) {
-        writing->newest.parts[FROM_DELETED] = NULL; /* there it is a column like any other */
-        writing->is_keyed =
-            primary != NULL && writing_count_key(writing, primary) == primary->count;
+        writer->guard.parts[FROM_DELETED] = NULL; /* there it is a column like any other */
+        writer->is_keyed = primary != NULL && writer_count_key(writer, primary) == primary->count;
     }
-    for (size_t i = 0; rows->roles == NULL && writing->is_keyed && i < writing->width; i++) {
-        const struct column *column = writing->slots[i].column;
+    for (size_t i = 0; rows->roles == NULL && writer->is_keyed && i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
 
-        writing->slots[i].is_key =
-            column != NULL && table_key_has(primary, (size_t)(column - writing->def->columns));
+        writer->slots[i].is_key =
+            column != NULL && table_key_has(primary, (size_t)(column - writer->def->columns));
     }
     return has_column ||
            err_set(err, ERR_SETTINGS, 0, "the table %s has none of the rows' columns, such as %s",
-                   writing->def->name, rows->columns[0]);
+                   writer->def->name, rows->columns[0]);
 }
 
 /* ---- the rows ---- */
 
 /* Takes the mark off a value of the slot. */
-static char writing_take_mark(const struct writing *writing, const struct slot *slot,
-                              struct bytes *value, bool *is_text_out)
+static char writer_take_flag(const struct postgres_writer *writer, const struct slot *slot,
+                             struct bytes *value, bool *is_text_out)
 {
-    enum rows_mark mark = rows_take_mark(value);
+    enum rows_flag flag = rows_take_flag(value);
 
-    *is_text_out = mark == ROWS_TEXT;
-    switch (mark) {
+    *is_text_out = flag == ROWS_TEXT;
+    switch (flag) {
     case ROWS_DEFAULT:
-        return MARK_DEFAULT;
+        return FLAG_DEFAULT;
     case ROWS_MISSING:
-        return MARK_MISSING;
+        return FLAG_MISSING;
     case ROWS_KEPT:
-        return MARK_KEPT;
+        return FLAG_KEPT;
     case ROWS_UNAVAILABLE:
-        return MARK_NEEDED;
+        return FLAG_NEEDED;
     case ROWS_UNMARKED:
     case ROWS_TEXT:
         break;
     }
-    if (value->size < 0 && writing->nulls_are_defaults && !slot->is_key && slot->column != NULL &&
-        slot->column->fallback != NULL) {
-        return MARK_DEFAULT;
+    if (value->size < 0 && writer->nulls_are_defaults && !slot->is_key && slot->column != NULL &&
+        slot->column->default_expr != NULL) {
+        return FLAG_DEFAULT;
     }
-    return MARK_VALUE;
+    return FLAG_VALUE;
 }
 
 /* What version_guard.h compares, as far as it can be compared here. */
-static void step_note_rank(const struct writing *writing, struct step *step,
-                           const struct column *column, struct bytes value, bool is_text)
+static void round_row_note_rank(const struct postgres_writer *writer, struct round_row *item,
+                                const struct column *column, struct bytes value, bool is_text)
 {
-    const struct newest *newest = &writing->newest;
-    const struct column *ranks = newest->version;
+    const struct version_guard *guard = &writer->guard;
+    const struct column *ranks = guard->version;
     char *end;
 
-    if (ranks == NULL && newest->parts[FROM_PARTITION] != NULL) {
-        ranks = newest->parts[FROM_TIMESTAMP];
+    if (ranks == NULL && guard->parts[FROM_PARTITION] != NULL) {
+        ranks = guard->parts[FROM_TIMESTAMP];
     }
     if (ranks == NULL) {
         return;
     }
     if (column == ranks) {
         /* A tab or the line's end stands behind it. 18 digits have room. */
-        step->rank = value.size > 0 ? strtoll(value.at, &end, 10) : 0;
-        step->has_rank = value.size > 0 && value.size <= 18 && end == value.at + value.size &&
+        item->rank = value.size > 0 ? strtoll(value.at, &end, 10) : 0;
+        item->has_rank = value.size > 0 && value.size <= 18 && end == value.at + value.size &&
                          !is_text && column->kind != COLUMN_TEXT;
-    } else if (newest->version == NULL &&
+    } else if (guard->version == NULL &&
                (column->source == FROM_TOPIC || column->source == FROM_PARTITION)) {
-        step->source = steps_hash(step->source * 31, value);
+        item->source = rounds_hash(item->source * 31, value);
     }
 }
 
-static bool slot_may_refuse(const struct slot *slot, struct bytes value, char mark)
+static bool slot_may_refuse(const struct slot *slot, struct bytes value, char flag)
 {
     if (value.size >= 0) {
         return value.size > slot->size_max;
     }
-    return slot->column->is_required && (mark == MARK_VALUE || slot->column->fallback == NULL);
+    return slot->column->is_required && (flag == FLAG_VALUE || slot->column->default_expr == NULL);
 }
 
-static void step_note_value(struct writing *writing, struct step *step, size_t at,
-                            struct bytes value)
+static void round_row_note_value(struct postgres_writer *writer, struct round_row *item, size_t at,
+                                 struct bytes value)
 {
-    struct slot *slot = &writing->slots[at];
+    struct slot *slot = &writer->slots[at];
     bool is_text;
-    char mark = writing_take_mark(writing, slot, &value, &is_text);
-    bool is_kept = mark == MARK_KEPT || mark == MARK_NEEDED;
+    char flag = writer_take_flag(writer, slot, &value, &is_text);
+    bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED;
 
     if (slot->column == NULL) {
         return;
     }
-    step->is_needed |= !is_kept && slot_may_refuse(slot, value, mark);
-    if (mark != MARK_VALUE) {
-        writing->has_marks = true;
+    item->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
+    if (flag != FLAG_VALUE) {
+        writer->has_flags = true;
         slot->is_kept |= is_kept;
         slot->has_defaults |= !is_kept;
         if (is_kept) {
-            step->kept = (step->kept + 2 * at + (mark == MARK_KEPT) + 1) * UINT64_C(1099511628211);
+            item->kept = (item->kept + 2 * at + (flag == FLAG_KEPT) + 1) * UINT64_C(1099511628211);
         }
     }
     if (slot->is_key) {
-        step->key_is_exact &= column_tells_apart(slot->column, value);
-        buffer_put(&writing->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
-        buffer_put(&writing->unescaped, is_text ? "\t" : "\n", step->key_is_exact ? 0 : 1);
-        buffer_put(&writing->unescaped, "\t", 1);
+        item->key_is_exact &= column_tells_apart(slot->column, value);
+        buffer_put(&writer->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
+        buffer_put(&writer->unescaped, is_text ? "\t" : "\n", item->key_is_exact ? 0 : 1);
+        buffer_put(&writer->unescaped, "\t", 1);
     }
-    step_note_rank(writing, step, slot->column, value, is_text);
+    round_row_note_rank(writer, item, slot->column, value, is_text);
 }
 
-static void step_init(struct writing *writing, struct step *step, size_t row)
+static void round_row_init(struct postgres_writer *writer, struct round_row *item, size_t row)
 {
-    struct bytes rest = writing->lines[row];
-    enum rows_op op = rows_op(writing->from->rows, rest);
-    bool is_plain_delete = op == ROWS_DELETE && writing->is_keyed;
+    struct bytes rest = writer->lines[row];
+    enum rows_op op = rows_op(writer->from->rows, rest);
+    bool is_plain_delete = op == ROWS_DELETE && writer->is_keyed;
 
-    *step = (struct step){.row = (uint32_t)row,
-                          .writes = op == ROWS_WRITE,
-                          .is_needed = writing->def->judges_rows,
-                          .key_is_exact = writing->is_keyed,
-                          .key.size = -1,
-                          .has_rank = true};
-    writing->unescaped.size = 0;
+    *item = (struct round_row){.row = (uint32_t)row,
+                               .writes = op == ROWS_WRITE,
+                               .is_needed = writer->def->has_row_checks,
+                               .key_is_exact = writer->is_keyed,
+                               .key.size = -1,
+                               .has_rank = true};
+    writer->unescaped.size = 0;
     (void)rows_take_value(&rest); /* where it comes from */
-    for (size_t i = 0; i < writing->width; i++) {
-        step_note_value(writing, step, i, rows_take_value(&rest));
+    for (size_t i = 0; i < writer->width; i++) {
+        round_row_note_value(writer, item, i, rows_take_value(&rest));
     }
-    if (writing->is_keyed) {
-        step->key.at = arena_copy(&writing->keys, writing->unescaped.at, writing->unescaped.size);
-        step->key.size = (int64_t)writing->unescaped.size;
+    if (writer->is_keyed) {
+        item->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
+        item->key.size = (int64_t)writer->unescaped.size;
     }
-    step->has_rank &= !writing->newest.is_retry;
-    step->erases =
-        is_plain_delete && !writing->newest.is_retry && writing->newest.parts[FROM_DELETED] == NULL;
-    step->statement = STATEMENT_WRITE;
+    item->has_rank &= !writer->guard.is_retry;
+    item->erases =
+        is_plain_delete && !writer->guard.is_retry && writer->guard.parts[FROM_DELETED] == NULL;
+    item->statement = STATEMENT_WRITE;
     if (op == ROWS_DELETE) {
-        step->statement = STATEMENT_DELETE;
-    } else if (writing->is_keyed && (writing->needs_merge || step->kept != 0)) {
-        step->statement = STATEMENT_MERGE;
+        item->statement = STATEMENT_DELETE;
+    } else if (writer->is_keyed && (writer->needs_merge || item->kept != 0)) {
+        item->statement = STATEMENT_MERGE;
     }
     /* A row that may be refused is still left out if it can be tried instead. A merge can't be:
      * its verdict depends on the old row. */
-    writing->needs_trying |= step->is_needed && step->statement == STATEMENT_WRITE;
-    step->is_needed &= step->statement == STATEMENT_MERGE;
-    step->may_need_row = step->statement == STATEMENT_MERGE;
-    step->is_alone = op != ROWS_WRITE && !is_plain_delete;
+    writer->needs_trying |= item->is_needed && item->statement == STATEMENT_WRITE;
+    item->is_needed &= item->statement == STATEMENT_MERGE;
+    item->may_need_row = item->statement == STATEMENT_MERGE;
+    item->has_own_round = op != ROWS_WRITE && !is_plain_delete;
     /* A merge doesn't keep the order of its rows, and doesn't notice a key that is there twice. */
-    step->is_alone |= step->statement == STATEMENT_MERGE &&
-                      (writing->def->order != ORDER_FREE || !step->key_is_exact);
+    item->has_own_round |= item->statement == STATEMENT_MERGE &&
+                           (writer->def->order != ORDER_FREE || !item->key_is_exact);
     /* The values of `others` have marks, too. */
-    writing->has_marks |= op == ROWS_REPLACE;
-    writing->only_writes &= op == ROWS_WRITE;
+    writer->has_flags |= op == ROWS_REPLACE;
+    writer->only_writes &= op == ROWS_WRITE;
 }
 
-bool writing_init(struct writing *writing, struct err *err)
+bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
 {
-    const struct rows_table *rows = writing->from->rows;
+    const struct rows_table *rows = writer->from->rows;
 
-    writing->width = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
-    writing->slots = mem_array(writing->width, sizeof(*writing->slots));
-    writing->arrays.items = mem_array(2 * (writing->width + 1), sizeof(*writing->arrays.items));
-    writing->nulls_are_defaults = rows->roles == NULL && rows_follow_topic(rows);
-    writing->newest.is_retry = rows->is_retry;
-    writing->newest.is_one_partition = rows->is_one_partition;
-    writing->only_writes = true;
-    if (!writing_find_columns(writing, err)) {
+    writer->width = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
+    writer->slots = mem_array(writer->width, sizeof(*writer->slots));
+    writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
+    writer->nulls_are_defaults = rows->roles == NULL && rows_follow_topic(rows);
+    writer->guard.is_retry = rows->is_retry;
+    writer->guard.is_one_partition = rows->is_one_partition;
+    writer->only_writes = true;
+    if (!writer_find_columns(writer, err)) {
         return false;
     }
-    writing->needs_merge = writing->is_keyed && !writing_can_upsert(writing);
-    writing->lines = rows_lines(rows);
-    writing->steps = mem_grow(NULL, rows->count + 1, sizeof(*writing->steps));
+    writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
+    writer->lines = rows_lines(rows);
+    writer->items = mem_grow(NULL, rows->count + 1, sizeof(*writer->items));
     for (size_t row = 0; row < rows->count; row++) {
         /* Release 0.3 has staged deletes that can find no row. */
-        bool is_void = rows->roles == NULL && !writing->is_keyed &&
-                       rows_op(rows, writing->lines[row]) == ROWS_DELETE;
+        bool is_void = rows->roles == NULL && !writer->is_keyed &&
+                       rows_op(rows, writer->lines[row]) == ROWS_DELETE;
 
-        if (!is_void && (writing->from->left_out == NULL || !writing->from->left_out[row])) {
-            step_init(writing, &writing->steps[writing->count++], row);
+        if (!is_void && (writer->from->left_out == NULL || !writer->from->left_out[row])) {
+            round_row_init(writer, &writer->items[writer->count++], row);
         }
     }
     return true;
 }
 
-void writing_deinit(struct writing *writing)
+void postgres_writer_deinit(struct postgres_writer *writer)
 {
-    for (size_t i = 0; i < 2 * (writing->width + 1); i++) {
-        buffer_deinit(&writing->arrays.items[i]);
+    for (size_t i = 0; i < 2 * (writer->width + 1); i++) {
+        buffer_deinit(&writer->arrays.items[i]);
     }
     for (size_t i = 0; i < STATEMENTS; i++) {
-        free(writing->statements[i]);
+        free(writer->statements[i]);
     }
-    free(writing->arrays.items);
-    free(writing->slots);
-    free(writing->lines);
-    free(writing->steps);
-    arena_free(&writing->keys);
-    buffer_deinit(&writing->unescaped);
-    buffer_deinit(&writing->converted);
-    buffer_deinit(&writing->marks);
+    free(writer->arrays.items);
+    free(writer->slots);
+    free(writer->lines);
+    free(writer->items);
+    arena_free(&writer->keys);
+    buffer_deinit(&writer->unescaped);
+    buffer_deinit(&writer->converted);
+    buffer_deinit(&writer->flags);
 }
 
 /* ---- their values ---- */
 
-struct bytes writing_take_value(struct writing *writing, const struct slot *slot,
-                                struct bytes *rest, char *mark_out)
+struct bytes postgres_writer_take_value(struct postgres_writer *writer, const struct slot *slot,
+                                        struct bytes *rest, char *flag_out)
 {
     struct bytes value = rows_take_value(rest);
     bool is_text;
 
-    *mark_out = writing_take_mark(writing, slot, &value, &is_text);
+    *flag_out = writer_take_flag(writer, slot, &value, &is_text);
     if (value.size > 0 && memchr(value.at, '\\', (size_t)value.size) != NULL) {
-        writing->unescaped.size = 0;
-        rows_unescape(&writing->unescaped, value);
-        value =
-            (struct bytes){.at = writing->unescaped.at, .size = (int64_t)writing->unescaped.size};
+        writer->unescaped.size = 0;
+        rows_unescape(&writer->unescaped, value);
+        value = (struct bytes){.at = writer->unescaped.at, .size = (int64_t)writer->unescaped.size};
     }
     if (value.size < 0 || slot->is_plain) {
         return value;
     }
-    return plain_convert(writing->def, slot->column, value, is_text, &writing->converted);
+    return coerce_value(writer->def, slot->column, value, is_text, &writer->converted);
 }
 
-size_t writing_array_count(const struct writing *writing)
+size_t postgres_writer_array_count(const struct postgres_writer *writer)
 {
     size_t count = 1;
 
-    for (size_t i = 0; i < writing->width; i++) {
-        count += writing->slots[i].column != NULL ? 1 : 0;
+    for (size_t i = 0; i < writer->width; i++) {
+        count += writer->slots[i].column != NULL ? 1 : 0;
     }
     return count;
 }
 
-void writing_add_to_arrays(struct writing *writing, struct bytes line, bool is_second)
+void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes line,
+                                   bool is_second)
 {
-    struct arrays *arrays = &writing->arrays;
-    size_t count = writing_array_count(writing);
+    struct arrays *arrays = &writer->arrays;
+    size_t count = postgres_writer_array_count(writer);
     struct buffer *first = arrays->items + (is_second ? count : 0);
     struct buffer *array = first + 1;
-    char *marks = buffer_room(&writing->marks, writing->width);
+    char *flags = buffer_room(&writer->flags, writer->width);
 
     for (size_t i = 0; (arrays->rows == 0 || is_second) && i < count; i++) {
         array_begin(&first[i]);
     }
     arrays->rows += is_second ? 0 : 1;
-    arrays->size += (size_t)line.size + writing->width * sizeof(uint32_t);
+    arrays->size += (size_t)line.size + writer->width * sizeof(uint32_t);
     (void)rows_take_value(&line);
-    for (size_t i = 0; i < writing->width; i++) {
-        struct bytes value = writing_take_value(writing, &writing->slots[i], &line, &marks[i]);
+    for (size_t i = 0; i < writer->width; i++) {
+        struct bytes value =
+            postgres_writer_take_value(writer, &writer->slots[i], &line, &flags[i]);
 
-        if (writing->slots[i].column != NULL) {
+        if (writer->slots[i].column != NULL) {
             array_add(array++, value);
         } else {
-            marks[i] = MARK_VALUE;
+            flags[i] = FLAG_VALUE;
         }
     }
-    array_add(first, (struct bytes){.at = marks,
-                                    .size = writing->has_marks ? (int64_t)writing->width : -1});
+    array_add(first,
+              (struct bytes){.at = flags, .size = writer->has_flags ? (int64_t)writer->width : -1});
 }
 
-bool writing_send(struct writing *writing, enum statement statement, struct err *err)
+bool postgres_writer_send(struct postgres_writer *writer, enum statement statement, struct err *err)
 {
-    struct arrays *arrays = &writing->arrays;
-    size_t count = writing_array_count(writing) * (statement == STATEMENT_MOVE ? 2 : 1);
+    struct arrays *arrays = &writer->arrays;
+    size_t count = postgres_writer_array_count(writer) * (statement == STATEMENT_MOVE ? 2 : 1);
 
-    if (writing->statements[statement] == NULL) {
-        writing->statements[statement] = statement_text(writing, statement);
+    if (writer->statements[statement] == NULL) {
+        writer->statements[statement] = statement_text(writer, statement);
     }
     for (size_t i = 0; i < count; i++) {
         if (arrays->rows == 0) {
@@ -406,23 +406,24 @@ bool writing_send(struct writing *writing, enum statement statement, struct err 
         array_end(&arrays->items[i], arrays->rows);
     }
     arrays->rows = arrays->size = 0;
-    return postgres_send(writing->postgres, writing->statements[statement], arrays->items, count,
+    return postgres_send(writer->postgres, writer->statements[statement], arrays->items, count,
                          err);
 }
 
-void writing_add_to_copy(struct writing *writing, struct bytes line, struct buffer *text)
+void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes line,
+                                 struct buffer *text)
 {
     (void)rows_take_value(&line);
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct slot *slot = &writing->slots[i];
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct slot *slot = &writer->slots[i];
         struct bytes value;
-        char mark;
+        char flag;
 
         if (slot->is_plain) { /* its escapes are those of COPY */
             value = rows_take_value(&line);
-            (void)rows_take_mark(&value);
+            (void)rows_take_flag(&value);
         } else {
-            value = writing_take_value(writing, slot, &line, &mark);
+            value = postgres_writer_take_value(writer, slot, &line, &flag);
         }
         if (slot->column == NULL) {
             continue;

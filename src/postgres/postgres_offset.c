@@ -86,13 +86,13 @@ char *postgres_offset_values(const struct shared_offsets *partitions)
     for (size_t i = 0; i < partitions->count; i++) {
         const struct shared_offset *item = &partitions->items[i];
 
-        script_add(&text,
+        strbuf_add(&text,
                    "%s('%s', %" PRId32 ", '%s', '%s', %" PRId64 "::bigint, %" PRId64 "::bigint)",
                    i == 0 ? "(VALUES " : ", ", item->topic, item->partition, item->topic_id,
                    item->owner, item->next_offset, item->until);
     }
-    script_add(&text, ") AS p (topic, partition, topic_id, owner, next_offset, until)");
-    return script_take(&text);
+    strbuf_add(&text, ") AS p (topic, partition, topic_id, owner, next_offset, until)");
+    return strbuf_take(&text);
 }
 
 /* After READ_SQL. */
@@ -130,9 +130,9 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
 
 /* The rows are read by a statement of its own: only that sees the entries of a transaction that the
  * UPDATE has waited for. */
-bool postgres_offset_take(struct postgres *postgres, const char *job,
-                          const struct shared_offsets *partitions, const char *owner,
-                          struct shared_offsets *offsets, struct err *err)
+bool postgres_offset_acquire(struct postgres *postgres, const char *job,
+                             const struct shared_offsets *partitions, const char *owner,
+                             struct shared_offsets *offsets, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);
@@ -155,8 +155,8 @@ bool postgres_offset_take(struct postgres *postgres, const char *job,
 
 /* A row's xmax names the transaction that is changing it. No time-out of the server would end a
  * client that hangs in COPY. */
-bool postgres_offset_end_holders(struct postgres *postgres, const char *job,
-                                 const struct shared_offsets *partitions, struct err *err)
+bool postgres_offset_terminate_holders(struct postgres *postgres, const char *job,
+                                       const struct shared_offsets *partitions, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);

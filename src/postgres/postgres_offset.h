@@ -27,14 +27,14 @@ MUST_CHECK bool postgres_offset_read(struct postgres *postgres, const char *job,
 
 /* M2, the take, in a transaction of its own: the partitions get that owner. Then as
  * postgres_offset_read. ERR_TEMPORARY: another transaction has held one of them for a second. */
-MUST_CHECK bool postgres_offset_take(struct postgres *postgres, const char *job,
-                                     const struct shared_offsets *partitions, const char *owner,
-                                     struct shared_offsets *offsets, struct err *err);
+MUST_CHECK bool postgres_offset_acquire(struct postgres *postgres, const char *job,
+                                        const struct shared_offsets *partitions, const char *owner,
+                                        struct shared_offsets *offsets, struct err *err);
 
 /* Ends the sessions of the job's other processes that hold one of the partitions. */
-MUST_CHECK bool postgres_offset_end_holders(struct postgres *postgres, const char *job,
-                                            const struct shared_offsets *partitions,
-                                            struct err *err);
+MUST_CHECK bool postgres_offset_terminate_holders(struct postgres *postgres, const char *job,
+                                                  const struct shared_offsets *partitions,
+                                                  struct err *err);
 
 /* M3, the fence: begins a transaction, and moves each partition from `next_offset` to `until`.
  * ERR_TEMPORARY: one has another owner or another offset. */

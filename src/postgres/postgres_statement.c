@@ -23,32 +23,32 @@ struct lists {
 static void add_cast(struct buffer *text, const struct column *column, size_t at)
 {
     if (column->kind == COLUMN_INTERVAL && strchr(column->cast, ' ') != NULL) {
-        script_add(text, "(SELECT c FROM json_to_record(json_build_object('c', c%zu)) AS r (c %s))",
+        strbuf_add(text, "(SELECT c FROM json_to_record(json_build_object('c', c%zu)) AS r (c %s))",
                    at, column->cast);
     } else {
-        script_add(text, "c%zu::%s", at, column->cast);
+        strbuf_add(text, "c%zu::%s", at, column->cast);
     }
 }
 
 /* The rows of the arrays from $first on. */
-static void add_source(struct buffer *text, const struct writing *writing, size_t first)
+static void add_source(struct buffer *text, const struct postgres_writer *writer, size_t first)
 {
     struct buffer arrays = {0};
     size_t parameter = first;
 
-    script_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
-    script_add(text, "(SELECT m AS " MARKS);
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct column *column = writing->slots[i].column;
+    strbuf_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
+    strbuf_add(text, "(SELECT m AS " MARKS);
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
 
         if (column != NULL) {
-            script_add(&arrays, ", unnest($%zu::text[]) AS c%zu", parameter++, i + 1);
-            script_add(text, ", ");
+            strbuf_add(&arrays, ", unnest($%zu::text[]) AS c%zu", parameter++, i + 1);
+            strbuf_add(text, ", ");
             add_cast(text, column, i + 1);
-            script_add(text, " AS %s", column->sql_name);
+            strbuf_add(text, " AS %s", column->sql_name);
         }
     }
-    script_add(text, " FROM (SELECT %s) u)", arrays.at);
+    strbuf_add(text, " FROM (SELECT %s) u)", arrays.at);
     buffer_deinit(&arrays);
 }
 
@@ -58,9 +58,9 @@ static void lists_add_equal(struct lists *lists, const struct column *column, si
     bool is_exact = !column->is_list && (column->kind == COLUMN_INTEGER || column->is_literal);
     const char *cast = is_exact ? "" : "::text";
 
-    script_list(&lists->equal, " AND ",
+    strbuf_list(&lists->equal, " AND ",
                 "(substr(" MARKS ", %zu, 1) = '%c' OR t.%s%s IS NOT DISTINCT FROM s.%s%s)", at,
-                MARK_KEPT, column->sql_name, cast, column->sql_name, cast);
+                FLAG_KEPT, column->sql_name, cast, column->sql_name, cast);
 }
 
 /* `at`: its place among the marks, from 1 on. */
@@ -70,55 +70,55 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
     const char *name = column->sql_name;
     char *value;
 
-    if ((slot->has_defaults || slot->is_kept) && column->fallback != NULL) {
+    if ((slot->has_defaults || slot->is_kept) && column->default_expr != NULL) {
         value = mem_print("CASE WHEN substr(" MARKS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
-                          at, MARK_VALUE, name, column->fallback, column->cast);
+                          at, FLAG_VALUE, name, column->default_expr, column->cast);
     } else {
         value = mem_print("s.%s", name);
     }
-    script_list(&lists->values, ", ", "%s", value);
-    if (column->maker != MADE_ALWAYS) { /* it can't be updated */
-        script_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
+    strbuf_list(&lists->values, ", ", "%s", value);
+    if (column->generation != GENERATED_ALWAYS) { /* it can't be updated */
+        strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         if (slot->is_kept) {
-            script_list(&lists->updates, ", ",
+            strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" MARKS
                         ", %zu, 1) IN ('%c', '%c') THEN t.%s ELSE %s END",
-                        name, at, MARK_KEPT, MARK_NEEDED, name, value);
+                        name, at, FLAG_KEPT, FLAG_NEEDED, name, value);
         } else {
-            script_list(&lists->updates, ", ", "%s = %s", name, value);
+            strbuf_list(&lists->updates, ", ", "%s = %s", name, value);
         }
     }
     if (column->source == FROM_FIELD) {
         lists_add_equal(lists, column, at);
     } else if (column->source != FROM_KEY && column->source != FROM_VALUE) {
-        script_list(&lists->deleted, ", ", "%s = s.%s", name, name);
+        strbuf_list(&lists->deleted, ", ", "%s = s.%s", name, name);
     }
     free(value);
 }
 
-static void lists_init(struct lists *lists, const struct writing *writing)
+static void lists_init(struct lists *lists, const struct postgres_writer *writer)
 {
     *lists = (struct lists){0};
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct slot *slot = &writing->slots[i];
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct slot *slot = &writer->slots[i];
         const char *name = slot->column == NULL ? NULL : slot->column->sql_name;
 
         if (name == NULL) {
-            script_list(&lists->filled, ", ", "'0'");
+            strbuf_list(&lists->filled, ", ", "'0'");
             continue;
         }
-        script_list(&lists->filled, ", ", "(t.%s IS NOT NULL)::int::text", name);
-        script_list(&lists->names, ", ", "%s", name);
-        lists->overrides |= slot->column->maker == MADE_ALWAYS;
+        strbuf_list(&lists->filled, ", ", "(t.%s IS NOT NULL)::int::text", name);
+        strbuf_list(&lists->names, ", ", "%s", name);
+        lists->overrides |= slot->column->generation == GENERATED_ALWAYS;
         if (!slot->is_key) {
             lists_add_value(lists, slot, i + 1);
             continue;
         }
-        script_list(&lists->values, ", ", "s.%s", name);
-        script_list(&lists->keys, ", ", "%s", name);
-        script_list(&lists->same_key, " AND ", "t.%s = s.%s", name, name);
-        script_list(&lists->new_key, ", ", "%s = n.%s", name, name);
-        script_list(&lists->has_new_key, " AND ", "o.%s = n.%s", name, name);
+        strbuf_list(&lists->values, ", ", "s.%s", name);
+        strbuf_list(&lists->keys, ", ", "%s", name);
+        strbuf_list(&lists->same_key, " AND ", "t.%s = s.%s", name, name);
+        strbuf_list(&lists->new_key, ", ", "%s = n.%s", name, name);
+        strbuf_list(&lists->has_new_key, " AND ", "o.%s = n.%s", name, name);
     }
 }
 
@@ -138,171 +138,174 @@ static void lists_deinit(struct lists *lists)
 static void add_condition(struct buffer *text, const char *before, char *condition)
 {
     if (condition != NULL) {
-        script_add(text, " %s %s", before, condition);
+        strbuf_add(text, " %s %s", before, condition);
     }
     free(condition);
 }
 
-static void add_insert(struct buffer *text, const struct writing *writing,
+static void add_insert(struct buffer *text, const struct postgres_writer *writer,
                        const struct lists *lists)
 {
-    script_add(text, "INSERT INTO %s AS t (%s)%s SELECT %s FROM ", writing->def->name,
+    strbuf_add(text, "INSERT INTO %s AS t (%s)%s SELECT %s FROM ", writer->def->name,
                lists->names.at, lists->overrides ? " OVERRIDING SYSTEM VALUE" : "",
                lists->values.at);
 }
 
-static void add_write(struct buffer *text, const struct writing *writing, const struct lists *lists)
+static void add_write(struct buffer *text, const struct postgres_writer *writer,
+                      const struct lists *lists)
 {
-    add_insert(text, writing, lists);
-    add_source(text, writing, 1);
-    script_add(text, " s");
-    if (writing->is_keyed && lists->excluded.size == 0) {
-        script_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
-    } else if (writing->is_keyed) {
-        script_add(text, " ON CONFLICT (%s) DO UPDATE SET %s", lists->keys.at, lists->excluded.at);
-        add_condition(text, "WHERE", newest_for_write(&writing->newest, "excluded"));
+    add_insert(text, writer, lists);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s");
+    if (writer->is_keyed && lists->excluded.size == 0) {
+        strbuf_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
+    } else if (writer->is_keyed) {
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s", lists->keys.at, lists->excluded.at);
+        add_condition(text, "WHERE", version_guard_for_write(&writer->guard, "excluded"));
     }
 }
 
 /* ON CONFLICT checks the new row before it looks for an old one, and takes no key that is
  * deferrable. This gives a row if a new row lacks a value that only an old one could have. */
-static void add_merge(struct buffer *text, const struct writing *writing, const struct lists *lists)
+static void add_merge(struct buffer *text, const struct postgres_writer *writer,
+                      const struct lists *lists)
 {
-    const struct table_def *def = writing->def;
+    const struct table_def *def = writer->def;
     char *table = mem_print("%s%s", def->has_heirs ? "ONLY " : "", def->name);
-    char *newest = newest_for_write(&writing->newest, "s");
+    char *guard = version_guard_for_write(&writer->guard, "s");
     /* Row security may keep a row from the UPDATE. Then its INSERT is refused. */
-    bool asks_update = !def->takes_copy && newest == NULL && lists->updates.size > 0;
+    bool asks_update = !def->takes_copy && guard == NULL && lists->updates.size > 0;
 
-    script_add(text, "WITH oncesink_rows AS ");
-    add_source(text, writing, 1);
+    strbuf_add(text, "WITH oncesink_rows AS ");
+    add_source(text, writer, 1);
     if (lists->updates.size > 0) {
-        script_add(text,
+        strbuf_add(text,
                    ", oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_rows s WHERE %s AND "
                    "%s%s)",
-                   table, lists->updates.at, lists->same_key.at, newest == NULL ? "true" : newest,
+                   table, lists->updates.at, lists->same_key.at, guard == NULL ? "true" : guard,
                    asks_update ? " RETURNING s.*" : "");
     }
-    script_add(text,
+    strbuf_add(text,
                ", oncesink_new AS (SELECT * FROM oncesink_rows s WHERE NOT EXISTS "
                "(SELECT FROM %s t WHERE %s)), oncesink_inserted AS (",
                asks_update ? "oncesink_updated" : table, lists->same_key.at);
-    free(newest);
+    free(guard);
     free(table);
-    add_insert(text, writing, lists);
-    script_add(text,
+    add_insert(text, writer, lists);
+    strbuf_add(text,
                "oncesink_new s WHERE strpos(coalesce(" MARKS ", ''), '%c') = 0) "
                "SELECT " MARKS " FROM oncesink_new WHERE strpos(" MARKS ", '%c') > 0 LIMIT 1",
-               MARK_NEEDED, MARK_NEEDED);
+               FLAG_NEEDED, FLAG_NEEDED);
 }
 
 /* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The
  * tables that inherit from this one have truncates of their own. */
-static void add_deletion(struct buffer *text, const struct writing *writing,
+static void add_deletion(struct buffer *text, const struct postgres_writer *writer,
                          const struct lists *lists, const char *which)
 {
-    const struct column *deleted = writing->newest.parts[FROM_DELETED];
-    const char *only = which == NULL && writing->def->has_heirs ? "ONLY " : "";
+    const struct column *deleted = writer->guard.parts[FROM_DELETED];
+    const char *only = which == NULL && writer->def->has_heirs ? "ONLY " : "";
 
     if (deleted != NULL) {
-        script_add(text, "UPDATE %s%s t SET %s FROM ", only, writing->def->name, lists->deleted.at);
+        strbuf_add(text, "UPDATE %s%s t SET %s FROM ", only, writer->def->name, lists->deleted.at);
     } else {
-        script_add(text, "DELETE FROM %s%s t USING ", only, writing->def->name);
+        strbuf_add(text, "DELETE FROM %s%s t USING ", only, writer->def->name);
     }
-    add_source(text, writing, 1);
-    script_add(text, " s WHERE %s", which == NULL ? "true" : which);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s WHERE %s", which == NULL ? "true" : which);
     if (deleted != NULL) {
-        script_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
+        strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
-    add_condition(text, "AND", newest_for_delete(&writing->newest, "s"));
+    add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
 /* Of one row without a key. It gives a row if the table has no equal one. */
-static void add_deletion_of_equal(struct buffer *text, const struct writing *writing,
+static void add_deletion_of_equal(struct buffer *text, const struct postgres_writer *writer,
                                   const struct lists *lists)
 {
-    const struct column *deleted = writing->newest.parts[FROM_DELETED];
+    const struct column *deleted = writer->guard.parts[FROM_DELETED];
 
-    script_add(text, "WITH oncesink_found AS (SELECT t.tableoid, t.ctid FROM %s t, ",
-               writing->def->name);
-    add_source(text, writing, 1);
-    script_add(text, " s WHERE %s", lists->equal.size > 0 ? lists->equal.at : "false");
+    strbuf_add(text, "WITH oncesink_found AS (SELECT t.tableoid, t.ctid FROM %s t, ",
+               writer->def->name);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s WHERE %s", lists->equal.size > 0 ? lists->equal.at : "false");
     if (deleted != NULL) {
-        script_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
+        strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
-    script_add(text, " LIMIT 1), oncesink_deleted AS (");
-    add_deletion(text, writing, lists,
+    strbuf_add(text, " LIMIT 1), oncesink_deleted AS (");
+    add_deletion(text, writer, lists,
                  "t.ctid = (SELECT f.ctid FROM oncesink_found f) AND "
                  "t.tableoid = (SELECT f.tableoid FROM oncesink_found f)");
-    script_add(text, ") SELECT '' WHERE NOT EXISTS (SELECT FROM oncesink_found)");
+    strbuf_add(text, ") SELECT '' WHERE NOT EXISTS (SELECT FROM oncesink_found)");
 }
 
-static void add_move(struct buffer *text, const struct writing *writing, const struct lists *lists)
+static void add_move(struct buffer *text, const struct postgres_writer *writer,
+                     const struct lists *lists)
 {
-    script_add(text, "UPDATE %s t SET %s FROM ", writing->def->name, lists->new_key.at);
-    add_source(text, writing, 1);
-    script_add(text, " s, ");
-    add_source(text, writing, 1 + writing_array_count(writing));
-    script_add(text, " n WHERE %s AND NOT EXISTS (SELECT FROM %s o WHERE %s)", lists->same_key.at,
-               writing->def->name, lists->has_new_key.at);
-    add_condition(text, "AND", newest_for_delete(&writing->newest, "s"));
+    strbuf_add(text, "UPDATE %s t SET %s FROM ", writer->def->name, lists->new_key.at);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s, ");
+    add_source(text, writer, 1 + postgres_writer_array_count(writer));
+    strbuf_add(text, " n WHERE %s AND NOT EXISTS (SELECT FROM %s o WHERE %s)", lists->same_key.at,
+               writer->def->name, lists->has_new_key.at);
+    add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
-char *statement_text(const struct writing *writing, enum statement statement)
+char *statement_text(const struct postgres_writer *writer, enum statement statement)
 {
     struct buffer text = {0};
     struct lists lists;
 
-    lists_init(&lists, writing);
+    lists_init(&lists, writer);
     switch (statement) {
     case STATEMENT_READ:
-        script_add(&text, "SELECT '' FROM ");
-        add_source(&text, writing, 1);
-        script_add(&text, " s HAVING count(s.*) < 0");
+        strbuf_add(&text, "SELECT '' FROM ");
+        add_source(&text, writer, 1);
+        strbuf_add(&text, " s HAVING count(s.*) < 0");
         break;
     case STATEMENT_TRY:
-        add_insert(&text, writing, &lists);
-        add_source(&text, writing, 1);
-        script_add(&text, " s ON CONFLICT (%s) DO NOTHING", lists.keys.at);
+        add_insert(&text, writer, &lists);
+        add_source(&text, writer, 1);
+        strbuf_add(&text, " s ON CONFLICT (%s) DO NOTHING", lists.keys.at);
         break;
     case STATEMENT_DELETE:
-        if (writing->is_keyed) {
-            add_deletion(&text, writing, &lists, lists.same_key.at);
+        if (writer->is_keyed) {
+            add_deletion(&text, writer, &lists, lists.same_key.at);
         } else {
-            add_deletion_of_equal(&text, writing, &lists);
+            add_deletion_of_equal(&text, writer, &lists);
         }
         break;
     case STATEMENT_WRITE:
-        add_write(&text, writing, &lists);
+        add_write(&text, writer, &lists);
         break;
     case STATEMENT_MERGE:
-        add_merge(&text, writing, &lists);
+        add_merge(&text, writer, &lists);
         break;
     case STATEMENT_MOVE:
-        add_move(&text, writing, &lists);
+        add_move(&text, writer, &lists);
         break;
     case STATEMENT_TRUNCATE: /* TRUNCATE needs a permission of its own, and locks readers out */
-        add_deletion(&text, writing, &lists, NULL);
+        add_deletion(&text, writer, &lists, NULL);
         break;
     case STATEMENT_LOOK:
     case STATEMENTS:
-        script_add(&text, "SELECT " MARKS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
-                   lists.filled.at, writing->def->name);
-        add_source(&text, writing, 1);
-        script_add(&text, " s WHERE %s", lists.same_key.at);
+        strbuf_add(&text, "SELECT " MARKS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
+                   lists.filled.at, writer->def->name);
+        add_source(&text, writer, 1);
+        strbuf_add(&text, " s WHERE %s", lists.same_key.at);
         break;
     }
     lists_deinit(&lists);
-    return script_take(&text);
+    return strbuf_take(&text);
 }
 
-char *statement_copy(const struct writing *writing)
+char *statement_copy(const struct postgres_writer *writer)
 {
     struct lists lists;
     char *text;
 
-    lists_init(&lists, writing);
-    text = mem_print("COPY %s (%s) FROM STDIN", writing->def->name, lists.names.at);
+    lists_init(&lists, writer);
+    text = mem_print("COPY %s (%s) FROM STDIN", writer->def->name, lists.names.at);
     lists_deinit(&lists);
     return text;
 }

@@ -65,7 +65,7 @@ struct postgres_table {
     " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
     "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
 
-/* For table_def.judges_rows. */
+/* For table_def.has_row_checks. */
 #define JUDGES_SQL                                                                                 \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
     " (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"     \
@@ -112,7 +112,7 @@ void postgres_tables_deinit(struct postgres_tables *tables)
     *tables = (struct postgres_tables){0};
 }
 
-void postgres_tables_doubt(struct postgres_tables *tables)
+void postgres_tables_invalidate(struct postgres_tables *tables)
 {
     for (size_t i = 0; i < tables->count; i++) {
         tables->items[i].asked_ms = 0;
@@ -175,7 +175,7 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
         if (table_is_due(&tables->items[i], now_ms)) {
             char *name = postgres_quote_text(tables->items[i].asked);
 
-            script_list(&names, ", ", "%s", name);
+            strbuf_list(&names, ", ", "%s", name);
             free(name);
         }
     }
@@ -235,12 +235,12 @@ static bool table_refuse_column(const struct table_def *def, const char *name, s
     struct buffer names = {0};
 
     for (size_t i = 0; i < def->count; i++) {
-        script_list(&names, ", ", "%s", def->columns[i].name);
+        strbuf_list(&names, ", ", "%s", def->columns[i].name);
     }
     err_set(err, ERR_SETTINGS, 0,
             "the table %s of the database has no column \"%s\": add it, or fix the SQL. A name "
             "with capitals needs double quotes. The table has: %.*s",
-            def->name, name, err_fit(script_text(&names), COLUMNS_SHOWN), script_text(&names));
+            def->name, name, err_fit(strbuf_text(&names), COLUMNS_SHOWN), strbuf_text(&names));
     buffer_deinit(&names);
     return false;
 }

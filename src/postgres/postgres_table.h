@@ -15,7 +15,7 @@ struct postgres_tables {
 void postgres_tables_deinit(struct postgres_tables *tables);
 
 /* Each is asked for anew when it is needed next. */
-void postgres_tables_doubt(struct postgres_tables *tables);
+void postgres_tables_invalidate(struct postgres_tables *tables);
 
 /* The table as it was a second ago at most; NULL = there is none. It is valid until the next call.
  * `name`: as PostgreSQL reads it. */

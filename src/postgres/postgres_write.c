@@ -23,8 +23,8 @@ enum {
 };
 
 /* One try of some rows. */
-struct part {
-    struct writing *writing;
+struct chunk {
+    struct postgres_writer *writer;
     size_t *sent; /* for each statement that was sent, its only step; else SIZE_MAX */
     size_t sent_count;
     /* After a failure. */
@@ -47,7 +47,7 @@ struct part {
     "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
     "mode = 'RowExclusiveLock') OFFSET 0) old"
 
-bool postgres_write_begin(struct postgres *postgres, struct postgres_moment *begun_out,
+bool postgres_write_begin(struct postgres *postgres, struct postgres_xact_start *begun_out,
                           struct err *err)
 {
     if (!postgres_run(postgres, mem_text(WRITE_BEGIN_SQL), err)) {
@@ -59,8 +59,8 @@ bool postgres_write_begin(struct postgres *postgres, struct postgres_moment *beg
 
 /* An earlier process's transaction is known by the job's name. That isn't used later on, or two
  * copies of a job could end each other's transactions for ever. */
-bool postgres_write_end_old(struct postgres *postgres, const char *job,
-                            const struct postgres_moment *begun, struct err *err)
+bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
+                                  const struct postgres_xact_start *begun, struct err *err)
 {
     bool is_own = begun->text[0] != '\0';
     char *value = postgres_quote_text(is_own ? begun->text : job);
@@ -88,11 +88,11 @@ bool postgres_write_end(struct postgres *postgres, struct err *err)
 }
 
 /* After an error about content. `err` stays, unless this fails. */
-static bool writing_roll_back(struct writing *writing, struct err *err)
+static bool writer_roll_back(struct postgres_writer *writer, struct err *err)
 {
     struct err trouble;
 
-    if (!postgres_run(writing->postgres, mem_text("ROLLBACK TO part"), &trouble)) {
+    if (!postgres_run(writer->postgres, mem_text("ROLLBACK TO part"), &trouble)) {
         *err = trouble;
         return false;
     }
@@ -101,25 +101,25 @@ static bool writing_roll_back(struct writing *writing, struct err *err)
 
 /* ---- a part by COPY ---- */
 
-static bool part_copy(struct part *part, size_t from, size_t until, struct err *err)
+static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
-    struct writing *writing = part->writing;
+    struct postgres_writer *writer = chunk->writer;
     struct buffer text = {0};
-    char *copy = statement_copy(writing);
+    char *copy = statement_copy(writer);
     bool ok =
-        postgres_run(writing->postgres, mem_print("RELEASE part; SAVEPOINT part; %s", copy), err);
+        postgres_run(writer->postgres, mem_print("RELEASE part; SAVEPOINT part; %s", copy), err);
 
     for (size_t at = from; ok && at < until; at++) {
-        writing_add_to_copy(writing, writing->lines[writing->steps[at].row], &text);
+        postgres_writer_add_to_copy(writer, writer->lines[writer->items[at].row], &text);
         if (text.size >= COPY_BYTES || at + 1 == until) {
-            ok = postgres_copy_put(writing->postgres, text.at, text.size, err) &&
+            ok = postgres_copy_put(writer->postgres, text.at, text.size, err) &&
                  failpoint("database-in-copy", err);
             text.size = 0;
         }
     }
-    ok = ok && postgres_copy_end(writing->postgres, err);
-    if (!ok && postgres_refused_line(writing->postgres) > 0) {
-        part->named = from + postgres_refused_line(writing->postgres) - 1;
+    ok = ok && postgres_copy_end(writer->postgres, err);
+    if (!ok && postgres_refused_line(writer->postgres) > 0) {
+        chunk->named = from + postgres_refused_line(writer->postgres) - 1;
     }
     buffer_deinit(&text);
     free(copy);
@@ -128,177 +128,178 @@ static bool part_copy(struct part *part, size_t from, size_t until, struct err *
 
 /* ---- a part by statements ---- */
 
-static void part_note_sent(struct part *part, size_t step)
+static void chunk_note_sent(struct chunk *chunk, size_t item)
 {
-    if ((part->sent_count & (part->sent_count - 1)) == 0) { /* 0, or a power of two */
-        part->sent = mem_grow(part->sent, 2 * part->sent_count + 1, sizeof(*part->sent));
+    if ((chunk->sent_count & (chunk->sent_count - 1)) == 0) { /* 0, or a power of two */
+        chunk->sent = mem_grow(chunk->sent, 2 * chunk->sent_count + 1, sizeof(*chunk->sent));
     }
-    part->sent[part->sent_count++] = step;
+    chunk->sent[chunk->sent_count++] = item;
 }
 
-static bool part_send_savepoint(struct part *part, struct err *err)
+static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
 {
-    part_note_sent(part, SIZE_MAX);
-    part_note_sent(part, SIZE_MAX);
-    return postgres_send(part->writing->postgres, "RELEASE part", NULL, 0, err) &&
-           postgres_send(part->writing->postgres, "SAVEPOINT part", NULL, 0, err);
+    chunk_note_sent(chunk, SIZE_MAX);
+    chunk_note_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "RELEASE part", NULL, 0, err) &&
+           postgres_send(chunk->writer->postgres, "SAVEPOINT part", NULL, 0, err);
 }
 
 /* `last`: the step that was added to the arrays last. */
-static bool part_send(struct part *part, enum statement statement, const struct step *last,
-                      struct err *err)
+static bool chunk_send(struct chunk *chunk, enum statement statement, const struct round_row *last,
+                       struct err *err)
 {
-    struct writing *writing = part->writing;
+    struct postgres_writer *writer = chunk->writer;
 
-    part_note_sent(part, writing->arrays.rows == 1 ? (size_t)(last - writing->steps) : SIZE_MAX);
-    return writing_send(writing, statement, err);
+    chunk_note_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->items) : SIZE_MAX);
+    return postgres_writer_send(writer, statement, err);
 }
 
 /* A row that isn't just written or deleted. */
-static bool part_send_special(struct part *part, const struct step *step, enum rows_op op,
-                              struct err *err)
+static bool chunk_send_special(struct chunk *chunk, const struct round_row *item, enum rows_op op,
+                               struct err *err)
 {
-    struct writing *writing = part->writing;
-    struct bytes line = writing->lines[step->row];
+    struct postgres_writer *writer = chunk->writer;
+    struct bytes line = writer->lines[item->row];
     struct buffer text = {0};
     struct bytes others;
     bool ok;
 
     if (op == ROWS_TRUNCATE) {
-        writing_add_to_arrays(writing, line, false);
-        return part_send(part, STATEMENT_TRUNCATE, step, err);
+        postgres_writer_add_to_arrays(writer, line, false);
+        return chunk_send(chunk, STATEMENT_TRUNCATE, item, err);
     }
     rows_others(line, &text);
     others = (struct bytes){.at = text.at, .size = (int64_t)text.size};
     if (op == ROWS_MOVE) {
-        writing_add_to_arrays(writing, line, false);
-        writing_add_to_arrays(writing, others, true);
-        ok = part_send(part, STATEMENT_MOVE, step, err);
+        postgres_writer_add_to_arrays(writer, line, false);
+        postgres_writer_add_to_arrays(writer, others, true);
+        ok = chunk_send(chunk, STATEMENT_MOVE, item, err);
     } else {
-        writing_add_to_arrays(writing, others, false);
-        ok = part_send(part, STATEMENT_DELETE, step, err);
+        postgres_writer_add_to_arrays(writer, others, false);
+        ok = chunk_send(chunk, STATEMENT_DELETE, item, err);
     }
     buffer_deinit(&text);
     if (ok) {
-        writing_add_to_arrays(writing, line, false);
+        postgres_writer_add_to_arrays(writer, line, false);
     }
-    return ok && part_send(part, op == ROWS_MOVE ? STATEMENT_DELETE : step->statement, step, err);
+    return ok && chunk_send(chunk, op == ROWS_MOVE ? STATEMENT_DELETE : item->statement, item, err);
 }
 
 /* A row that a later one overwrites is refused as if it came alone. These rows are the first ones
  * behind the part's savepoint. */
-static bool part_send_left_out(struct part *part, const struct step *last, struct err *err)
+static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *last, struct err *err)
 {
-    if (last->statement != STATEMENT_WRITE || !part->writing->needs_trying) {
-        return part_send(part, STATEMENT_READ, last, err);
+    if (last->statement != STATEMENT_WRITE || !chunk->writer->needs_trying) {
+        return chunk_send(chunk, STATEMENT_READ, last, err);
     }
-    if (!part_send(part, STATEMENT_TRY, last, err)) {
+    if (!chunk_send(chunk, STATEMENT_TRY, last, err)) {
         return false;
     }
-    part_note_sent(part, SIZE_MAX);
-    return postgres_send(part->writing->postgres, "ROLLBACK TO part", NULL, 0, err);
+    chunk_note_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "ROLLBACK TO part", NULL, 0, err);
 }
 
-static bool part_send_steps(struct part *part, struct step **plan, size_t count, struct err *err)
+static bool chunk_send_steps(struct chunk *chunk, struct round_row **plan, size_t count,
+                             struct err *err)
 {
-    struct writing *writing = part->writing;
+    struct postgres_writer *writer = chunk->writer;
     bool ok = true;
 
     for (size_t i = 0; ok && i < count; i++) {
-        const struct step *step = plan[i];
-        bool is_last = i + 1 == count || plan[i + 1]->round != step->round ||
-                       plan[i + 1]->statement != step->statement;
-        enum rows_op op = rows_op(writing->from->rows, writing->lines[step->row]);
+        const struct round_row *item = plan[i];
+        bool is_last = i + 1 == count || plan[i + 1]->round != item->round ||
+                       plan[i + 1]->statement != item->statement;
+        enum rows_op op = rows_op(writer->from->rows, writer->lines[item->row]);
         /* Rows of a table that refers to itself are checked at their statement's end. */
-        bool is_full = writing->arrays.size >= STATEMENT_BYTES && writing->def->order == ORDER_FREE;
+        bool is_full = writer->arrays.size >= STATEMENT_BYTES && writer->def->order == ORDER_FREE;
 
         if (op != ROWS_WRITE && op != ROWS_DELETE) {
-            ok = part_send_special(part, step, op, err);
+            ok = chunk_send_special(chunk, item, op, err);
             continue;
         }
-        writing_add_to_arrays(writing, writing->lines[step->row], false);
+        postgres_writer_add_to_arrays(writer, writer->lines[item->row], false);
         if (is_last || is_full) {
-            ok = step->round == ROUND_LEFT_OUT ? part_send_left_out(part, step, err)
-                                               : part_send(part, step->statement, step, err);
+            ok = item->round == ROUND_LEFT_OUT ? chunk_send_left_out(chunk, item, err)
+                                               : chunk_send(chunk, item->statement, item, err);
         }
     }
     return ok;
 }
 
 /* A statement has given a row with the marks of one that it couldn't write, or with none. */
-static bool part_refuse_found(const struct writing *writing, struct err *err)
+static bool chunk_refuse_found(const struct postgres_writer *writer, struct err *err)
 {
-    const char *marks = postgres_text(writing->postgres, 0, 0);
-    const char *needed = strchr(marks, MARK_NEEDED);
+    const char *flags = postgres_text(writer->postgres, 0, 0);
+    const char *needed = strchr(flags, FLAG_NEEDED);
 
     if (needed == NULL) {
         return err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
     }
     return err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_OLD_VALUE,
-                   writing->from->rows->columns[needed - marks]);
+                   writer->from->rows->columns[needed - flags]);
 }
 
-static bool part_run(struct part *part, size_t from, size_t until, struct err *err)
+static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
-    struct writing *writing = part->writing;
-    struct step **plan = steps_plan(writing->steps + from, until - from, writing->def->order);
+    struct postgres_writer *writer = chunk->writer;
+    struct round_row **plan = rounds_plan(writer->items + from, until - from, writer->def->order);
     bool ok;
 
-    part->sent_count = 0;
-    ok = part_send_savepoint(part, err) && part_send_steps(part, plan, until - from, err) &&
-         postgres_finish(writing->postgres, err);
+    chunk->sent_count = 0;
+    ok = chunk_send_savepoint(chunk, err) && chunk_send_steps(chunk, plan, until - from, err) &&
+         postgres_finish(writer->postgres, err);
     free(plan);
-    part->may_be_value = !ok && postgres_may_be_value(writing->postgres);
-    if (ok && postgres_row_count(writing->postgres) > 0) {
-        ok = part_refuse_found(writing, err);
+    chunk->may_be_value = !ok && postgres_may_be_value(writer->postgres);
+    if (ok && postgres_row_count(writer->postgres) > 0) {
+        ok = chunk_refuse_found(writer, err);
     }
-    if (!ok && postgres_refused_line(writing->postgres) > 0) {
-        part->named = part->sent[postgres_refused_line(writing->postgres) - 1];
+    if (!ok && postgres_refused_line(writer->postgres) > 0) {
+        chunk->named = chunk->sent[postgres_refused_line(writer->postgres) - 1];
     }
     return ok;
 }
 
-static bool part_try(struct part *part, size_t from, size_t until, struct err *err)
+static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
-    const struct writing *writing = part->writing;
+    const struct postgres_writer *writer = chunk->writer;
 
-    part->named = SIZE_MAX;
-    part->may_be_value = false; /* COPY names the column itself */
-    if (!writing->is_keyed && writing->only_writes && !writing->has_marks &&
-        writing->def->takes_copy && writing->def->order != ORDER_SINGLE) {
-        return part_copy(part, from, until, err);
+    chunk->named = SIZE_MAX;
+    chunk->may_be_value = false; /* COPY names the column itself */
+    if (!writer->is_keyed && writer->only_writes && !writer->has_flags && writer->def->takes_copy &&
+        writer->def->order != ORDER_SINGLE) {
+        return chunk_copy(chunk, from, until, err);
     }
-    return part_run(part, from, until, err);
+    return chunk_run(chunk, from, until, err);
 }
 
 /* ---- a row that fails alone ---- */
 
-static bool writing_name_column(struct writing *writing, struct bytes line, size_t culprit,
-                                struct err *err)
+static bool writer_name_column(struct postgres_writer *writer, struct bytes line, size_t culprit,
+                               struct err *err)
 {
     struct bytes value = {.size = -1};
     char *shown;
-    char mark;
+    char flag;
 
     (void)rows_take_value(&line);
     for (size_t i = 0; i <= culprit; i++) {
-        value = writing_take_value(writing, &writing->slots[i], &line, &mark);
+        value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
     }
     shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
                       value.size < 0 ? "" : value.at);
     snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-             " (column %s: \"%.*s\")", writing->slots[culprit].column->name,
+             " (column %s: \"%.*s\")", writer->slots[culprit].column->name,
              err_fit(shown, VALUE_SHOWN), shown);
     text_clean(err->text, sizeof(err->text));
     err->kind = ERR_CONTENT;
     free(shown);
-    return writing_roll_back(writing, err);
+    return writer_roll_back(writer, err);
 }
 
 /* PostgreSQL doesn't tell which column can't take its value, and some types have the codes of other
  * errors for that. So each value is tried alone. If one fails, `err` names it and is ERR_CONTENT.
  * False: that couldn't be tried. */
-static bool writing_find_column(struct writing *writing, struct bytes line, struct err *err)
+static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
     struct buffer array = {0};
     struct bytes rest = line;
@@ -306,29 +307,29 @@ static bool writing_find_column(struct writing *writing, struct bytes line, stru
     bool ok = true;
 
     (void)rows_take_value(&rest);
-    for (size_t i = 0; ok && i < writing->width; i++) {
-        const struct slot *slot = &writing->slots[i];
+    for (size_t i = 0; ok && i < writer->width; i++) {
+        const struct slot *slot = &writer->slots[i];
         bool is_there = slot->column != NULL;
         char *statement = is_there ? statement_try_column(slot->column) : mem_text("");
-        char mark;
+        char flag;
 
         array_begin(&array);
-        array_add(&array, writing_take_value(writing, slot, &rest, &mark));
+        array_add(&array, postgres_writer_take_value(writer, slot, &rest, &flag));
         array_end(&array, 1);
-        ok = postgres_send(writing->postgres, statement, &array, is_there ? 1 : 0, &why);
+        ok = postgres_send(writer->postgres, statement, &array, is_there ? 1 : 0, &why);
         free(statement);
     }
     buffer_deinit(&array);
-    if (ok && postgres_finish(writing->postgres, &why)) {
+    if (ok && postgres_finish(writer->postgres, &why)) {
         return true;
     }
     *err = why;
     return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
-           writing_name_column(writing, line, postgres_refused_line(writing->postgres) - 1, err);
+           writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
 }
 
 /* PostgreSQL's words for U+0000 name no column, and no way out. False: the error is another one. */
-static bool writing_explain_zero(struct writing *writing, struct bytes line, struct err *err)
+static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
     bool is_in_json = strstr(err->text, "\\u0000") != NULL;
     struct bytes zero = is_in_json ? (struct bytes){.at = "\\u0000", .size = 6}
@@ -338,10 +339,10 @@ static bool writing_explain_zero(struct writing *writing, struct bytes line, str
         return false;
     }
     (void)rows_take_value(&line);
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct column *column = writing->slots[i].column;
-        char mark;
-        struct bytes value = writing_take_value(writing, &writing->slots[i], &line, &mark);
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
+        char flag;
+        struct bytes value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
 
         if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
             memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
@@ -354,17 +355,17 @@ static bool writing_explain_zero(struct writing *writing, struct bytes line, str
     return false;
 }
 
-static bool part_refuse(const struct part *part, const struct step *step, struct err *err)
+static bool chunk_refuse(const struct chunk *chunk, const struct round_row *item, struct err *err)
 {
-    struct writing *writing = part->writing;
-    struct bytes line = writing->lines[step->row];
+    struct postgres_writer *writer = chunk->writer;
+    struct bytes line = writer->lines[item->row];
 
-    if (!writing_explain_zero(writing, line, err) && part->may_be_value &&
-        !writing_find_column(writing, line, err)) {
+    if (!writer_explain_zero(writer, line, err) && chunk->may_be_value &&
+        !writer_find_column(writer, line, err)) {
         return false;
     }
     return err->kind == ERR_CONTENT &&
-           writing->from->refused(writing->from->arg, step->row, line, err);
+           writer->from->refused(writer->from->arg, item->row, line, err);
 }
 
 /* ---- all rows ---- */
@@ -390,30 +391,30 @@ static size_t search_next_end(const struct search *search, size_t count)
     return at + (search->fails - at + 1) / 2;
 }
 
-static bool writing_search(struct part *part, struct err *err)
+static bool writer_search(struct chunk *chunk, struct err *err)
 {
-    struct writing *writing = part->writing;
-    struct search search = {.size = writing->count};
+    struct postgres_writer *writer = chunk->writer;
+    struct search search = {.size = writer->count};
 
-    while (search.at < writing->count) {
-        size_t until = search_next_end(&search, writing->count);
+    while (search.at < writer->count) {
+        size_t until = search_next_end(&search, writer->count);
 
-        if (part_try(part, search.at, until, err)) {
+        if (chunk_try(chunk, search.at, until, err)) {
             search.size *= search.fails <= search.at ? 2 : 1;
             search.at = until;
             continue;
         }
         /* Whether another error is a row's fault shows when that row is alone. */
         if ((err->kind != ERR_CONTENT && err->kind != ERR_DECISION) ||
-            !writing_roll_back(writing, err)) {
+            !writer_roll_back(writer, err)) {
             return false;
         }
         if (until - search.at > 1) {
             search.fails = until;
-            search.named = part->named;
+            search.named = chunk->named;
             continue;
         }
-        if (!part_refuse(part, &writing->steps[search.at], err)) {
+        if (!chunk_refuse(chunk, &writer->items[search.at], err)) {
             return false;
         }
         /* The next one is mostly as far away. */
@@ -423,14 +424,14 @@ static bool writing_search(struct part *part, struct err *err)
 }
 
 /* Some field is missing in the line, and the log hasn't warned of its column. */
-static bool writing_may_reset(struct writing *writing, struct bytes line)
+static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
 {
     (void)rows_take_value(&line);
-    for (size_t i = 0; i < writing->width; i++) {
-        const struct column *column = writing->slots[i].column;
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
         struct bytes value = rows_take_value(&line);
 
-        if (rows_take_mark(&value) == ROWS_MISSING && column != NULL &&
+        if (rows_take_flag(&value) == ROWS_MISSING && column != NULL &&
             !was_warned(column->warned, WARN_OF_DEFAULT)) {
             return true;
         }
@@ -440,31 +441,31 @@ static bool writing_may_reset(struct writing *writing, struct bytes line)
 
 /* Warns where rows that are there lose values, as their records lack these fields. A key that
  * PostgreSQL can't read is refused later. */
-static bool writing_look(struct part *part, struct err *err)
+static bool writer_look(struct chunk *chunk, struct err *err)
 {
-    struct writing *writing = part->writing;
-    struct postgres *postgres = writing->postgres;
+    struct postgres_writer *writer = chunk->writer;
+    struct postgres *postgres = writer->postgres;
 
-    for (size_t i = 0; writing->has_marks && i < writing->count && i < LOOKS_MAX; i++) {
-        if (writing_may_reset(writing, writing->lines[writing->steps[i].row])) {
-            writing_add_to_arrays(writing, writing->lines[writing->steps[i].row], false);
+    for (size_t i = 0; writer->has_flags && i < writer->count && i < LOOKS_MAX; i++) {
+        if (writer_may_reset(writer, writer->lines[writer->items[i].row])) {
+            postgres_writer_add_to_arrays(writer, writer->lines[writer->items[i].row], false);
         }
     }
-    if (writing->arrays.rows == 0) {
+    if (writer->arrays.rows == 0) {
         return true;
     }
-    if (!part_send_savepoint(part, err) || !writing_send(writing, STATEMENT_LOOK, err)) {
+    if (!chunk_send_savepoint(chunk, err) || !postgres_writer_send(writer, STATEMENT_LOOK, err)) {
         return false;
     }
     if (!postgres_finish(postgres, err)) {
         return (err->kind == ERR_CONTENT || err->kind == ERR_DECISION) &&
-               writing_roll_back(writing, err);
+               writer_roll_back(writer, err);
     }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
-        for (size_t i = 0; i < writing->width; i++) {
-            if (postgres_text(postgres, row, 0)[i] == MARK_MISSING &&
+        for (size_t i = 0; i < writer->width; i++) {
+            if (postgres_text(postgres, row, 0)[i] == FLAG_MISSING &&
                 postgres_text(postgres, row, 1)[i] == '1') {
-                row_warn_of_reset(writing->def, writing->slots[i].column);
+                row_warn_of_reset(writer->def, writer->slots[i].column);
             }
         }
     }
@@ -472,28 +473,29 @@ static bool writing_look(struct part *part, struct err *err)
 }
 
 /* The statements that most rows need, without any. */
-static bool writing_try_statements(struct writing *writing, struct err *err)
+static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
-    bool deletes = writing->is_keyed && rows_follow_topic(writing->from->rows);
+    bool deletes = writer->is_keyed && rows_follow_topic(writer->from->rows);
 
-    return writing_send(writing, writing->needs_merge ? STATEMENT_MERGE : STATEMENT_WRITE, err) &&
-           (!deletes || writing_send(writing, STATEMENT_DELETE, err)) &&
-           postgres_finish(writing->postgres, err);
+    return postgres_writer_send(writer, writer->needs_merge ? STATEMENT_MERGE : STATEMENT_WRITE,
+                                err) &&
+           (!deletes || postgres_writer_send(writer, STATEMENT_DELETE, err)) &&
+           postgres_finish(writer->postgres, err);
 }
 
 bool postgres_write(struct postgres *postgres, struct table_def *def,
                     const struct postgres_rows *rows, struct err *err)
 {
-    struct writing writing = {.postgres = postgres, .def = def, .from = rows};
-    struct part part = {.writing = &writing};
-    bool ok = writing_init(&writing, err);
+    struct postgres_writer writer = {.postgres = postgres, .def = def, .from = rows};
+    struct chunk chunk = {.writer = &writer};
+    bool ok = postgres_writer_init(&writer, err);
 
     if (ok && rows->rows->count == 0) {
-        ok = writing_try_statements(&writing, err);
+        ok = writer_try_statements(&writer, err);
     } else if (ok) {
-        ok = writing_look(&part, err) && writing_search(&part, err);
+        ok = writer_look(&chunk, err) && writer_search(&chunk, err);
     }
-    writing_deinit(&writing);
-    free(part.sent);
+    postgres_writer_deinit(&writer);
+    free(chunk.sent);
     return ok;
 }

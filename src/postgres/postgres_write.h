@@ -21,18 +21,19 @@ struct postgres_rows {
 
 /* When a transaction began, by the server's clock. That tells it from all others, also behind a
  * pooler. */
-struct postgres_moment {
+struct postgres_xact_start {
     char text[48];
 };
 
-MUST_CHECK bool postgres_write_begin(struct postgres *postgres, struct postgres_moment *begun_out,
-                                     struct err *err);
+MUST_CHECK bool postgres_write_begin(struct postgres *postgres,
+                                     struct postgres_xact_start *begun_out, struct err *err);
 
 /* Ends the job's transaction of an earlier connection, which a proxy may keep open for ever, with
  * its locks. `begun`: of the last postgres_write_begin; zero = this process had none. It needs the
  * table oncesink_job. */
-MUST_CHECK bool postgres_write_end_old(struct postgres *postgres, const char *job,
-                                       const struct postgres_moment *begun, struct err *err);
+MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
+                                             const struct postgres_xact_start *begun,
+                                             struct err *err);
 
 /* The table ends as if the rows came one by one. Without any row, the call only tries the
  * statements. ERR_SETTINGS: the table lacks a column that they can't do without. */

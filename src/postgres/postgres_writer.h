@@ -26,11 +26,11 @@ enum statement {
 
 /* The letters of a row's marks, which go along with its values. */
 enum {
-    MARK_VALUE = 'v',
-    MARK_DEFAULT = 'd',
-    MARK_MISSING = 'm',
-    MARK_KEPT = 'k',
-    MARK_NEEDED = 'u'
+    FLAG_VALUE = 'v',
+    FLAG_DEFAULT = 'd',
+    FLAG_MISSING = 'm',
+    FLAG_KEPT = 'k',
+    FLAG_NEEDED = 'u'
 };
 
 /* A value of the lines. */
@@ -38,7 +38,7 @@ struct slot {
     struct column *column; /* NULL = the table doesn't have it any more */
     int64_t size_max;      /* a longer text may be refused */
     bool is_key;
-    bool is_plain;     /* plain_convert has nothing to do */
+    bool is_plain;     /* coerce_value has nothing to do */
     bool has_defaults; /* in some row it is a default, */
     bool is_kept;      /* … or stays as it is */
 };
@@ -50,7 +50,7 @@ struct arrays {
     size_t size; /* bytes of all */
 };
 
-struct writing {
+struct postgres_writer {
     struct postgres *postgres;
     struct table_def *def;
     const struct postgres_rows *from;
@@ -60,51 +60,54 @@ struct writing {
     bool is_keyed;
     bool needs_merge;        /* INSERT … ON CONFLICT can't do for any row */
     bool nulls_are_defaults; /* rows_table.roles tells when */
-    bool has_marks;
+    bool has_flags;
     bool only_writes;
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
-    struct newest newest;
+    struct version_guard guard;
 
-    struct bytes *lines; /* all of them */
-    struct step *steps;  /* of those that are written; a part is a range of these */
+    struct bytes *lines;     /* all of them */
+    struct round_row *items; /* of those that are written; a part is a range of these */
     size_t count;
     struct arena keys; /* of several columns */
 
     char *statements[STATEMENTS]; /* those that were needed */
     struct arrays arrays;
-    struct buffer unescaped, converted, marks;
+    struct buffer unescaped, converted, flags;
 };
 
 /* ---- postgres_lines.c ---- */
 
 /* Fills all but the first three members, which the caller has set. ERR_SETTINGS as
  * postgres_write. */
-MUST_CHECK bool writing_init(struct writing *writing, struct err *err);
-void writing_deinit(struct writing *writing);
+MUST_CHECK bool postgres_writer_init(struct postgres_writer *writer, struct err *err);
+void postgres_writer_deinit(struct postgres_writer *writer);
 
 /* Takes the slot's value from the rest of a line, as PostgreSQL gets it. It holds until the next
  * call. */
-struct bytes writing_take_value(struct writing *writing, const struct slot *slot,
-                                struct bytes *rest, char *mark_out);
+struct bytes postgres_writer_take_value(struct postgres_writer *writer, const struct slot *slot,
+                                        struct bytes *rest, char *flag_out);
 
 /* How many arrays a set has. */
-size_t writing_array_count(const struct writing *writing);
+size_t postgres_writer_array_count(const struct postgres_writer *writer);
 
 /* Adds the line's values to the arrays, or to a second set of them behind the first. */
-void writing_add_to_arrays(struct writing *writing, struct bytes line, bool is_second);
+void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes line,
+                                   bool is_second);
 
 /* Adds the line to the text of a COPY. */
-void writing_add_to_copy(struct writing *writing, struct bytes line, struct buffer *text);
+void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes line,
+                                 struct buffer *text);
 
 /* Sends the statement with the arrays (postgres_send), which are empty afterwards. */
-MUST_CHECK bool writing_send(struct writing *writing, enum statement statement, struct err *err);
+MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statement statement,
+                                     struct err *err);
 
 /* ---- postgres_statement.c ---- */
 
 /* The caller frees each text. Where a statement gives a row, it has failed; but for
  * STATEMENT_LOOK. */
-char *statement_text(const struct writing *writing, enum statement statement);
-char *statement_copy(const struct writing *writing);
+char *statement_text(const struct postgres_writer *writer, enum statement statement);
+char *statement_copy(const struct postgres_writer *writer);
 
 /* Fails if the column can't take the first text of $1. */
 char *statement_try_column(const struct column *column);

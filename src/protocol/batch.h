@@ -69,7 +69,7 @@ void definition_copy(const struct definition *definition, struct definition *cop
 bool definition_same(const struct definition *a, const struct definition *b);
 
 /* The records go through a SQL pipeline. */
-bool definition_is_sql(const struct definition *definition);
+bool definition_stages_batches(const struct definition *definition);
 
 /* Each partition of an output has the records of one partition of its input at most. Both have
  * partitions. */

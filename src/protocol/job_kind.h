@@ -24,7 +24,7 @@ struct job_kind {
     bool keeps_state;
 };
 
-extern const struct job_kind JOB_KIND_COPY, JOB_KIND_SQL;
+extern const struct job_kind JOB_KIND_COPY, JOB_KIND_STAGING;
 
 const struct job_kind *job_kind_of(const struct definition *definition);
 

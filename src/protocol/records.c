@@ -58,7 +58,7 @@ void records_add(struct records *records, const struct input_record *record)
         .timestamp_ms = record->timestamp_ms,
         .range = record->range,
         .leader_epoch = record->leader_epoch,
-        .place = RECORD_IN_BATCH,
+        .fate = RECORD_IN_BATCH,
         .key_is_text = false,
         .value_is_text = false,
         .own = 0,
@@ -75,7 +75,7 @@ void records_translate(struct records *records, size_t index, struct translated 
                        struct translated value, const char *fault)
 {
     struct input_record *record = &records->items[index];
-    struct own_bytes *own;
+    struct raw_bytes *own;
 
     assert(index < records->count && record->own == 0);
     if (records->own_count == records->own_room) {
@@ -83,7 +83,7 @@ void records_translate(struct records *records, size_t index, struct translated 
         records->own = mem_grow(records->own, records->own_room, sizeof(*records->own));
     }
     own = &records->own[records->own_count++];
-    *own = (struct own_bytes){
+    *own = (struct raw_bytes){
         .key = record->key,
         .value = record->value,
         .key_type = key.type,
@@ -100,9 +100,9 @@ void records_translate(struct records *records, size_t index, struct translated 
     record->value = is_end(&value.text, &own->value) ? value.text : copy(records, &value.text);
 }
 
-struct own_bytes records_own(const struct records *records, const struct input_record *record)
+struct raw_bytes records_raw(const struct records *records, const struct input_record *record)
 {
-    return record->own == 0 ? (struct own_bytes){.key = record->key, .value = record->value}
+    return record->own == 0 ? (struct raw_bytes){.key = record->key, .value = record->value}
                             : records->own[record->own - 1];
 }
 
@@ -201,8 +201,8 @@ static void text_add(struct records *records, size_t index, bool by_key, bool by
     const struct input_record *record = &records->items[index];
     struct records_text *slot =
         text_slot(records, by_key ? &record->key : NULL, by_value ? &record->value : NULL);
-    struct own_bytes own = records_own(records, record);
-    struct own_bytes first;
+    struct raw_bytes own = records_raw(records, record);
+    struct raw_bytes first;
 
     if (slot->record == 0) {
         *slot = (struct records_text){
@@ -210,7 +210,7 @@ static void text_add(struct records *records, size_t index, bool by_key, bool by
         return;
     }
     /* A schema's id may be in a header. Then only the type tells that it is another schema. */
-    first = records_own(records, &records->items[slot->record - 1]);
+    first = records_raw(records, &records->items[slot->record - 1]);
     slot->is_torn |=
         by_key && (own.key_type != first.key_type || !bytes_are_equal(&own.key, &first.key));
     slot->is_torn |= by_value && (own.value_type != first.value_type ||
@@ -229,7 +229,7 @@ const struct input_record *records_find_text(struct records *records, const stru
         records->texts = mem_array(records->text_room, sizeof(*records->texts));
         for (size_t i = 0; i < records->count; i++) {
             if (records->items[i].own != 0 &&
-                records_own(records, &records->items[i]).fault == NULL) {
+                records_raw(records, &records->items[i]).fault == NULL) {
                 text_add(records, i, true, false);
                 text_add(records, i, false, true);
                 text_add(records, i, true, true);

@@ -45,9 +45,9 @@ struct input_record {
     int64_t timestamp_ms;
     uint32_t range;                  /* index into the batch's ranges */
     int32_t leader_epoch;            /* −1 = unknown */
-    enum record_fate place : 8;      /* small, as there are many records */
+    enum record_fate fate : 8;       /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
-    /* 0 = key and value are the record's own bytes; else records_own has these, and SQL sees what
+    /* 0 = key and value are the record's own bytes; else records_raw has these, and SQL sees what
      * was made of them */
     uint32_t own;
 };
@@ -55,12 +55,12 @@ struct input_record {
 /* What a translator has made of a key or a value. */
 struct translated {
     struct bytes text;
-    const struct field_type *type; /* as in struct own_bytes */
+    const struct field_type *type; /* as in struct raw_bytes */
     bool is_unquoted;
 };
 
 /* What a record has in Kafka, where SQL sees something else. */
-struct own_bytes {
+struct raw_bytes {
     struct bytes key, value;
     const char *fault; /* why nothing could be made of them; NULL = it could */
     /* What their schemas say about the JSON; NULL = they have none. Borrowed from the translator,
@@ -83,7 +83,7 @@ struct records {
     struct input_record *items; /* by range and offset, once they are sorted */
     size_t count;
     size_t room;
-    struct own_bytes *own; /* of the items that have some */
+    struct raw_bytes *own; /* of the items that have some */
     size_t own_count, own_room;
     size_t faults;               /* so many can't be read */
     struct arena bytes;          /* of the items */
@@ -108,7 +108,7 @@ void records_translate(struct records *records, size_t index, struct translated 
                        struct translated value, const char *fault);
 
 /* What the record has in Kafka. */
-struct own_bytes records_own(const struct records *records, const struct input_record *record);
+struct raw_bytes records_raw(const struct records *records, const struct input_record *record);
 
 /* Puts the ranges one behind the other. `ranges`: how many there are. */
 void records_sort(struct records *records, size_t ranges);

@@ -204,7 +204,7 @@ bool rows_looks_like_number(struct bytes text)
 void rows_put_text(struct rows_table *table, struct bytes text)
 {
     if (rows_looks_like_number(text)) {
-        rows_put_mark(table, ROWS_TEXT);
+        rows_put_flag(table, ROWS_TEXT);
     } else {
         PUT(&table->lines, "\t");
     }
@@ -217,9 +217,9 @@ void rows_put_number(struct rows_table *table, struct bytes digits)
     buffer_put(&table->lines, digits.at, (size_t)digits.size);
 }
 
-void rows_put_mark(struct rows_table *table, enum rows_mark mark)
+void rows_put_flag(struct rows_table *table, enum rows_flag flag)
 {
-    buffer_put(&table->lines, (char[]){'\t', '\\', (char)mark}, 3);
+    buffer_put(&table->lines, (char[]){'\t', '\\', (char)flag}, 3);
 }
 
 void rows_put_integer(struct rows_table *table, int64_t number)
@@ -338,7 +338,7 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
     for (size_t c = 0; c < count; c++) {
         struct bytes value = rows_take_value(&line);
 
-        (void)rows_take_mark(&value);
+        (void)rows_take_flag(&value);
         buffer_put(&out, ",", c > 0 ? 1 : 0);
         json_put_string(&out, table->columns[c], strlen(table->columns[c]));
         PUT(&out, ":");

@@ -54,7 +54,7 @@ enum rows_op {
 };
 
 /* Behind a backslash at the beginning of a value. table/cell.h tells what they mean. */
-enum rows_mark {
+enum rows_flag {
     ROWS_UNMARKED = 0,
     ROWS_DEFAULT = 'D',
     ROWS_MISSING = 'M',
@@ -113,7 +113,7 @@ void rows_open(struct rows_table *table, const struct rows_origin *origin);
 void rows_put_null(struct rows_table *table);
 void rows_put_text(struct rows_table *table, struct bytes text);
 void rows_put_number(struct rows_table *table, struct bytes digits);
-void rows_put_mark(struct rows_table *table, enum rows_mark mark);
+void rows_put_flag(struct rows_table *table, enum rows_flag flag);
 void rows_put_integer(struct rows_table *table, int64_t number);
 void rows_put_real(struct rows_table *table, double number);
 void rows_put_blob(struct rows_table *table, struct bytes blob);
@@ -130,16 +130,16 @@ struct bytes *rows_lines(const struct rows_table *table);
 struct bytes rows_take_value(struct bytes *rest);
 
 /* Takes the mark off such a value. Behind any mark but ROWS_TEXT, the value is null. */
-static inline enum rows_mark rows_take_mark(struct bytes *value)
+static inline enum rows_flag rows_take_flag(struct bytes *value)
 {
-    enum rows_mark mark;
+    enum rows_flag flag;
 
     if (value->size < 2 || value->at[0] != '\\' || value->at[1] < 'A' || value->at[1] > 'Z') {
         return ROWS_UNMARKED;
     }
-    mark = (enum rows_mark)value->at[1];
-    *value = (struct bytes){.at = value->at + 2, .size = mark == ROWS_TEXT ? value->size - 2 : -1};
-    return mark;
+    flag = (enum rows_flag)value->at[1];
+    *value = (struct bytes){.at = value->at + 2, .size = flag == ROWS_TEXT ? value->size - 2 : -1};
+    return flag;
 }
 
 struct rows_origin rows_origin(struct bytes line);

@@ -58,7 +58,7 @@ static bool table_drop_if_changed(struct ledger *scratch, const struct sql_creat
     return ok;
 }
 
-static bool drop_changed(struct ledger *scratch, const char *text, struct err *err)
+bool filled_tables_drop_changed(struct ledger *scratch, const char *text, struct err *err)
 {
     struct sql_piece statement;
     bool ok = true;
@@ -112,18 +112,15 @@ static bool filled_table_add(struct filled_tables *tables, struct ledger *ledger
     return ok;
 }
 
-bool filled_tables_find(struct ledger *ledger, struct ledger *scratch,
-                        const struct user_sql_text *text, struct filled_tables *tables_out,
-                        struct err *err)
+bool filled_tables_find(struct ledger *ledger, struct ledger *scratch, const struct user_sql *sql,
+                        struct filled_tables *tables_out, struct err *err)
 {
-    struct user_sql *sql = NULL;
-    bool ok = drop_changed(scratch, text->text, err) && user_sql_open(scratch, text, 0, &sql, err);
+    bool ok = true;
 
     *tables_out = (struct filled_tables){0};
     for (size_t i = 0; ok && i < sql->filled.count; i++) {
         ok = filled_table_add(tables_out, ledger, scratch, sql->filled.items[i], err);
     }
-    user_sql_close(sql);
     return ok;
 }
 

@@ -1,8 +1,8 @@
 /* The user's tables that the SQL pipeline fills, for a job that begins anew (oncesink-recover
  * restart-from-beginning). A table that the SQL only reads has rows of somebody else, and stays.
  *
- *     filled_tables_find → ledger_begin → filled_tables_empty → ledger_commit
- *     → filled_tables_deinit
+ *     filled_tables_drop_changed → filled_tables_find → ledger_begin → filled_tables_empty
+ *     → ledger_commit → filled_tables_deinit
  *
  * Main thread. */
 #ifndef FILLED_TABLES_H
@@ -21,11 +21,15 @@ struct filled_tables {
     size_t count;
 };
 
-/* `scratch`: of ledger_scratch_open, with the same tables; the SQL is compiled there. ERR_SETTINGS:
- * a mistake in the text. */
+/* `scratch`: of ledger_scratch_open, with the same tables. Drops those that the text defines
+ * otherwise, so that it can be compiled there. */
+MUST_CHECK bool filled_tables_drop_changed(struct ledger *scratch, const char *text,
+                                           struct err *err);
+
+/* `sql` was compiled in `scratch` after that. */
 MUST_CHECK bool filled_tables_find(struct ledger *ledger, struct ledger *scratch,
-                                   const struct user_sql_text *text,
-                                   struct filled_tables *tables_out, struct err *err);
+                                   const struct user_sql *sql, struct filled_tables *tables_out,
+                                   struct err *err);
 void filled_tables_deinit(struct filled_tables *tables);
 
 /* [txn] Deletes their rows. A table whose definition has changed is dropped: the next start makes

@@ -1,18 +1,13 @@
-/* A table of the ledger is defined by the user's text, or else by the ledger's file. Of a table of
- * the database the ledger keeps the catalog's last answer, so that --try needs no database. */
-#include "sql/sqlite_table.h"
+/* A table of the ledger is defined by the user's text, or else by the ledger's file. */
+#include "sql/sqlite_table_internal.h"
 
 #include "base/log.h"
-#include "base/wait.h"
 #include "formats/json_writer.h"
-#include "ledger/ledger_origin.h"
 #include "table/strbuf.h"
 
 #include <ctype.h>
 #include <strings.h>
 #include <yyjson.h>
-
-#define KEPT_AS "postgresql" /* among the answers of schema registries */
 
 static const char RECORD_COLUMNS[] = " (\n    kafka_topic TEXT NOT NULL,\n"
                                      "    kafka_partition INTEGER NOT NULL,\n"
@@ -34,7 +29,7 @@ static const char COLUMNS_SQL[] =
     "FROM pragma_table_xinfo(?1) c, pragma_table_list(?1) t "
     "WHERE t.schema = 'main' AND cid < ?2 ORDER BY cid";
 
-/* The primary key comes first. Indexes of expressions, or of some rows only, tell no row. */
+/* The primary key comes first. Expression indexes and partial indexes don't count as keys. */
 static const char KEYS_SQL[] =
     "SELECT json_object('primary', json('true'), 'columns', json_group_array(name)) "
     "FROM pragma_table_info(?1) WHERE pk > 0 HAVING count(*) > 0 UNION ALL "
@@ -43,7 +38,7 @@ static const char KEYS_SQL[] =
     "WHERE \"unique\" AND origin <> 'pk' AND NOT partial GROUP BY i.name "
     "HAVING min(cid) >= 0 AND max(cid) < ?2";
 
-char *fill_quoted(const char *name)
+char *sqlite_table_quote(const char *name)
 {
     bool is_plain = name[0] != '\0' && !isdigit((unsigned char)name[0]) &&
                     sqlite3_keyword_check(name, (int)strlen(name)) == 0;
@@ -51,12 +46,12 @@ char *fill_quoted(const char *name)
     for (const char *at = name; *at != '\0'; at++) {
         is_plain &= isalnum((unsigned char)*at) || *at == '_';
     }
-    return is_plain ? mem_text(name) : script_quote(name, '"');
+    return is_plain ? mem_text(name) : strbuf_quote(name, '"');
 }
 
 /* ---- the user's text ---- */
 
-bool fill_catalog_check_text(const struct user_sql *sql, struct err *err)
+static bool text_check(const struct user_sql *sql, struct err *err)
 {
     const char *at = sql->text;
     struct sql_piece statement;
@@ -69,6 +64,29 @@ bool fill_catalog_check_text(const struct user_sql *sql, struct err *err)
         }
     }
     return true;
+}
+
+bool sqlite_tables_open(struct user_sql *sql, const struct targets *targets, int64_t wall_ms,
+                        struct sqlite_tables **tables_out, struct err *err)
+{
+    if (!text_check(sql, err) || !user_sql_compile(sql, wall_ms, err)) {
+        return false;
+    }
+    *tables_out = mem_zero(sizeof(**tables_out));
+    **tables_out = (struct sqlite_tables){.sql = sql, .targets = targets};
+    return true;
+}
+
+void sqlite_tables_close(struct sqlite_tables *tables)
+{
+    if (tables == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < tables->count; i++) {
+        sqlite_table_forget(tables, tables->targets->items[i]);
+    }
+    free(tables->items);
+    free(tables);
 }
 
 /* How many columns the text gives that table; 0 = it doesn't define it. *other_out: a table that it
@@ -95,7 +113,7 @@ static size_t text_count_columns(const char *text, const char *table, char **oth
     return count;
 }
 
-bool fill_catalog_is_in_text(const struct user_sql *sql, const char *table)
+bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table)
 {
     char *other;
     size_t count = text_count_columns(sql->text, table, &other);
@@ -112,34 +130,35 @@ static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct bu
     bool ok = true;
 
     for (const char *comma = ""; ledger_next(ledger, row, &ok, err); comma = ",") {
-        script_add(json, "%s%s", comma, ledger_text(row, 0));
+        strbuf_add(json, "%s%s", comma, ledger_text(row, 0));
     }
     return ok;
 }
 
 /* Columns that the table has after those of the text are left alone, unless the job adds some. */
-static bool catalog_describe(struct user_sql *sql, const char *table, struct table_def **def_out,
-                             struct err *err)
+static bool catalog_read(const struct sqlite_tables *tables, const char *table,
+                         struct table_def **def_out, struct err *err)
 {
+    const struct user_sql *sql = tables->sql;
     struct ledger *ledger = sql->ledger;
     struct buffer json = {0};
-    char *name = fill_quoted(table);
+    char *name = sqlite_table_quote(table);
     char *other;
     int64_t columns = (int64_t)text_count_columns(sql->text, table, &other);
     bool ok;
 
-    if (columns == 0 || sql->fill->targets->config->table.create_columns) {
+    if (columns == 0 || tables->targets->config->table.create_columns) {
         columns = INT64_MAX;
     }
-    script_add(&json, "{\"name\":");
+    strbuf_add(&json, "{\"name\":");
     json_put_string(&json, name, strlen(name));
-    script_add(&json, ",\"columns\":[");
+    strbuf_add(&json, ",\"columns\":[");
     ok =
         catalog_add_rows(ledger, ledger_rows(ledger, err, COLUMNS_SQL, table, columns), &json, err);
-    script_add(&json, "],\"keys\":[");
+    strbuf_add(&json, "],\"keys\":[");
     ok = ok &&
          catalog_add_rows(ledger, ledger_rows(ledger, err, KEYS_SQL, table, columns), &json, err);
-    script_add(&json, "]}");
+    strbuf_add(&json, "]}");
     if (ok) {
         *def_out = table_def_new(json.at);
         ok = *def_out != NULL || err_set(err, ERR_SETTINGS, 0,
@@ -176,9 +195,30 @@ static bool catalog_has_whole_keys(struct ledger *ledger, const struct table_def
                                          column->sql_name, def->name, column->name));
 }
 
-/* Releases 0.2 and then 0.3 have filled the table, and wrote some keys differently. */
-static void catalog_warn_of_two_forms(const struct user_sql *sql, const struct table_def *def)
+bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
+                           struct table_def **def_out, struct err *err)
 {
+    struct ledger *ledger = tables->sql->ledger;
+    struct table_def *def = NULL;
+    char *type = NULL;
+    char *text = NULL;
+    bool ok = user_sql_find(ledger, table, &type, &text, err);
+
+    if (ok && type != NULL && strcmp(type, "table") == 0) {
+        ok = user_sql_check_name(table, false, err) && catalog_read(tables, table, &def, err);
+    }
+    if (def != NULL) {
+        def->has_whole_keys = catalog_has_whole_keys(ledger, def);
+    }
+    *def_out = def;
+    free(type);
+    free(text);
+    return ok;
+}
+
+void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const struct table_def *def)
+{
+    const struct user_sql *sql = tables->sql;
     const struct table_key *key = table_def_primary(def);
     const char *odd = "k IN ('true', 'false') OR k GLOB '*[0-9].*0'";
 
@@ -202,85 +242,13 @@ static void catalog_warn_of_two_forms(const struct user_sql *sql, const struct t
     }
 }
 
-/* ---- either kind ---- */
-
-/* Takes `def`, which may be NULL. */
-static bool catalog_define(struct user_sql *sql, struct target *target, struct table_def *def,
-                           struct err *err)
-{
-    static const enum table_release RELEASES[] = {
-        [ORIGIN_TODAY] = RELEASE_NONE, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
-    enum ledger_origin origin = ORIGIN_TODAY;
-
-    if (def != NULL &&
-        !ledger_origin_of_table(sql->ledger, target->name, def->in_database, &origin, err)) {
-        table_def_free(def);
-        return false;
-    }
-    if (def != NULL) {
-        def->release = RELEASES[origin];
-        def->has_whole_keys = !def->in_database && catalog_has_whole_keys(sql->ledger, def);
-    }
-    if (def != NULL && !def->in_database && target->def == NULL && origin == ORIGIN_0_3 &&
-        ledger_identity(sql->ledger)->upgraded_from > 0) {
-        catalog_warn_of_two_forms(sql, def);
-    }
-    fill_write_forget(sql->fill, target);
-    (void)target_define(sql->fill->targets, target, def);
-    return true;
-}
-
-bool fill_catalog_ask(struct user_sql *sql, struct target *target, struct err *err)
-{
-    struct table_def *def = NULL;
-    char *type = NULL;
-    char *text = NULL;
-    bool ok;
-
-    if (sql->fill->targets->config->database != NULL) {
-        /* Release 0.3 kept something else there, which is no definition. */
-        ok = ledger_answer_find(sql->ledger, KEPT_AS, target->name, &text, err);
-        def = ok && text != NULL ? table_def_new(text) : NULL;
-    } else {
-        ok = user_sql_find(sql->ledger, target->name, &type, &text, err);
-        if (ok && type != NULL && strcmp(type, "table") == 0) {
-            ok = user_sql_check_name(target->name, false, err) &&
-                 catalog_describe(sql, target->name, &def, err);
-        }
-        target->asked_ms = wait_now_ms();
-    }
-    free(type);
-    free(text);
-    return ok && catalog_define(sql, target, def, err);
-}
-
-bool user_sql_define(struct user_sql *sql, struct target *target, const char *json, int64_t wall_ms,
-                     struct err *err)
-{
-    struct ledger *ledger = sql->ledger;
-    bool ok;
-
-    if (json == NULL) {
-        return catalog_define(sql, target, NULL, err);
-    }
-    if (target->def != NULL && strcmp(target->def->text, json) == 0) {
-        return true;
-    }
-    ok = ledger_begin(ledger, err) &&
-         ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err);
-    /* A table that the job has just created gets today's rules, whoever had that name before. */
-    if (ok && target->is_lacking && target->def == NULL) {
-        ok = ledger_origin_forget(ledger, target->name, true, err);
-    }
-    return ledger_finish(ledger, ok, err) && catalog_define(sql, target, table_def_new(json), err);
-}
-
 /* ---- new tables and columns ---- */
 
-static bool catalog_add_columns(struct user_sql *sql, const struct target *target, int64_t wall_ms,
-                                struct err *err)
+static bool catalog_add_columns(struct sqlite_tables *tables, const struct target *target,
+                                int64_t wall_ms, struct err *err)
 {
-    char *statement = target_statement(sql->fill->targets, target);
+    struct user_sql *sql = tables->sql;
+    char *statement = target_statement(tables->targets, target);
     bool ok = sqlite3_exec(sql->ledger->db, statement, NULL, NULL, NULL) == SQLITE_OK ||
               err_set(err, ERR_DECISION, 0, "output.create.columns: %s (%s)",
                       sqlite3_errmsg(sql->ledger->db), statement);
@@ -295,11 +263,12 @@ static bool catalog_add_columns(struct user_sql *sql, const struct target *targe
     return ok;
 }
 
-static bool catalog_add_table(struct user_sql *sql, const struct target *target, int64_t wall_ms,
-                              struct err *err)
+static bool catalog_add_table(struct sqlite_tables *tables, const struct target *target,
+                              int64_t wall_ms, struct err *err)
 {
-    const struct targets *targets = sql->fill->targets;
-    char *name = fill_quoted(target->name);
+    struct user_sql *sql = tables->sql;
+    const struct targets *targets = tables->targets;
+    char *name = sqlite_table_quote(target->name);
     char *statement = targets->config->table.create_tables
                           ? target_statement(targets, target)
                           : mem_print("CREATE TABLE IF NOT EXISTS %s%s", name, RECORD_COLUMNS);
@@ -313,7 +282,7 @@ static bool catalog_add_table(struct user_sql *sql, const struct target *target,
                     sql->file, other, target->name, other);
     }
     /* A table that is created for its first record has missed none, so it needs no warning. */
-    ok = user_sql_make_table(sql, target->name, statement, !target->is_lacking, wall_ms, err);
+    ok = user_sql_make_table(sql, target->name, statement, !target->needs_ddl, wall_ms, err);
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
         target_warn_of_guesses(target);
@@ -324,12 +293,9 @@ static bool catalog_add_table(struct user_sql *sql, const struct target *target,
     return ok;
 }
 
-bool fill_catalog_create(struct user_sql *sql, struct target *target, int64_t wall_ms,
-                         struct err *err)
+bool sqlite_table_run_ddl(struct sqlite_tables *tables, const struct target *target,
+                          int64_t wall_ms, struct err *err)
 {
-    bool ok = target->def != NULL ? catalog_add_columns(sql, target, wall_ms, err)
-                                  : catalog_add_table(sql, target, wall_ms, err);
-
-    return ok && fill_catalog_ask(sql, target, err) && target_check_created(target, err) &&
-           target_check(sql->fill->targets, target, err) && fill_write_prepare(sql, target, err);
+    return target->def != NULL ? catalog_add_columns(tables, target, wall_ms, err)
+                               : catalog_add_table(tables, target, wall_ms, err);
 }

@@ -1,7 +1,7 @@
 /* SQL that fills a table of the ledger as output.table does with its default settings. The job
  * never runs it: `--check` prints it, for people who need more than output.table and go on from
  * there. tests/ledger/test_sqlite_table_print.c holds it against the rules of table/. */
-#include "sql/sqlite_table.h"
+#include "sql/sqlite_table_internal.h"
 
 #include "table/version_guard.h"
 #include "table/compat.h"
@@ -27,16 +27,16 @@ static char *printing_source(const struct printing *printing, const struct colum
                                         [FROM_KEY] = "kafka_key", [FROM_VALUE] = "kafka_value",
                                         [FROM_DELETED] = "0"};
     const char *of = in_key ? printing->key_json : printing->value_json;
-    char *name = script_quote(column->name, '\'');
-    char *plain = fill_quoted(column->name);
+    char *name = strbuf_quote(column->name, '\'');
+    char *plain = sqlite_table_quote(column->name);
     char *source;
 
     if (column->source != FROM_FIELD) {
         source = mem_text(PARTS[column->source]);
     } else if (in_key && printing->key->count == 1) {
-        source = released_keeps_whole_key(printing->def) ? mem_text("kafka_key")
-                                                         : mem_print("key_field(%s, %s)", of, name);
-    } else if (column->kind == COLUMN_TEXT && released_keeps_digits(printing->def)) {
+        source = compat_keeps_whole_key(printing->def) ? mem_text("kafka_key")
+                                                       : mem_print("key_field(%s, %s)", of, name);
+    } else if (column->kind == COLUMN_TEXT && compat_keeps_digits(printing->def)) {
         source = mem_print("field(%s, %s)", of, name);
     } else if (plain[0] != '"') {
         source = mem_print("%s ->> %s", of, name);
@@ -78,17 +78,17 @@ static void printing_add_checks(struct printing *printing, const struct column *
     } else if (in_key && printing->key->count == 1) {
         subject = "key";
     }
-    label = script_quote(subject, '\'');
+    label = strbuf_quote(subject, '\'');
     label[strlen(label) - 1] = '\0';
-    if (in_key || (column->is_required && column->fallback == NULL)) {
-        script_add(checks, "    WHEN %s IS NULL THEN %s: missing'\n", source, label);
+    if (in_key || (column->is_required && column->default_expr == NULL)) {
+        strbuf_add(checks, "    WHEN %s IS NULL THEN %s: missing'\n", source, label);
         printing->needs_value |= !in_key && column->source == FROM_FIELD;
     }
     if (is_strict_integer(column, in_key)) {
-        script_add(checks, "    WHEN CAST(%s AS INTEGER) <> %s THEN %s: no integer'\n", source,
+        strbuf_add(checks, "    WHEN CAST(%s AS INTEGER) <> %s THEN %s: no integer'\n", source,
                    source, label);
     } else if ((column->is_strict || in_key) && column->kind == COLUMN_REAL) {
-        script_add(checks,
+        strbuf_add(checks,
                    "    WHEN typeof(%s) = 'text' AND CAST(%s AS REAL) <> %s THEN %s: no number'\n",
                    source, source, source, label);
     }
@@ -97,7 +97,7 @@ static void printing_add_checks(struct printing *printing, const struct column *
 
 static void printing_add_column(struct printing *printing, const struct column *column, bool in_key)
 {
-    char *name = fill_quoted(column->name);
+    char *name = sqlite_table_quote(column->name);
     char *source = printing_source(printing, column, in_key);
     char *value;
 
@@ -105,19 +105,19 @@ static void printing_add_column(struct printing *printing, const struct column *
         value = mem_print("CAST(%s AS INTEGER)", source);
     } else if ((column->is_strict || in_key) && column->kind == COLUMN_BYTES) {
         value = mem_print("CAST(%s AS BLOB)", source);
-    } else if (column->fallback != NULL && !in_key) {
-        value = mem_print("ifnull(%s, %s)", source, column->fallback);
+    } else if (column->default_expr != NULL && !in_key) {
+        value = mem_print("ifnull(%s, %s)", source, column->default_expr);
     } else {
         value = mem_text(source);
     }
     printing_add_checks(printing, column, in_key, source);
-    script_list(&printing->names, ", ", "%s", name);
-    script_list(&printing->values, ", ", "%s", value);
+    strbuf_list(&printing->names, ", ", "%s", name);
+    strbuf_list(&printing->values, ", ", "%s", value);
     if (in_key) {
-        script_list(&printing->key_names, ", ", "%s", name);
-        script_list(&printing->key_values, ", ", "%s", value);
+        strbuf_list(&printing->key_names, ", ", "%s", name);
+        strbuf_list(&printing->key_values, ", ", "%s", value);
     } else {
-        script_list(&printing->updates, ", ", "%s = excluded.%s", name, name);
+        strbuf_list(&printing->updates, ", ", "%s = excluded.%s", name, name);
         printing->has_fields |= column->source == FROM_FIELD;
     }
     free(value);
@@ -134,21 +134,21 @@ static void print_set_aside(struct buffer *sql, const struct printing *printing,
     if (printing->key == NULL && !printing->has_fields && printing->value_checks.size == 0) {
         return; /* any record fits */
     }
-    script_add(
+    strbuf_add(
         sql,
         "-- What doesn't fit the table leaves the batch.\nINSERT INTO set_aside\n"
         "SELECT topic, partition, offset, reason FROM (SELECT topic, partition, offset, CASE\n"
         "%s    WHEN %s IS NULL THEN %s\n",
-        script_text(&printing->key_checks), value, needs_value ? "'value: missing'" : "NULL");
+        strbuf_text(&printing->key_checks), value, needs_value ? "'value: missing'" : "NULL");
     if (printing->has_fields) {
-        script_add(sql,
+        strbuf_add(sql,
                    "    WHEN NOT json_valid(%s) THEN 'value: not JSON'\n"
                    "    WHEN json_type(%s) <> 'object' THEN 'value: no JSON object'\n",
                    value, value);
     }
-    script_add(sql,
+    strbuf_add(sql,
                "%s    END AS reason FROM batch_changes WHERE %s)\nWHERE reason IS NOT NULL;\n\n",
-               script_text(&printing->value_checks), records);
+               strbuf_text(&printing->value_checks), records);
 }
 
 /* The "1, " before a list of key columns lets SQLite use the index: it decides by the list's first
@@ -159,17 +159,17 @@ static void print_changes(struct buffer *sql, const struct printing *printing, c
     const char *keys = printing->key_values.at;
     bool is_list = printing->key->count > 1;
     char *row = mem_print(is_list ? "json_array(%s)" : "%s", keys);
-    struct newest newest = {0};
+    struct version_guard guard = {0};
     char *condition;
 
-    memcpy(newest.parts, printing->def->parts, sizeof(newest.parts));
-    condition = newest_for_write(&newest, "excluded");
-    script_add(sql,
+    memcpy(guard.parts, printing->def->parts, sizeof(guard.parts));
+    condition = version_guard_for_write(&guard, "excluded");
+    strbuf_add(sql,
                "-- A tombstone deletes its row.\nDELETE FROM %s WHERE (%s%s) IN\n"
                "    (SELECT %s%s FROM batch_changes WHERE %s AND %s IS NULL);\n\n",
                printing->def->name, is_list ? "1, " : "", printing->key_names.at,
                is_list ? "1, " : "", keys, records, value);
-    script_add(sql,
+    strbuf_add(sql,
                "-- The others write their rows, the newest last, unless a later record deletes the "
                "row.\nINSERT INTO %s AS t (%s)\nSELECT %s\nFROM batch_changes\n"
                "LEFT JOIN (SELECT %s AS deleted, max(rowid) AS until FROM batch_changes\n"
@@ -179,9 +179,9 @@ static void print_changes(struct buffer *sql, const struct printing *printing, c
                printing->def->name, printing->names.at, printing->values.at, row, records, value,
                row, records, value, printing->key_names.at);
     if (printing->updates.size == 0) {
-        script_add(sql, "NOTHING;\n");
+        strbuf_add(sql, "NOTHING;\n");
     } else {
-        script_add(sql, "UPDATE SET %s%s%s;\n", printing->updates.at,
+        strbuf_add(sql, "UPDATE SET %s%s%s;\n", printing->updates.at,
                    condition == NULL ? "" : "\nWHERE ", condition == NULL ? "" : condition);
     }
     free(condition);
@@ -201,12 +201,12 @@ static void print_table(struct buffer *sql, const struct table_def *def, const c
                               &printing.key_values,  &printing.updates, &printing.key_checks,
                               &printing.value_checks};
 
-    if (!released_opens_envelopes(def)) {
+    if (!compat_opens_envelopes(def)) {
         printing.key_json = "kafka_key";
         printing.value_json = "kafka_value";
     }
     for (size_t i = 0; i < def->count; i++) {
-        if (def->columns[i].maker != MADE_GENERATED) {
+        if (def->columns[i].generation != GENERATED_STORED) {
             printing_add_column(&printing, &def->columns[i], table_key_has(printing.key, i));
         }
     }
@@ -214,7 +214,7 @@ static void print_table(struct buffer *sql, const struct table_def *def, const c
     if (printing.key != NULL) {
         print_changes(sql, &printing, records);
     } else {
-        script_add(sql, "INSERT INTO %s (%s)\nSELECT %s FROM batch_changes WHERE %s;\n", def->name,
+        strbuf_add(sql, "INSERT INTO %s (%s)\nSELECT %s FROM batch_changes WHERE %s;\n", def->name,
                    printing.names.at, printing.values.at, records);
     }
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
@@ -233,20 +233,21 @@ static bool text_is_open(const char *text)
     return is_open;
 }
 
-static bool print_target(struct buffer *sql, struct user_sql *from, const struct target *target,
-                         struct err *err)
+static bool print_target(struct buffer *sql, const struct sqlite_tables *tables,
+                         const struct target *target, struct err *err)
 {
-    char *records = from->fill->targets->count == 1
+    struct user_sql *from = tables->sql;
+    char *records = tables->targets->count == 1
                         ? mem_text("true")
                         : mem_print("topic = '%s'", target->topics.items[0]);
     char *type = NULL;
     char *definition = NULL;
-    bool ok = fill_catalog_is_in_text(from, target->name) ||
+    bool ok = sqlite_table_is_in_text(from, target->name) ||
               user_sql_find(from->ledger, target->name, &type, &definition, err);
 
-    script_add(sql, "\n");
+    strbuf_add(sql, "\n");
     if (definition != NULL) {
-        script_add(sql, "%s;\n\n", definition);
+        strbuf_add(sql, "%s;\n\n", definition);
     }
     print_table(sql, target->def, records);
     free(definition);
@@ -255,19 +256,20 @@ static bool print_target(struct buffer *sql, struct user_sql *from, const struct
     return ok;
 }
 
-bool user_sql_print_fill(struct user_sql *sql, char **text_out, struct err *err)
+bool sqlite_tables_print(struct sqlite_tables *tables, char **text_out, struct err *err)
 {
-    const struct targets *targets = sql->fill->targets;
+    const struct user_sql *sql = tables->sql;
+    const struct targets *targets = tables->targets;
     struct buffer text = {0};
     bool ok = true;
 
-    script_add(&text, "%s%s", sql->text, text_is_open(sql->text) ? "\n;\n" : "");
-    script_add(&text, "\n-- As output.table with its default settings. This SQL doesn't know "
+    strbuf_add(&text, "%s%s", sql->text, text_is_open(sql->text) ? "\n;\n" : "");
+    strbuf_add(&text, "\n-- As output.table with its default settings. This SQL doesn't know "
                       "Debezium's truncates\n-- and unchanged large values, and a null in a change "
                       "event becomes the column's default.\n");
     for (size_t i = 0; ok && i < targets->count; i++) {
-        ok = targets->items[i]->def == NULL || print_target(&text, sql, targets->items[i], err);
+        ok = targets->items[i]->def == NULL || print_target(&text, tables, targets->items[i], err);
     }
-    *text_out = script_take(&text);
+    *text_out = strbuf_take(&text);
     return ok;
 }

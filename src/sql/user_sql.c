@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
-#include "sql/sqlite_table.h"
 
 #include <stdlib.h>
 
@@ -95,7 +94,7 @@ static bool check_encoding(const struct user_sql *sql, struct err *err)
 }
 
 /* [txn] In the order of the text, so that each statement sees the tables made before it. */
-static bool compile_text(struct user_sql *sql, int64_t wall_ms, struct err *err)
+bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
 {
     const char *at = sql->text;
     struct user_sql_names names = {0};
@@ -126,29 +125,34 @@ static int look_at_clock(void *arg)
     return sql->is_stopped;
 }
 
-bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int64_t wall_ms,
-                   struct user_sql **sql_out, struct err *err)
+bool user_sql_new(struct ledger *ledger, const struct user_sql_text *text,
+                  struct user_sql **sql_out, struct err *err)
 {
     struct user_sql *sql = mem_zero(sizeof(*sql));
-    bool ok;
 
     sql->ledger = ledger;
     sql->file = mem_text(text->file);
     sql->text = mem_text(text->text);
     sql->settings = text->settings;
-    sql->only_creates = text->fills != NULL;
+    sql->only_creates = text->only_creates;
     sql->is_shared = text->is_shared;
-    if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err) ||
-        !ledger_begin(ledger, err)) {
+    if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err)) {
         user_sql_close(sql);
         return false;
     }
     sqlite3_set_authorizer(ledger->db, user_sql_authorize, sql);
     sqlite3_progress_handler(ledger->db, LOOK_EVERY, look_at_clock, sql);
-    ok = text->fills == NULL || fill_catalog_check_text(sql, err);
-    ok = ok && compile_text(sql, wall_ms, err);
-    ok = ok && (text->fills == NULL || fill_open(sql, text->fills, wall_ms, err));
-    if (!ledger_finish(ledger, ok, err)) {
+    *sql_out = sql;
+    return true;
+}
+
+bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text, int64_t wall_ms,
+                   struct user_sql **sql_out, struct err *err)
+{
+    struct user_sql *sql = NULL;
+
+    if (!user_sql_new(ledger, text, &sql, err) || !ledger_begin(ledger, err) ||
+        !ledger_finish(ledger, user_sql_compile(sql, wall_ms, err), err)) {
         user_sql_close(sql);
         return false;
     }
@@ -177,11 +181,8 @@ const struct rows *user_sql_shape(const struct user_sql *sql)
     return &sql->shape;
 }
 
-bool user_sql_is_for_database(const struct user_sql *sql)
+bool user_sql_fills_only_database(const struct user_sql *sql)
 {
-    if (sql->fill != NULL) {
-        return sql->fill->targets->config->database != NULL;
-    }
     return sql->shape.table_count > 0 && !sql->sends && sql->filled.count == 0;
 }
 
@@ -211,7 +212,6 @@ void user_sql_close(struct user_sql *sql)
     for (size_t i = 0; i < sql->count; i++) {
         sqlite3_finalize(sql->statements[i].prepared);
     }
-    fill_close(sql->fill);
     sqlite3_set_authorizer(sql->ledger->db, NULL, NULL);
     sqlite3_progress_handler(sql->ledger->db, 0, NULL, NULL);
     user_sql_json_free(sql->json);

@@ -39,7 +39,7 @@ struct changes_cursor {
 
 /* ---- the last record of each key ---- */
 
-static bool same_key(const struct user_sql_run *run, uint32_t a, uint32_t b)
+static bool same_key(const struct batch_run *run, uint32_t a, uint32_t b)
 {
     const struct input_record *left = &run->records->items[a];
     const struct input_record *right = &run->records->items[b];
@@ -52,7 +52,7 @@ static bool same_key(const struct user_sql_run *run, uint32_t a, uint32_t b)
 /* From the newest on: the first of each key is its last one. */
 static void mark_last(struct changes_cursor *cursor)
 {
-    const struct user_sql_run *run = cursor->sql->run;
+    const struct batch_run *run = cursor->sql->run;
     size_t room = 16;
     uint32_t *seen; /* index of a record, and 1; 0 = free */
 
@@ -63,7 +63,7 @@ static void mark_last(struct changes_cursor *cursor)
     cursor->is_last = mem_grow(cursor->is_last, cursor->count + 1, sizeof(*cursor->is_last));
     for (size_t i = cursor->count; i-- > 0;) {
         uint32_t record = cursor->order[i];
-        uint64_t hash = steps_hash(STEPS_HASH_FIRST, run->records->items[record].key);
+        uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST, run->records->items[record].key);
         size_t at = (hash ^ hash >> 32) & (room - 1);
 
         cursor->is_last[i] = true;
@@ -128,7 +128,7 @@ static int changes_filter(sqlite3_vtab_cursor *base, int columns, const char *na
                           sqlite3_value **argv)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
-    const struct user_sql_run *run = cursor->sql->run;
+    const struct batch_run *run = cursor->sql->run;
 
     (void)name;
     (void)argc;
@@ -170,7 +170,7 @@ static int changes_eof(sqlite3_vtab_cursor *base)
 /* Gives `key`, `value`, or one of their typed forms. */
 static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *context, int column)
 {
-    const struct user_sql_run *run = cursor->sql->run;
+    const struct batch_run *run = cursor->sql->run;
     struct input_record *record = &run->records->items[cursor->order[cursor->at]];
     bool is_key = column == KEY || column == TYPED_KEY;
     struct buffer *text = &cursor->texts[column];
@@ -186,7 +186,7 @@ static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *co
     if (!is_key && cursor->change.op == CHANGE_TRUNCATE) { /* it deletes no key's row */
         part.json = cursor->change.event;
     }
-    if (column < TYPED_KEY || part.json == NULL || !meaning_may_differ(part.type)) {
+    if (column < TYPED_KEY || part.json == NULL || !logical_type_may_differ(part.type)) {
         part.type = NULL;
     }
     if (part.type == NULL && part.text.at == (is_key ? record->key.at : record->value.at)) {
@@ -196,7 +196,7 @@ static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *co
                               SQLITE_TRANSIENT, SQLITE_UTF8);
     } else if (part.json == NULL) {
         sqlite3_result_null(context);
-    } else if (text->size > 0 || meaning_put_json(&conversion, part.type, part.json, text)) {
+    } else if (text->size > 0 || logical_type_put_json(&conversion, part.type, part.json, text)) {
         sqlite3_result_text64(context, text->at, text->size, SQLITE_TRANSIENT, SQLITE_UTF8);
     } else {
         sqlite3_result_error(context, conversion.fault, -1);

@@ -83,7 +83,7 @@ static void database_put_value(struct rows_table *rows, sqlite3_value *value)
 static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqlite3_int64 *row_out)
 {
     const struct database_table *table = (struct database_table *)base;
-    const struct user_sql_run *run = table->sql->run;
+    const struct batch_run *run = table->sql->run;
     const struct input_record *last = table->sql->last;
     struct rows_table *rows = &run->outbox->rows.tables[table->index];
     int values = argc - (rows_follow_topic(rows) ? 1 : 0);

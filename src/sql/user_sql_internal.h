@@ -2,6 +2,7 @@
 #ifndef USER_SQL_INTERNAL_H
 #define USER_SQL_INTERNAL_H
 
+#include "config/config.h"
 #include "ledger/ledger_internal.h"
 #include "sql/user_sql.h"
 #include "sql/user_sql_text.h"
@@ -18,10 +19,6 @@ enum user_sql_phase {
     USER_SQL_RUNNING,  /* the others */
 };
 
-#define USER_SQL_NEEDS_MEMORY                                                                      \
-    "needs more memory than memory.max.bytes: raise it, or set a smaller batch.max.bytes, then "   \
-    "start again"
-
 struct user_sql {
     struct ledger *ledger;
     char *file;
@@ -31,8 +28,7 @@ struct user_sql {
     const char *settings; /* their path, for commands in messages; may be NULL */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
-    struct fill *fill; /* of output.table, in place of statements; NULL = none */
-    bool only_creates; /* the text does, since it will have that */
+    bool only_creates; /* as in struct user_sql_text */
     bool is_shared;    /* as in struct user_sql_text */
 
     enum user_sql_phase phase;
@@ -41,13 +37,18 @@ struct user_sql {
     bool sends;                /* a statement inserts into `output` */
     struct config_list filled; /* the tables of the user's that some statement writes to */
     struct config_list read;   /* the names that some statement reads from */
-    struct user_sql_run *run;  /* NULL between runs */
+    struct batch_run *run;     /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
     bool was_default_topic;    /* the last row of this run for `output` named no topic */
     int64_t until_ms;          /* CLOCK_MONOTONIC: when the run has taken too long */
     bool is_stopped;           /* else a statement that was interrupted took too long */
     struct user_sql_json *json;
 };
+
+/* ---- user_sql.c ---- */
+
+/* [txn] The part of user_sql_open that user_sql_new leaves out. */
+MUST_CHECK bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct err *err);
 
 /* ---- user_sql_tables.c ---- */
 
@@ -75,9 +76,6 @@ enum batch_column {
 /* Gives that column of the record, without a copy. */
 void user_table_give(sqlite3_context *context, struct user_sql *sql, struct input_record *record,
                      enum batch_column column);
-
-/* Why the job can't write to that topic; NULL = it can. */
-const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic);
 
 /* ---- user_sql_changes.c ---- */
 
@@ -126,7 +124,7 @@ MUST_CHECK bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out);
 MUST_CHECK bool user_sql_json_watch(struct user_sql *sql, struct err *err);
 
 /* After a run: warns if json_each or json_tree may have cut a text of its records. */
-void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_sql_run *run);
+void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct batch_run *run);
 
 /* Frees the text that was parsed last. */
 void user_sql_json_forget(struct user_sql_json *json);
@@ -190,6 +188,11 @@ bool user_sql_is_ours(const char *table);
 
 /* ---- user_sql_run.c ---- */
 
+/* [txn] Between these two calls the statements see the run's records, and have its limits of time
+ * and memory. */
+void user_sql_enter_run(struct user_sql *sql, struct batch_run *run);
+void user_sql_leave_run(struct user_sql *sql);
+
 /* During a run: runs a statement to its end. Errors are those of user_sql_run. */
 MUST_CHECK bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,
                               struct err *err);
@@ -197,8 +200,5 @@ MUST_CHECK bool user_sql_step(struct user_sql *sql, const struct user_statement 
 /* Fills `err` for a statement that has failed with that code. Returns false. */
 bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *statement, int code,
                         struct err *err);
-
-/* Adds a record to those set aside, and copies the reason. */
-void user_sql_add_aside(struct user_sql_run *run, size_t record, const char *reason);
 
 #endif

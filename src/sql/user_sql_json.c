@@ -546,7 +546,7 @@ bool user_sql_json_watch(struct user_sql *sql, struct err *err)
            ledger_ask_if(sql->ledger, &json->warns_of_zeros, err, CUTS_SQL);
 }
 
-void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct user_sql_run *run)
+void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct batch_run *run)
 {
     for (size_t i = run->first; json->warns_of_zeros && i < run->limit; i++) {
         const struct input_record *record = &run->records->items[i];

@@ -42,7 +42,7 @@ static const struct input_record *find_by_text(const struct user_sql *sql,
 static unsigned same_texts(const struct user_sql *sql, const struct outbox_record *record,
                            const struct input_record *input, bool only_nulls)
 {
-    const struct own_bytes own = records_own(sql->run->records, input);
+    const struct raw_bytes own = records_raw(sql->run->records, input);
     unsigned same = 0;
 
     if (is_read(sql, BATCH_KEY) && own.key.size >= 0 && (!only_nulls || record->key.size < 0) &&
@@ -56,8 +56,8 @@ static unsigned same_texts(const struct user_sql *sql, const struct outbox_recor
     return same;
 }
 
-const struct input_record *user_sql_same_find(const struct user_sql *sql,
-                                              struct outbox_record *record)
+const struct input_record *user_sql_passthrough_find(const struct user_sql *sql,
+                                                     struct outbox_record *record)
 {
     struct records_scan *scan = &sql->run->records->scan;
     const struct input_record *input = sql->last;

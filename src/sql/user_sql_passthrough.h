@@ -6,7 +6,7 @@
 
 /* Fills the row's `same`, and `is_straight` of the records' scan. Returns the record that both are
  * about; NULL = none. */
-const struct input_record *user_sql_same_find(const struct user_sql *sql,
-                                              struct outbox_record *record);
+const struct input_record *user_sql_passthrough_find(const struct user_sql *sql,
+                                                     struct outbox_record *record);
 
 #endif

@@ -1,65 +1,38 @@
-/* Runs the user's statements over a batch, and keeps the list of records that are set aside. */
+/* Runs the user's statements over a batch. */
 #include "sql/user_sql_internal.h"
 
-#include "base/mem.h"
 #include "base/wait.h"
-#include "sql/sqlite_table.h"
 
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { RUN_MS_MAX = 30000 }; /* the SQL of one batch */
 
-static void forget_asides(struct user_sql_run *run)
+void user_sql_enter_run(struct user_sql *sql, struct batch_run *run)
 {
-    while (run->aside_count > run->forced) {
-        free(run->asides[--run->aside_count].reason);
-    }
-}
-
-void user_sql_add_aside(struct user_sql_run *run, size_t record, const char *reason)
-{
-    run->asides = mem_grow(run->asides, run->aside_count + 1, sizeof(*run->asides));
-    run->asides[run->aside_count++] =
-        (struct user_sql_aside){.record = record, .reason = mem_text(reason)};
-}
-
-void user_sql_force_aside(struct user_sql_run *run, size_t record, const char *reason)
-{
-    forget_asides(run);
-    user_sql_add_aside(run, record, reason);
-    run->records->items[record].place = RECORD_GIVEN_UP;
-    run->forced = run->aside_count;
-}
-
-void user_sql_drop_asides(struct user_sql_run *run)
-{
-    run->forced = 0;
-    forget_asides(run);
-    free(run->asides);
-    run->asides = NULL;
-}
-
-/* Before the first statement every record is in the batch, but those given up. */
-static void run_begin(struct user_sql *sql, struct user_sql_run *run)
-{
-    outbox_clear(run->outbox);
-    outbox_reserve(run->outbox, sql->sends ? run->limit - run->first : 0);
-    rows_begin(&run->outbox->rows, &sql->shape);
-    forget_asides(run);
-    for (size_t i = run->first; i < run->limit; i++) {
-        if (run->records->items[i].place != RECORD_GIVEN_UP) {
-            run->records->items[i].place = RECORD_IN_BATCH;
-        }
-    }
-    run->rows_changed = 0;
+    assert(sql->ledger->in_transaction);
+    /* A library without memory statistics (SQLITE_CONFIG_MEMSTATUS) ignores this in silence. */
+    sqlite3_hard_heap_limit64(run->memory_max);
     sql->run = run;
     sql->last = NULL;
     sql->was_default_topic = false;
     sql->is_stopped = false;
     sql->until_ms = wait_now_ms() + RUN_MS_MAX;
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
+}
+
+void user_sql_leave_run(struct user_sql *sql)
+{
+    struct batch_run *run = sql->run;
+
+    if (sql->last != NULL) {
+        run->last = (size_t)(sql->last - run->records->items);
+    }
+    user_sql_json_warn_of_zeros(sql->json, run);
+    user_sql_json_forget(sql->json);
+    sqlite3_hard_heap_limit64(0);
+    sql->run = NULL;
+    sql->phase = USER_SQL_OFF;
 }
 
 bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *statement, int code,
@@ -88,7 +61,7 @@ bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *state
               "batch.max.records), then start again";
         break;
     case SQLITE_NOMEM:
-        why = USER_SQL_NEEDS_MEMORY;
+        why = BATCH_RUN_NEEDS_MEMORY;
         break;
     default:
         return user_sql_error(sql, ERR_CONTENT, statement->text, err);
@@ -121,30 +94,22 @@ bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,
     return true;
 }
 
-bool user_sql_run(struct user_sql *sql, struct user_sql_run *run, struct err *err)
+bool user_sql_run(struct user_sql *sql, struct batch_run *run, struct err *err)
 {
     bool ok = true;
 
-    assert(sql->ledger->in_transaction && run->first <= run->limit);
-    assert(run->limit <= run->records->count);
-    run_begin(sql, run);
-    /* A library without memory statistics (SQLITE_CONFIG_MEMSTATUS) ignores this in silence. */
-    sqlite3_hard_heap_limit64(run->memory_max);
+    batch_run_begin(run, &sql->shape);
+    outbox_reserve(run->outbox, sql->sends ? run->limit - run->first : 0);
+    user_sql_enter_run(sql, run);
     for (size_t i = 0; ok && i < sql->count; i++) {
         size_t before = run->aside_count;
 
         ok = user_sql_step(sql, &sql->statements[i], err);
         /* A record leaves when the statement that set it aside has ended. */
         for (size_t aside = before; aside < run->aside_count; aside++) {
-            run->records->items[run->asides[aside].record].place = RECORD_SET_ASIDE;
+            run->records->items[run->asides[aside].record].fate = RECORD_SET_ASIDE;
         }
     }
-    ok = ok && (sql->fill == NULL || fill_run(sql, err));
-    run->last = sql->last == NULL ? run->first : (size_t)(sql->last - run->records->items);
-    user_sql_json_warn_of_zeros(sql->json, run);
-    user_sql_json_forget(sql->json);
-    sqlite3_hard_heap_limit64(0);
-    sql->run = NULL;
-    sql->phase = USER_SQL_OFF;
+    user_sql_leave_run(sql);
     return ok;
 }

@@ -188,9 +188,9 @@ static int batch_close(sqlite3_vtab_cursor *cursor)
 
 static void skip_set_aside(struct batch_cursor *cursor)
 {
-    const struct user_sql_run *run = cursor->sql->run;
+    const struct batch_run *run = cursor->sql->run;
 
-    while (cursor->at < run->limit && run->records->items[cursor->at].place >= RECORD_SET_ASIDE) {
+    while (cursor->at < run->limit && run->records->items[cursor->at].fate >= RECORD_SET_ASIDE) {
         cursor->at++;
     }
 }
@@ -260,34 +260,21 @@ static const char *value_text(sqlite3_value *value)
     return text == NULL ? "" : (const char *)text;
 }
 
-/* What the settings refuse for output.topic and error.topic. Their defaults are judged here. */
-const char *user_table_topic_fault(const struct user_sql_run *run, const char *topic)
-{
-    if (!config_topic_is_valid(topic)) {
-        return "can't be a topic's name (letters, digits, '.', '_', '-', at most 249 bytes)";
-    }
-    if (config_topic_is_kafkas(topic)) {
-        return "is one of Kafka's own topics: it takes no records";
-    }
-    return !run->two_clusters && definition_find_input(&run->batch->definition, topic) >= 0
-               ? "is in input.topics too: the job would read what it writes, without end"
-               : NULL;
-}
-
 static bool output_check_topic(sqlite3_vtab *table, const char *what, const char *topic)
 {
-    const char *why = user_table_topic_fault(user_table_sql(table)->run, topic);
+    const struct batch_run *run = user_table_sql(table)->run;
+    const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
 
     return why == NULL || refuse_value(table, what, topic, why) == SQLITE_OK;
 }
 
-static bool output_write_row(const struct user_sql_run *run, const struct input_record *input,
+static bool output_write_row(const struct batch_run *run, const struct input_record *input,
                              struct outbox_record *record, char **made, struct err *err)
 {
-    struct own_bytes own = {0};
+    struct raw_bytes own = {0};
 
     if (input != NULL) {
-        own = records_own(run->records, input);
+        own = records_raw(run->records, input);
     }
     return run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &own, record,
                           made, err);
@@ -335,8 +322,8 @@ static bool output_read_number(sqlite3_vtab *table, sqlite3_value *value, int64_
 static int output_put(sqlite3_vtab *table, struct outbox_record *record)
 {
     struct user_sql *sql = user_table_sql(table);
-    struct user_sql_run *run = sql->run;
-    const struct input_record *input = user_sql_same_find(sql, record);
+    struct batch_run *run = sql->run;
+    const struct input_record *input = user_sql_passthrough_find(sql, record);
     char *made = NULL;
     struct err err;
 
@@ -389,7 +376,7 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
                          sqlite3_int64 *row_out)
 {
     enum { ASIDE_TOPIC = ROW, ASIDE_PARTITION, ASIDE_OFFSET, ASIDE_REASON };
-    struct user_sql_run *run = user_table_sql(table)->run;
+    struct batch_run *run = user_table_sql(table)->run;
     const char *topic = value_text(argv[ASIDE_TOPIC]);
     int partition = sqlite3_value_int(argv[ASIDE_PARTITION]);
     int64_t offset = sqlite3_value_int64(argv[ASIDE_OFFSET]);
@@ -402,7 +389,7 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
                              "them, and a reason");
     }
     if (found < (int64_t)run->first || (size_t)found >= run->limit ||
-        run->records->items[found].place >= RECORD_SET_ASIDE) {
+        run->records->items[found].fate >= RECORD_SET_ASIDE) {
         return refuse(table, "set_aside: the batch has no record '%.*s'[%d] offset %lld",
                       err_fit(topic, VALUE_SHOWN), topic, partition, (long long)offset);
     }
@@ -415,9 +402,9 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
             run->batch->definition.inputs[run->batch->ranges[range].input].error_topic)) {
         return SQLITE_ERROR;
     }
-    if (run->records->items[found].place == RECORD_IN_BATCH) { /* the first reason counts */
-        run->records->items[found].place = RECORD_LEAVING;
-        user_sql_add_aside(run, (size_t)found, value_text(argv[ASIDE_REASON]));
+    if (run->records->items[found].fate == RECORD_IN_BATCH) { /* the first reason counts */
+        run->records->items[found].fate = RECORD_LEAVING;
+        batch_run_add_aside(run, (size_t)found, value_text(argv[ASIDE_REASON]));
     }
     *row_out = (sqlite3_int64)run->aside_count;
     return SQLITE_OK;

@@ -99,7 +99,7 @@ bool cell_read_integer(struct bytes text, int64_t *number_out)
 static const char *cell_check(struct cell *cell, const struct table_def *def,
                               const struct column *column, bool in_key)
 {
-    bool is_strict = !def->in_database && (column->is_strict || in_key);
+    bool is_strict = !def->dialect->checks_values && (column->is_strict || in_key);
     int64_t integer;
     double real;
 
@@ -181,11 +181,14 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
 {
     if (type != NULL && column_is_narrower(column, type) &&
         warn_once(&column->warned, WARN_OF_CUT)) {
+        char *wider = def->dialect->type_for(
+            &(struct ddl_column){.kind = type->kind, .is_list = column->is_list});
+
         log_warning(
             "%s: the column %s, a %s, keeps less than its field's type has, so values are "
-            "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s%s",
-            def->name, column->name, column->type, def->name, column->sql_name,
-            lack_type_in_database(type->kind), column->is_list ? "[]" : "");
+            "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s",
+            def->name, column->name, column->type, def->name, column->sql_name, wider);
+        free(wider);
     }
 }
 
@@ -246,7 +249,7 @@ static const struct field_type *type_for(const struct cell_rules *rules,
         *room = (struct field_type){.kind = FIELD_JSON};
         return room;
     }
-    if (rules->settings->types != TABLE_TYPES_DEBEZIUM || meaning_may_differ(type)) {
+    if (rules->settings->types != TABLE_TYPES_DEBEZIUM || logical_type_may_differ(type)) {
         return type;
     }
     /* decimal.handling.mode = string: the text is the number. */
@@ -255,22 +258,22 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     }
     is_from_mysql =
         column->kind == COLUMN_TIME && change_connector(rules->change) != CONNECTOR_OTHER;
-    return meaning_by_column(column, field.json, is_from_mysql, room) ? room : type;
+    return logical_type_by_column(column, field.json, is_from_mysql, room) ? room : type;
 }
 
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
                       bool in_key, struct field field)
 {
-    static const enum cell_kind KINDS[] = {[MEANING_TEXT] = CELL_TEXT,
-                                           [MEANING_NUMBER] = CELL_NUMBER,
-                                           [MEANING_DOCUMENT] = CELL_TEXT,
-                                           [MEANING_BYTES] = CELL_BYTES};
+    static const enum cell_kind KINDS[] = {[LOGICAL_TEXT] = CELL_TEXT,
+                                           [LOGICAL_NUMBER] = CELL_NUMBER,
+                                           [LOGICAL_DOCUMENT] = CELL_TEXT,
+                                           [LOGICAL_BYTES] = CELL_BYTES};
     struct conversion conversion = {.kind = column->kind,
-                                    .keeps_times = released_keeps_times(rules->def)};
+                                    .keeps_times = compat_keeps_times(rules->def)};
     struct field_type by_column;
     const struct field_type *type = type_for(rules, column, field, &by_column);
     bool is_json = column->kind == COLUMN_JSON || (column->is_list && yyjson_is_arr(field.json));
-    enum meaning meaning = MEANING_SAME;
+    enum logical_form form = LOGICAL_SAME;
 
     if (!in_key && is_placeholder(field.json)) {
         if (!rules->is_log) {
@@ -280,33 +283,33 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         warn_of_placeholder(rules->def, column);
         type = NULL;
     }
-    if (!released_takes_types(rules->def, column, in_key)) {
+    if (!compat_takes_types(rules->def, column, in_key)) {
         type = NULL;
     }
     if (type == NULL || type->kind == FIELD_TEXT) {
         warn_of_form(rules, column, field.json);
-    } else if (rules->def->in_database && type == field.type) {
+    } else if (!rules->def->dialect->is_ledger && type == field.type) {
         warn_of_cut(rules->def, column, column->is_list ? field_type_item(type) : type);
     }
     cell->room.size = 0;
     if (!is_json) {
-        meaning = meaning_put(&conversion, type, field.json, &cell->room);
+        form = logical_type_put(&conversion, type, field.json, &cell->room);
     }
-    if (meaning == MEANING_SAME && (is_json || yyjson_is_ctn(field.json))) {
+    if (form == LOGICAL_SAME && (is_json || yyjson_is_ctn(field.json))) {
         /* Inside a list or an object that goes into one text, each value is JSON. */
         conversion.kind = is_json ? column->kind : COLUMN_JSON;
-        if (!meaning_put_json(&conversion, type, field.json, &cell->room)) {
+        if (!logical_type_put_json(&conversion, type, field.json, &cell->room)) {
             return conversion.fault;
         }
-        meaning = MEANING_DOCUMENT;
+        form = LOGICAL_DOCUMENT;
     }
-    if (meaning == MEANING_NONE) {
+    if (form == LOGICAL_NONE) {
         return conversion.fault;
     }
-    if (meaning == MEANING_SAME) {
+    if (form == LOGICAL_SAME) {
         cell_take_scalar(cell, field.json);
     } else {
-        cell_take_room(cell, KINDS[meaning]);
+        cell_take_room(cell, KINDS[form]);
     }
     return cell_check(cell, rules->def, column, in_key);
 }

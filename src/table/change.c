@@ -316,7 +316,7 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
 {
     const struct input_record *record = &records->items[index];
     const struct range *range = &batch->ranges[record->range];
-    const struct own_bytes own = records_own(records, record);
+    const struct raw_bytes own = records_raw(records, record);
     struct bytes header;
     char op;
 
@@ -328,7 +328,7 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
                               .partition = range->partition};
     change->key = part_read(change, schemas, record->key, own.key_type, true);
     change->key.is_string |= own.key_is_unquoted;
-    change->has_lost_types = own.value_type != NULL && own.value_type->has_lost_meanings;
+    change->has_lost_types = own.value_type != NULL && own.value_type->has_lost_logical_types;
     change->row = part_read(change, schemas, record->value, own.value_type, false);
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;

@@ -61,7 +61,7 @@ uint32_t *change_order(const struct records *records, size_t first, size_t limit
         const struct moment *before = count > 0 ? &moments[count - 1] : NULL;
         struct moment moment = {.time_ms = record->timestamp_ms};
 
-        if (record->place >= RECORD_SET_ASIDE) {
+        if (record->fate >= RECORD_SET_ASIDE) {
             continue;
         }
         moment.is_late = has_partitions && change_old_key(record).size >= 0;

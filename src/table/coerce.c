@@ -33,7 +33,7 @@ static struct bytes room_bytes(const struct buffer *room)
     return (struct bytes){.at = room->size == 0 ? "" : room->at, .size = (int64_t)room->size};
 }
 
-bool plain_looks_at(const struct column *column)
+bool coerce_applies_to(const struct column *column)
 {
     enum column_kind kind = column->kind;
 
@@ -251,8 +251,8 @@ static void put_items(const struct plain *plain, yyjson_val *list, struct buffer
     PUT(array, "}");
 }
 
-struct bytes plain_convert(const struct table_def *def, struct column *column, struct bytes value,
-                           bool is_text, struct buffer *room)
+struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
+                          bool is_text, struct buffer *room)
 {
     const struct plain plain = {.def = def, .column = column, .value = value, .is_text = is_text};
     yyjson_doc *doc;

@@ -15,13 +15,13 @@
 #include "base/buffer.h"
 #include "table/table_def.h"
 
-/* plain_convert may change the column's values, or warn of them. */
-bool plain_looks_at(const struct column *column);
+/* coerce_value may change the column's values, or warn of them. */
+bool coerce_applies_to(const struct column *column);
 
 /* The value for the column: itself, or what is in `room`. What can't be converted stays, so that
  * PostgreSQL judges it. `is_text`: it only looks like a number. Logs once for each column where a
  * unit or a zone may be another one than PostgreSQL takes it for. */
-struct bytes plain_convert(const struct table_def *def, struct column *column, struct bytes value,
-                           bool is_text, struct buffer *room);
+struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
+                          bool is_text, struct buffer *room);
 
 #endif

@@ -4,49 +4,15 @@
 #include "table/cell.h"
 #include "table/strbuf.h"
 
-#include <strings.h>
 #include <yyjson.h>
 
-/* A decimal has no precision, so that it takes what the source's column takes later. SQLite has no
- * decimals: a text keeps all digits, and sum() reads it. Its REAL takes no NaN. */
-static const struct {
-    const char *postgres, *sqlite;
-} TYPES[] = {
-    [FIELD_ANY] = {"jsonb", "ANY"},
-    [FIELD_BOOLEAN] = {"boolean", "INTEGER"},
-    [FIELD_INT16] = {"smallint", "INTEGER"},
-    [FIELD_INT32] = {"integer", "INTEGER"},
-    [FIELD_INT64] = {"bigint", "INTEGER"},
-    [FIELD_FLOAT32] = {"real", "ANY"},
-    [FIELD_FLOAT64] = {"double precision", "ANY"},
-    [FIELD_TEXT] = {"text", "TEXT"},
-    [FIELD_BYTES] = {"bytea", "BLOB"},
-    [FIELD_LIST] = {"jsonb", "TEXT"},
-    [FIELD_MAP] = {"jsonb", "TEXT"},
-    [FIELD_STRUCT] = {"jsonb", "TEXT"},
-    [FIELD_DECIMAL] = {"numeric", "TEXT"},
-    [FIELD_VARIABLE_DECIMAL] = {"numeric", "TEXT"},
-    [FIELD_DATE] = {"date", "TEXT"},
-    [FIELD_TIME] = {"time without time zone", "TEXT"},
-    [FIELD_TIMESTAMP] = {"timestamp without time zone", "TEXT"},
-    [FIELD_INSTANT] = {"timestamp with time zone", "TEXT"},
-    [FIELD_DURATION] = {"interval", "TEXT"},
-    [FIELD_ZONED_TIME] = {"time with time zone", "TEXT"},
-    [FIELD_JSON] = {"jsonb", "TEXT"},
-    [FIELD_BITS] = {"bit varying", "TEXT"},
-    [FIELD_POINT] = {"point", "TEXT"},
-    [FIELD_GEOMETRY] = {"bytea", "BLOB"},
-    [FIELD_UUID] = {"uuid", "TEXT"},
-    [FIELD_XML] = {"text", "TEXT"},
-};
-
-void lack_deinit(struct lack *lack)
+void ddl_deinit(struct ddl *ddl)
 {
-    for (size_t i = 0; i < lack->count; i++) {
-        free(lack->columns[i].name);
+    for (size_t i = 0; i < ddl->count; i++) {
+        free(ddl->columns[i].name);
     }
-    free(lack->columns);
-    *lack = (struct lack){0};
+    free(ddl->columns);
+    *ddl = (struct ddl){0};
 }
 
 /* ---- types ---- */
@@ -88,11 +54,6 @@ static enum field_kind kind_of_both(enum field_kind a, enum field_kind b)
     return FIELD_TEXT;
 }
 
-const char *lack_type_in_database(enum field_kind kind)
-{
-    return TYPES[kind].postgres;
-}
-
 /* A column of the kind `wide` takes all that one of the kind `narrow` does. */
 static bool kind_widens(enum field_kind narrow, enum field_kind wide)
 {
@@ -107,8 +68,7 @@ static bool kind_widens(enum field_kind narrow, enum field_kind wide)
 
 /* Learns a new column's type from one more field. A schema counts before a guess. Of two schemas
  * the first counts, as it would in a batch of its own, unless the later type is wider. */
-static void column_learn(struct lacking_column *column, const struct change *change,
-                         struct field field)
+static void column_learn(struct ddl_column *column, const struct change *change, struct field field)
 {
     const struct field_type *item =
         field.type != NULL && field.type->kind == FIELD_LIST ? field_type_item(field.type) : NULL;
@@ -136,60 +96,42 @@ static void column_learn(struct lacking_column *column, const struct change *cha
     }
 }
 
-static char *column_type(const struct lacking_column *column, bool in_database)
-{
-    if (in_database) {
-        return mem_print("%s%s", TYPES[column->kind].postgres, column->is_list ? "[]" : "");
-    }
-    /* A guessed type may be wrong for later values. ANY takes all, and keeps numbers as numbers. */
-    if (column->is_guessed && !column->is_key && column->kind != FIELD_TEXT) {
-        return mem_text("ANY");
-    }
-    return mem_text(column->is_list ? "TEXT" : TYPES[column->kind].sqlite);
-}
-
 /* ---- fields ---- */
 
-/* For SQLite `Name` and `name` are one column. */
-static bool is_same_column(const char *column, const char *name, bool in_database)
-{
-    return in_database ? strcmp(column, name) == 0 : strcasecmp(column, name) == 0;
-}
-
 /* NULL: no column can have that name. */
-static struct lacking_column *lack_find(struct lack *lack, const char *text, size_t size,
-                                        bool in_database)
+static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t size,
+                                   const struct dialect *dialect)
 {
     char *name;
 
     if (size == 0 || strlen(text) != size || text_valid(text, size) != size) {
         return NULL;
     }
-    name = mem_print("%.*s", (int)(in_database ? table_def_name_size(text, size) : size), text);
-    for (size_t i = 0; i < lack->count; i++) {
-        if (is_same_column(lack->columns[i].name, name, in_database)) {
+    name = mem_print("%.*s", (int)dialect_name_size(dialect, text, size), text);
+    for (size_t i = 0; i < ddl->count; i++) {
+        if (dialect_is_same_name(dialect, ddl->columns[i].name, name)) {
             free(name);
-            return &lack->columns[i];
+            return &ddl->columns[i];
         }
     }
-    if (lack->count == LACK_COLUMNS_MAX) {
+    if (ddl->count == DDL_COLUMNS_MAX) {
         free(name);
         return NULL;
     }
-    lack->columns = mem_grow(lack->columns, lack->count + 1, sizeof(*lack->columns));
-    lack->columns[lack->count] = (struct lacking_column){.name = name};
-    return &lack->columns[lack->count++];
+    ddl->columns = mem_grow(ddl->columns, ddl->count + 1, sizeof(*ddl->columns));
+    ddl->columns[ddl->count] = (struct ddl_column){.name = name};
+    return &ddl->columns[ddl->count++];
 }
 
-static struct lacking_column *lack_add(struct lack *lack, bool in_database,
-                                       const struct change *change, const struct change_part *part,
-                                       yyjson_val *name)
+static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
+                                  const struct change *change, const struct change_part *part,
+                                  yyjson_val *name)
 {
     const char *text = change_json_name(name);
-    struct lacking_column *column = lack_find(lack, text, yyjson_get_len(name), in_database);
+    struct ddl_column *column = ddl_find(ddl, text, yyjson_get_len(name), dialect);
 
     if (column != NULL) {
-        lack->has_lost_types |=
+        ddl->has_lost_types |=
             change->has_lost_types || (change->is_debezium && change->row.type == NULL);
         column_learn(column, change,
                      (struct field){.json = yyjson_obj_iter_get_val(name),
@@ -198,61 +140,61 @@ static struct lacking_column *lack_add(struct lack *lack, bool in_database,
     return column;
 }
 
-bool lack_add_field(struct lack *lack, const struct table_def *def, const struct change *change,
-                    yyjson_val *name)
+bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
+                   yyjson_val *name)
 {
-    const struct lacking_column *column;
+    const struct ddl_column *column;
 
     if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
         return false;
     }
-    for (size_t i = 0; !def->in_database && i < def->count; i++) {
-        if (is_same_column(def->columns[i].name, change_json_name(name), false)) {
+    for (size_t i = 0; def->dialect->ignores_case && i < def->count; i++) {
+        if (dialect_is_same_name(def->dialect, def->columns[i].name, change_json_name(name))) {
             return false;
         }
     }
-    lack->is_for_columns = true;
-    column = lack_add(lack, def->in_database, change, &change->row, name);
+    ddl->is_for_columns = true;
+    column = ddl_add(ddl, def->dialect, change, &change->row, name);
     return column != NULL && column->kind != FIELD_ANY;
 }
 
-void lack_add_change(struct lack *lack, bool in_database, const struct table_settings *settings,
-                     const struct change *change)
+void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
+                    const struct table_settings *settings, const struct change *change)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
     bool has_key = settings->key == TABLE_KEY_AUTO || settings->key == TABLE_KEY_KEY;
-    struct lacking_column *column;
+    struct ddl_column *column;
 
     if (names.max == 0) {
         return;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD)) {
-            (void)lack_add(lack, in_database, change, &change->row, name);
+            (void)ddl_add(ddl, dialect, change, &change->row, name);
         }
     }
     /* The first record tells the key. */
-    if (lack->has_record || !has_key) {
+    if (ddl->has_record || !has_key) {
         return;
     }
-    lack->has_record = true;
+    ddl->has_record = true;
     names = yyjson_obj_iter_with(change->key.json);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        column = lack_add(lack, in_database, change, &change->key, name);
+        column = ddl_add(ddl, dialect, change, &change->key, name);
         if (column != NULL) {
             column->is_key = true;
         }
     }
     if (settings->key == TABLE_KEY_KEY && names.max == 0 && !change_part_is_null(&change->key) &&
-        (column = lack_find(lack, "kafka_key", strlen("kafka_key"), in_database)) != NULL) {
-        *column = (struct lacking_column){.name = column->name, .kind = FIELD_TEXT, .is_key = true};
+        (column = ddl_find(ddl, "kafka_key", strlen("kafka_key"), dialect)) != NULL) {
+        *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_key = true};
     }
 }
 
-bool lack_has_columns(const struct lack *lack)
+bool ddl_has_columns(const struct ddl *ddl)
 {
-    for (size_t i = 0; i < lack->count; i++) {
-        if (lack->columns[i].kind != FIELD_ANY) {
+    for (size_t i = 0; i < ddl->count; i++) {
+        if (ddl->columns[i].kind != FIELD_ANY) {
             return true;
         }
     }
@@ -261,47 +203,46 @@ bool lack_has_columns(const struct lack *lack)
 
 /* ---- statements ---- */
 
-char *lack_statement(const struct lack *lack, const struct table_def *def, const char *name,
-                     bool in_database)
+char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
+                    const struct dialect *dialect)
 {
     struct buffer list = {0};
     struct buffer key = {0};
     char *statement;
 
-    for (size_t i = 0; i < lack->count; i++) {
-        const struct lacking_column *column = &lack->columns[i];
-        char *quoted = script_quote(column->name, '"');
-        char *type = column_type(column, in_database);
+    for (size_t i = 0; i < ddl->count; i++) {
+        const struct ddl_column *column = &ddl->columns[i];
+        char *quoted = strbuf_quote(column->name, '"');
+        char *type = dialect->type_for(column);
         bool is_known = column->kind != FIELD_ANY;
 
         if (is_known && def == NULL) {
-            script_list(&list, ", ", "%s %s", quoted, type);
+            strbuf_list(&list, ", ", "%s %s", quoted, type);
         } else if (is_known) {
-            /* Another job may add the same column. */
-            script_list(&list, "; ", "ALTER TABLE %s ADD COLUMN %s%s %s", name,
-                        in_database ? "IF NOT EXISTS " : "", quoted, type);
+            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s", name, dialect->add_column, quoted,
+                        type);
         }
         if (is_known && column->is_key) {
-            script_list(&key, ", ", "%s", quoted);
+            strbuf_list(&key, ", ", "%s", quoted);
         }
         free(quoted);
         free(type);
     }
     if (def != NULL) {
         buffer_deinit(&key);
-        return script_take(&list);
+        return strbuf_take(&list);
     }
     if (key.size > 0) {
-        script_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
+        strbuf_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
     }
-    statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s)%s", name, script_text(&list),
-                          in_database ? "" : " STRICT");
+    statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s)%s", name, strbuf_text(&list),
+                          dialect->table_suffix);
     buffer_deinit(&list);
     buffer_deinit(&key);
     return statement;
 }
 
-char *lack_imagine(const struct lack *lack, const struct table_def *def, const char *name)
+char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const char *name)
 {
     struct table_def *empty =
         table_def_new("{\"name\":\"\",\"database\":true,\"utc\":true,\"columns\":[],\"keys\":[]}");
@@ -311,8 +252,8 @@ char *lack_imagine(const struct lack *lack, const struct table_def *def, const c
     char *json;
 
     yyjson_mut_obj_put(root, yyjson_mut_str(doc, "name"), yyjson_mut_str(doc, name));
-    for (size_t i = 0; i < lack->count; i++) {
-        const struct lacking_column *column = &lack->columns[i];
+    for (size_t i = 0; i < ddl->count; i++) {
+        const struct ddl_column *column = &ddl->columns[i];
         yyjson_mut_val *added;
         char *type;
 
@@ -320,7 +261,7 @@ char *lack_imagine(const struct lack *lack, const struct table_def *def, const c
             continue;
         }
         added = yyjson_mut_arr_add_obj(doc, yyjson_mut_obj_get(root, "columns"));
-        type = column_type(column, true);
+        type = DIALECT_POSTGRES.type_for(column);
         yyjson_mut_obj_add_str(doc, added, "name", column->name);
         yyjson_mut_obj_add_strcpy(doc, added, "type", type);
         free(type);

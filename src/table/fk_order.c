@@ -8,7 +8,7 @@ enum {
 };
 
 /* Where one of the rows' tables belongs. */
-struct layout_slot {
+struct fk_order_slot {
     size_t phase;
     bool is_late; /* it has a parent's deletes */
     size_t rank;
@@ -17,40 +17,40 @@ struct layout_slot {
 };
 
 /* The rows' table that a target's next rows go to. */
-struct layout_open {
+struct fk_order_open {
     size_t index; /* plus 1; 0 = none */
     char *roles;  /* beside the target's columns */
 };
 
-struct layout_table {
-    struct layout_open early, late;
+struct fk_order_table {
+    struct fk_order_open early, late;
     /* What `late` deletes. */
     bool deletes_unknown; /* keys that can't be told by their texts, or all */
     uint8_t *deleted;     /* a bit for each key's hash */
 };
 
-void layout_init(struct layout *layout, struct rows *rows, const struct targets *targets,
-                 bool is_retry)
+void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct targets *targets,
+                   bool is_retry)
 {
     assert(rows->table_count == 0);
-    *layout = (struct layout){.rows = rows,
-                              .settings = &targets->config->table,
-                              .is_retry = is_retry,
-                              .tables = mem_array(targets->count, sizeof(*layout->tables)),
-                              .table_count = targets->count};
+    *fk_order = (struct fk_order){.rows = rows,
+                                  .settings = &targets->config->table,
+                                  .is_retry = is_retry,
+                                  .tables = mem_array(targets->count, sizeof(*fk_order->tables)),
+                                  .table_count = targets->count};
 }
 
 /* ---- phases ---- */
 
-static bool open_is_current(const struct layout *layout, const struct layout_open *open)
+static bool open_is_current(const struct fk_order *fk_order, const struct fk_order_open *open)
 {
-    return open->index > 0 && layout->places[open->index - 1].phase == layout->phase;
+    return open->index > 0 && fk_order->slots[open->index - 1].phase == fk_order->phase;
 }
 
 /* The bit of the row's key. False: another text may be the same key. */
 static bool row_bit(const struct row *row, const struct table_def *def, size_t *bit_out)
 {
-    uint64_t hash = STEPS_HASH_FIRST;
+    uint64_t hash = ROUNDS_HASH_FIRST;
 
     for (size_t i = 0; row->key != NULL && i < row->key->count; i++) {
         size_t column = row->key->columns[i];
@@ -58,18 +58,18 @@ static bool row_bit(const struct row *row, const struct table_def *def, size_t *
         if (!column_tells_apart(&def->columns[column], row->cells[column].text)) {
             return false;
         }
-        hash = steps_hash(hash, row->cells[column].text);
+        hash = rounds_hash(hash, row->cells[column].text);
     }
     *bit_out = (hash ^ hash >> 32) % DELETED_BITS;
     return row->key != NULL;
 }
 
-static void layout_note_delete(const struct layout *layout, struct layout_table *table,
-                               const struct row *row, const struct table_def *def)
+static void fk_order_note_delete(const struct fk_order *fk_order, struct fk_order_table *table,
+                                 const struct row *row, const struct table_def *def)
 {
     size_t bit;
 
-    if (!open_is_current(layout, &table->late)) {
+    if (!open_is_current(fk_order, &table->late)) {
         free(table->deleted);
         table->deleted = mem_zero(DELETED_BITS / 8);
         table->deletes_unknown = false;
@@ -82,12 +82,13 @@ static void layout_note_delete(const struct layout *layout, struct layout_table 
 }
 
 /* True: the table's waiting deletes must come before this row. */
-static bool layout_needs_deletes(const struct layout *layout, const struct layout_table *table,
-                                 const struct row *row, const struct table_def *def)
+static bool fk_order_needs_deletes(const struct fk_order *fk_order,
+                                   const struct fk_order_table *table, const struct row *row,
+                                   const struct table_def *def)
 {
     size_t bit;
 
-    if (!open_is_current(layout, &table->late)) {
+    if (!open_is_current(fk_order, &table->late)) {
         return false;
     }
     if (def->order != ORDER_FREE || row->op != ROW_WRITE || table->deletes_unknown) {
@@ -127,7 +128,7 @@ static struct rows_table *rows_add_with_roles(struct rows *rows, const struct ta
 }
 
 /* A delete by a key needs no more than that key, and a truncate nothing. */
-static bool open_takes(const struct layout_open *open, const struct row *row, const char *roles)
+static bool open_takes(const struct fk_order_open *open, const struct row *row, const char *roles)
 {
     if (row->op == ROW_TRUNCATE) {
         return true;
@@ -143,33 +144,33 @@ static bool open_takes(const struct layout_open *open, const struct row *row, co
     return true;
 }
 
-static struct rows_table *layout_open(struct layout *layout, const struct target *target,
-                                      const struct row *row, bool is_late)
+static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct target *target,
+                                        const struct row *row, bool is_late)
 {
-    struct layout_table *table = &layout->tables[target->index];
-    struct layout_open *open = is_late ? &table->late : &table->early;
-    char *roles = buffer_room(&layout->roles, target->def->count + 1);
-    size_t index = layout->rows->table_count;
+    struct fk_order_table *table = &fk_order->tables[target->index];
+    struct fk_order_open *open = is_late ? &table->late : &table->early;
+    char *roles = buffer_room(&fk_order->roles, target->def->count + 1);
+    size_t index = fk_order->rows->table_count;
 
     for (size_t i = 0; i < target->def->count; i++) {
         roles[i] = ABSENT;
         if (row->cells[i].kind != CELL_ABSENT) {
-            roles[i] = role_of(target->def, row->key, layout->settings, i);
+            roles[i] = role_of(target->def, row->key, fk_order->settings, i);
         }
     }
     roles[target->def->count] = '\0';
-    if (open_is_current(layout, open) && open_takes(open, row, roles)) {
-        return &layout->rows->tables[open->index - 1];
+    if (open_is_current(fk_order, open) && open_takes(open, row, roles)) {
+        return &fk_order->rows->tables[open->index - 1];
     }
     free(open->roles);
-    *open = (struct layout_open){.index = index + 1, .roles = mem_text(roles)};
-    layout->places = mem_grow(layout->places, index + 1, sizeof(*layout->places));
-    layout->places[index] = (struct layout_slot){.phase = layout->phase,
-                                                 .is_late = is_late,
-                                                 .rank = target->rank,
-                                                 .target = target->index,
-                                                 .index = index};
-    return rows_add_with_roles(layout->rows, target, roles);
+    *open = (struct fk_order_open){.index = index + 1, .roles = mem_text(roles)};
+    fk_order->slots = mem_grow(fk_order->slots, index + 1, sizeof(*fk_order->slots));
+    fk_order->slots[index] = (struct fk_order_slot){.phase = fk_order->phase,
+                                                    .is_late = is_late,
+                                                    .rank = target->rank,
+                                                    .target = target->index,
+                                                    .index = index};
+    return rows_add_with_roles(fk_order->rows, target, roles);
 }
 
 /* ---- a line ---- */
@@ -177,7 +178,7 @@ static struct rows_table *layout_open(struct layout *layout, const struct target
 static void line_put_cells(struct rows_table *table, const struct table_def *def,
                            const struct cell *cells, const char *roles)
 {
-    static const enum rows_mark MARKS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
+    static const enum rows_flag FLAGS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
                                            [CELL_MISSING] = ROWS_MISSING,
                                            [CELL_KEPT] = ROWS_KEPT,
                                            [CELL_UNAVAILABLE] = ROWS_UNAVAILABLE};
@@ -188,10 +189,10 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
         if (roles[i] == ABSENT) {
             continue;
         }
-        if (kind <= CELL_NULL || (kind == CELL_DEFAULT && def->columns[i].fallback == NULL)) {
+        if (kind <= CELL_NULL || (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
             rows_put_null(table);
         } else if (kind < CELL_TEXT) {
-            rows_put_mark(table, MARKS[kind]);
+            rows_put_flag(table, FLAGS[kind]);
         } else if (kind == CELL_TEXT) {
             rows_put_text(table, cells[i].text);
         } else if (kind == CELL_BYTES) {
@@ -202,8 +203,8 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
     }
 }
 
-void layout_add(struct layout *layout, const struct target *target, const struct row *row,
-                const struct rows_origin *origin, bool is_one_partition)
+void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,
+                  const struct rows_origin *origin, bool is_one_partition)
 {
     static const enum rows_op OPS[] = {[ROW_WRITE] = ROWS_WRITE,
                                        [ROW_DELETE] = ROWS_DELETE,
@@ -211,7 +212,7 @@ void layout_add(struct layout *layout, const struct target *target, const struct
                                        [ROW_MOVE] = ROWS_MOVE,
                                        [ROW_REPLACE] = ROWS_REPLACE};
     const struct table_def *def = target->def;
-    struct layout_table *table = &layout->tables[target->index];
+    struct fk_order_table *table = &fk_order->tables[target->index];
     bool is_late = target->is_parent && (row->op == ROW_DELETE || row->op == ROW_TRUNCATE) &&
                    def->parts[FROM_DELETED] == NULL;
     bool has_others = row->op == ROW_MOVE || row->op == ROW_REPLACE;
@@ -220,28 +221,28 @@ void layout_add(struct layout *layout, const struct target *target, const struct
 
     assert(row->op != ROW_SKIP);
     if (is_late) {
-        layout_note_delete(layout, table, row, def);
-    } else if (layout_needs_deletes(layout, table, row, def) ||
-               (has_others && target->is_parent && layout->deepest > target->rank)) {
-        layout->phase++;
-        layout->deepest = 0;
+        fk_order_note_delete(fk_order, table, row, def);
+    } else if (fk_order_needs_deletes(fk_order, table, row, def) ||
+               (has_others && target->is_parent && fk_order->deepest > target->rank)) {
+        fk_order->phase++;
+        fk_order->deepest = 0;
     }
-    layout->deepest = target->rank > layout->deepest ? target->rank : layout->deepest;
-    rows = layout_open(layout, target, row, is_late);
-    rows->is_retry = layout->is_retry;
+    fk_order->deepest = target->rank > fk_order->deepest ? target->rank : fk_order->deepest;
+    rows = fk_order_open(fk_order, target, row, is_late);
+    rows->is_retry = fk_order->is_retry;
     rows->is_one_partition = is_one_partition;
     roles = is_late ? table->late.roles : table->early.roles;
     if (has_others) {
-        layout->others.lines.size = 0;
-        rows_open(&layout->others, origin);
-        line_put_cells(&layout->others, def, row->others, roles);
+        fk_order->others.lines.size = 0;
+        rows_open(&fk_order->others, origin);
+        line_put_cells(&fk_order->others, def, row->others, roles);
     }
-    layout->size -= rows->lines.size;
+    fk_order->size -= rows->lines.size;
     rows_open(rows, origin);
     line_put_cells(rows, def, row->cells, roles);
-    rows_put_op(rows, OPS[row->op], has_others ? &layout->others : NULL);
+    rows_put_op(rows, OPS[row->op], has_others ? &fk_order->others : NULL);
     rows_close(rows);
-    layout->size += rows->lines.size;
+    fk_order->size += rows->lines.size;
 }
 
 /* ---- the end ---- */
@@ -253,8 +254,8 @@ static int size_compare(size_t a, size_t b)
 
 static int place_compare(const void *a, const void *b)
 {
-    const struct layout_slot *first = a;
-    const struct layout_slot *second = b;
+    const struct fk_order_slot *first = a;
+    const struct fk_order_slot *second = b;
 
     if (first->phase != second->phase) {
         return size_compare(first->phase, second->phase);
@@ -272,33 +273,33 @@ static int place_compare(const void *a, const void *b)
     return size_compare(first->index, second->index);
 }
 
-void layout_finish(struct layout *layout)
+void fk_order_finish(struct fk_order *fk_order)
 {
-    struct rows *rows = layout->rows;
+    struct rows *rows = fk_order->rows;
 
     if (rows->table_count > 1) {
         struct rows_table *sorted = mem_array(rows->table_count, sizeof(*sorted));
 
-        qsort(layout->places, rows->table_count, sizeof(*layout->places), place_compare);
+        qsort(fk_order->slots, rows->table_count, sizeof(*fk_order->slots), place_compare);
         for (size_t i = 0; i < rows->table_count; i++) {
-            sorted[i] = rows->tables[layout->places[i].index];
+            sorted[i] = rows->tables[fk_order->slots[i].index];
         }
         free(rows->tables);
         rows->tables = sorted;
     }
-    for (size_t i = 0; i < layout->table_count; i++) {
-        free(layout->tables[i].early.roles);
-        free(layout->tables[i].late.roles);
-        free(layout->tables[i].deleted);
+    for (size_t i = 0; i < fk_order->table_count; i++) {
+        free(fk_order->tables[i].early.roles);
+        free(fk_order->tables[i].late.roles);
+        free(fk_order->tables[i].deleted);
     }
-    free(layout->tables);
-    free(layout->places);
-    buffer_deinit(&layout->roles);
-    buffer_deinit(&layout->others.lines);
+    free(fk_order->tables);
+    free(fk_order->slots);
+    buffer_deinit(&fk_order->roles);
+    buffer_deinit(&fk_order->others.lines);
 }
 
-void layout_add_shape(struct rows *rows, const struct target *target,
-                      const struct table_settings *settings)
+void fk_order_add_shape(struct rows *rows, const struct target *target,
+                        const struct table_settings *settings)
 {
     const struct table_def *def = target->def;
     const struct table_key *key = row_usual_key(def, settings);
@@ -306,7 +307,7 @@ void layout_add_shape(struct rows *rows, const struct target *target,
 
     for (size_t i = 0; i < def->count; i++) {
         roles[i] = role_of(def, key, settings, i);
-        if (roles[i] != ROWS_KEY && def->columns[i].maker != MADE_NEVER) {
+        if (roles[i] != ROWS_KEY && def->columns[i].generation != GENERATED_NEVER) {
             roles[i] = ABSENT;
         }
     }

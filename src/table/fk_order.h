@@ -8,7 +8,7 @@
  *
  * So does a parent's change of its key, after rows of children: these may refer to the old key.
  *
- *     layout_init → layout_add… → layout_finish
+ *     fk_order_init → fk_order_add… → fk_order_finish
  *
  * Main thread. */
 #ifndef FK_ORDER_H
@@ -17,7 +17,7 @@
 #include "protocol/rows.h"
 #include "table/target.h"
 
-struct layout {
+struct fk_order {
     struct rows *rows;
     const struct table_settings *settings;
     bool is_retry;
@@ -25,27 +25,27 @@ struct layout {
 
     /* The layout's own. */
     size_t phase;
-    size_t deepest;              /* the highest rank that has rows in this phase */
-    struct layout_slot *places;  /* beside the rows' tables */
-    struct layout_table *tables; /* beside the targets */
+    size_t deepest;                /* the highest rank that has rows in this phase */
+    struct fk_order_slot *slots;   /* beside the rows' tables */
+    struct fk_order_table *tables; /* beside the targets */
     size_t table_count;
     struct buffer roles;
     struct rows_table others;
 };
 
 /* `rows` has no tables. The targets have their ranks. */
-void layout_init(struct layout *layout, struct rows *rows, const struct targets *targets,
-                 bool is_retry);
+void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct targets *targets,
+                   bool is_retry);
 
 /* The row isn't a ROW_SKIP. */
-void layout_add(struct layout *layout, const struct target *target, const struct row *row,
-                const struct rows_origin *origin, bool is_one_partition);
+void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,
+                  const struct rows_origin *origin, bool is_one_partition);
 
 /* Puts the rows' tables in their order, and frees what is the layout's own. */
-void layout_finish(struct layout *layout);
+void fk_order_finish(struct fk_order *fk_order);
 
 /* Adds a table without rows that has the columns and the key that most rows would have. */
-void layout_add_shape(struct rows *rows, const struct target *target,
-                      const struct table_settings *settings);
+void fk_order_add_shape(struct rows *rows, const struct target *target,
+                        const struct table_settings *settings);
 
 #endif

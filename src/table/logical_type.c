@@ -14,10 +14,10 @@ enum {
     LIST_DEPTH_MAX = 6,        /* PostgreSQL's arrays have no more dimensions */
 };
 
-static enum meaning meaning_refuse(struct conversion *conversion, const char *fault)
+static enum logical_form logical_type_refuse(struct conversion *conversion, const char *fault)
 {
     conversion->fault = fault;
-    return MEANING_NONE;
+    return LOGICAL_NONE;
 }
 
 static bool read_bytes(yyjson_val *json, struct buffer *bytes)
@@ -42,18 +42,18 @@ static void put_as_it_is(yyjson_val *json, struct buffer *out)
 
 /* ---- decimals ---- */
 
-static enum meaning put_decimal(struct conversion *conversion, yyjson_val *digits, long scale,
-                                struct buffer *out)
+static enum logical_form put_decimal(struct conversion *conversion, yyjson_val *digits, long scale,
+                                     struct buffer *out)
 {
     struct buffer bytes = {0};
-    enum meaning meaning = MEANING_NUMBER;
+    enum logical_form form = LOGICAL_NUMBER;
 
     if (!read_bytes(digits, &bytes) || bytes.size == 0) {
-        meaning = meaning_refuse(conversion, "its type is a decimal, and it isn't base64");
+        form = logical_type_refuse(conversion, "its type is a decimal, and it isn't base64");
     } else if (bytes.size > AVRO_DECIMAL_BYTES || scale > FIELD_SIZE_MAX ||
                scale < -FIELD_SIZE_MAX) {
-        meaning = meaning_refuse(conversion, "a decimal with more than 1000 digits; Debezium's "
-                                             "decimal.handling.mode=string carries it");
+        form = logical_type_refuse(conversion, "a decimal with more than 1000 digits; Debezium's "
+                                               "decimal.handling.mode=string carries it");
     } else {
         size_t begin = out->size;
 
@@ -63,19 +63,19 @@ static enum meaning put_decimal(struct conversion *conversion, yyjson_val *digit
         }
     }
     buffer_deinit(&bytes);
-    return meaning;
+    return form;
 }
 
-static enum meaning put_variable_decimal(struct conversion *conversion, yyjson_val *json,
-                                         struct buffer *out)
+static enum logical_form put_variable_decimal(struct conversion *conversion, yyjson_val *json,
+                                              struct buffer *out)
 {
     const char *scale = yyjson_get_raw(yyjson_obj_get(json, "scale"));
 
     if (!yyjson_is_obj(json)) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     if (scale == NULL || strpbrk(scale, ".eE") != NULL) {
-        return meaning_refuse(conversion, "its type is a decimal, and it has no scale");
+        return logical_type_refuse(conversion, "its type is a decimal, and it has no scale");
     }
     return put_decimal(conversion, yyjson_obj_get(json, "value"), strtol(scale, NULL, 10), out);
 }
@@ -88,39 +88,39 @@ static bool bit_is_set(const struct buffer *bytes, size_t bit)
 }
 
 /* Debezium leaves out the highest bytes if they are zero. */
-static enum meaning put_bits(struct conversion *conversion, const struct field_type *type,
-                             yyjson_val *json, struct buffer *out)
+static enum logical_form put_bits(struct conversion *conversion, const struct field_type *type,
+                                  yyjson_val *json, struct buffer *out)
 {
     bool is_number = conversion->kind == COLUMN_INTEGER || conversion->kind == COLUMN_DECIMAL;
     struct buffer bytes = {0};
-    enum meaning meaning = is_number ? MEANING_NUMBER : MEANING_TEXT;
+    enum logical_form form = is_number ? LOGICAL_NUMBER : LOGICAL_TEXT;
     size_t length;
     uint64_t number = 0;
 
     if (conversion->kind == COLUMN_BYTES || !yyjson_is_str(json)) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     if (!read_bytes(json, &bytes)) {
-        meaning = meaning_refuse(conversion, "its type is a string of bits, and it isn't base64");
+        form = logical_type_refuse(conversion, "its type is a string of bits, and it isn't base64");
     }
     for (length = 8 * bytes.size; length > 0 && !bit_is_set(&bytes, length - 1);) {
         length--;
     }
     if (is_number && length > 64) {
-        meaning = meaning_refuse(conversion, "more than 64 bits are no number");
+        form = logical_type_refuse(conversion, "more than 64 bits are no number");
     }
     if (type->digits > 0 && type->digits <= PADDED_BITS_MAX && length < (size_t)type->digits) {
         length = (size_t)type->digits;
     }
-    for (size_t bit = length; meaning != MEANING_NONE && bit-- > 0;) {
+    for (size_t bit = length; form != LOGICAL_NONE && bit-- > 0;) {
         number = number << 1 | bit_is_set(&bytes, bit);
         buffer_put(out, bit_is_set(&bytes, bit) ? "1" : "0", is_number ? 0 : 1);
     }
-    if (meaning == MEANING_NUMBER) {
+    if (form == LOGICAL_NUMBER) {
         json_put_uint(out, number);
     }
     buffer_deinit(&bytes);
-    return meaning;
+    return form;
 }
 
 /* ---- shapes ---- */
@@ -134,7 +134,8 @@ static bool put_coordinate(yyjson_val *json, struct buffer *out)
     return text != NULL;
 }
 
-static enum meaning put_point(struct conversion *conversion, yyjson_val *json, struct buffer *out)
+static enum logical_form put_point(struct conversion *conversion, yyjson_val *json,
+                                   struct buffer *out)
 {
     bool ok;
 
@@ -143,11 +144,12 @@ static enum meaning put_point(struct conversion *conversion, yyjson_val *json, s
     PUT(out, ",");
     ok = put_coordinate(yyjson_obj_get(json, "y"), out) && ok;
     PUT(out, ")");
-    return ok ? MEANING_TEXT : meaning_refuse(conversion, "a point needs x and y");
+    return ok ? LOGICAL_TEXT : logical_type_refuse(conversion, "a point needs x and y");
 }
 
 /* PostGIS reads SRID=4326; and the WKB in hex digits. */
-static enum meaning put_shape(struct conversion *conversion, yyjson_val *json, struct buffer *out)
+static enum logical_form put_shape(struct conversion *conversion, yyjson_val *json,
+                                   struct buffer *out)
 {
     static const char DIGITS[] = "0123456789ABCDEF";
     yyjson_val *srid = yyjson_obj_get(json, "srid");
@@ -155,13 +157,13 @@ static enum meaning put_shape(struct conversion *conversion, yyjson_val *json, s
     bool ok;
 
     if (!yyjson_is_obj(json)) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     if (conversion->kind == COLUMN_POINT) {
         return put_point(conversion, json, out);
     }
     if (conversion->kind != COLUMN_GEOMETRY && conversion->kind != COLUMN_BYTES) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     ok = read_bytes(yyjson_obj_get(json, "wkb"), conversion->kind == COLUMN_BYTES ? out : &bytes);
     if (conversion->kind == COLUMN_GEOMETRY && yyjson_is_raw(srid)) {
@@ -176,9 +178,9 @@ static enum meaning put_shape(struct conversion *conversion, yyjson_val *json, s
     }
     buffer_deinit(&bytes);
     if (!ok) {
-        return meaning_refuse(conversion, "a geometry needs its wkb in base64");
+        return logical_type_refuse(conversion, "a geometry needs its wkb in base64");
     }
-    return conversion->kind == COLUMN_BYTES ? MEANING_BYTES : MEANING_TEXT;
+    return conversion->kind == COLUMN_BYTES ? LOGICAL_BYTES : LOGICAL_TEXT;
 }
 
 /* ---- documents ---- */
@@ -216,47 +218,47 @@ static void put_hstore(yyjson_val *object, struct buffer *out)
     }
 }
 
-static enum meaning put_document(struct conversion *conversion, yyjson_val *json,
-                                 struct buffer *out)
+static enum logical_form put_document(struct conversion *conversion, yyjson_val *json,
+                                      struct buffer *out)
 {
     struct bytes text = {.at = yyjson_get_str(json), .size = (int64_t)yyjson_get_len(json)};
     yyjson_doc *doc;
     bool is_object;
 
     if (text.at == NULL || (conversion->kind != COLUMN_JSON && conversion->kind != COLUMN_HSTORE)) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     if (conversion->kind == COLUMN_JSON) {
         buffer_put(out, text.at, (size_t)text.size);
-        return MEANING_DOCUMENT;
+        return LOGICAL_DOCUMENT;
     }
     doc = change_json_read(text);
     is_object = yyjson_is_obj(yyjson_doc_get_root(doc));
     put_hstore(yyjson_doc_get_root(doc), out);
     yyjson_doc_free(doc);
-    return is_object ? MEANING_TEXT : MEANING_SAME;
+    return is_object ? LOGICAL_TEXT : LOGICAL_SAME;
 }
 
 /* ---- any type ---- */
 
-enum meaning meaning_put(struct conversion *conversion, const struct field_type *type,
-                         yyjson_val *json, struct buffer *out)
+enum logical_form logical_type_put(struct conversion *conversion, const struct field_type *type,
+                                   yyjson_val *json, struct buffer *out)
 {
     enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
 
     /* These two need no type: the column takes nothing else of such a value. */
     if (conversion->kind == COLUMN_BITS && yyjson_is_bool(json)) {
         buffer_put(out, yyjson_is_true(json) ? "1" : "0", 1);
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
     if (conversion->kind == COLUMN_HSTORE && yyjson_is_obj(json)) {
         put_hstore(json, out);
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
     switch (kind) {
     case FIELD_DECIMAL:
         return yyjson_is_str(json) ? put_decimal(conversion, json, type->digits, out)
-                                   : MEANING_SAME;
+                                   : LOGICAL_SAME;
     case FIELD_VARIABLE_DECIMAL:
         return put_variable_decimal(conversion, json, out);
     case FIELD_DATE:
@@ -264,7 +266,7 @@ enum meaning meaning_put(struct conversion *conversion, const struct field_type 
     case FIELD_TIMESTAMP:
     case FIELD_INSTANT:
     case FIELD_DURATION:
-        return meaning_put_time(conversion, type, json, out);
+        return logical_type_put_time(conversion, type, json, out);
     case FIELD_JSON:
         return put_document(conversion, json, out);
     case FIELD_BITS:
@@ -273,8 +275,8 @@ enum meaning meaning_put(struct conversion *conversion, const struct field_type 
     case FIELD_GEOMETRY:
         return put_shape(conversion, json, out);
     case FIELD_BYTES:
-        return conversion->kind == COLUMN_BYTES && read_bytes(json, out) ? MEANING_BYTES
-                                                                         : MEANING_SAME;
+        return conversion->kind == COLUMN_BYTES && read_bytes(json, out) ? LOGICAL_BYTES
+                                                                         : LOGICAL_SAME;
     case FIELD_ANY:
     case FIELD_BOOLEAN:
     case FIELD_INT16:
@@ -291,16 +293,16 @@ enum meaning meaning_put(struct conversion *conversion, const struct field_type 
     case FIELD_XML:
         break;
     }
-    return MEANING_SAME;
+    return LOGICAL_SAME;
 }
 
-bool meaning_may_differ(const struct field_type *type)
+bool logical_type_may_differ(const struct field_type *type)
 {
     if (type == NULL) {
         return false;
     }
     for (size_t i = 0; i < type->count; i++) {
-        if (meaning_may_differ(&type->members[i])) {
+        if (logical_type_may_differ(&type->members[i])) {
             return true;
         }
     }
@@ -366,7 +368,7 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
                         yyjson_val *json, struct buffer *out, int depth)
 {
     struct buffer text = {0};
-    enum meaning meaning = MEANING_SAME;
+    enum logical_form form = LOGICAL_SAME;
 
     if (type != NULL && type->kind != FIELD_ANY && depth < FIELD_DEPTH_MAX + LIST_DEPTH_MAX) {
         /* Connect writes a map whose keys are no texts as a list of pairs. */
@@ -379,27 +381,27 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
         }
     }
     if (!yyjson_is_null(json)) {
-        meaning = meaning_put(conversion, type, json, &text);
+        form = logical_type_put(conversion, type, json, &text);
     }
     /* Alone, the database checks it. Among other values, the text 1,2 would become two of them. */
-    if (meaning == MEANING_DOCUMENT && depth > 0 && !has_document(json)) {
-        meaning = meaning_refuse(conversion, "its type is a document, and it is no JSON");
+    if (form == LOGICAL_DOCUMENT && depth > 0 && !has_document(json)) {
+        form = logical_type_refuse(conversion, "its type is a document, and it is no JSON");
     }
-    if (meaning == MEANING_SAME) {
+    if (form == LOGICAL_SAME) {
         put_as_it_is(json, out);
-    } else if (meaning == MEANING_TEXT) {
+    } else if (form == LOGICAL_TEXT) {
         json_put_string(out, text.size == 0 ? "" : text.at, text.size);
-    } else if (meaning == MEANING_BYTES) {
+    } else if (form == LOGICAL_BYTES) {
         json_put_base64(out, text.at, text.size);
     } else {
         buffer_put(out, text.at, text.size);
     }
     buffer_deinit(&text);
-    return meaning != MEANING_NONE;
+    return form != LOGICAL_NONE;
 }
 
-bool meaning_put_json(struct conversion *conversion, const struct field_type *type,
-                      yyjson_val *json, struct buffer *out)
+bool logical_type_put_json(struct conversion *conversion, const struct field_type *type,
+                           yyjson_val *json, struct buffer *out)
 {
     return put_json_at(conversion, type, json, out, 0);
 }
@@ -420,8 +422,8 @@ static int time_digits_by_column(const struct column *column, bool is_from_mysql
     return column->size <= 3 ? 3 : 6;
 }
 
-bool meaning_by_column(const struct column *column, yyjson_val *json, bool is_from_mysql,
-                       struct field_type *type_out)
+bool logical_type_by_column(const struct column *column, yyjson_val *json, bool is_from_mysql,
+                            struct field_type *type_out)
 {
     static const enum field_kind KINDS[] = {
         [COLUMN_DECIMAL] = FIELD_DECIMAL,     [COLUMN_BYTES] = FIELD_BYTES,

@@ -17,13 +17,13 @@
 #include "base/buffer.h"
 #include "table/table_def.h"
 
-enum meaning {
-    MEANING_SAME, /* nothing was written: the JSON says it already */
-    MEANING_TEXT,
-    MEANING_NUMBER,
-    MEANING_DOCUMENT, /* JSON */
-    MEANING_BYTES,
-    MEANING_NONE, /* the value isn't what its type says; `fault` tells why */
+enum logical_form {
+    LOGICAL_SAME, /* nothing was written: the JSON says it already */
+    LOGICAL_TEXT,
+    LOGICAL_NUMBER,
+    LOGICAL_DOCUMENT, /* JSON */
+    LOGICAL_BYTES,
+    LOGICAL_NONE, /* the value isn't what its type says; `fault` tells why */
 };
 
 struct conversion {
@@ -33,19 +33,19 @@ struct conversion {
 };
 
 /* Appends the meaning of one value to `out`. `json` isn't null. `type` may be NULL. */
-enum meaning meaning_put(struct conversion *conversion, const struct field_type *type,
-                         struct yyjson_val *json, struct buffer *out);
+enum logical_form logical_type_put(struct conversion *conversion, const struct field_type *type,
+                                   struct yyjson_val *json, struct buffer *out);
 
 /* Appends the value as JSON, with the meaning of all that is inside. False: see `fault`. */
-bool meaning_put_json(struct conversion *conversion, const struct field_type *type,
-                      struct yyjson_val *json, struct buffer *out);
+bool logical_type_put_json(struct conversion *conversion, const struct field_type *type,
+                           struct yyjson_val *json, struct buffer *out);
 
 /* The type, or one inside it, may give a value another form. Accepts NULL. */
-bool meaning_may_differ(const struct field_type *type);
+bool logical_type_may_differ(const struct field_type *type);
 
 /* For output.table.types = debezium: the type that Debezium's defaults give such a column of the
  * source, or its items. False: that type needs no conversion. */
-bool meaning_by_column(const struct column *column, struct yyjson_val *json, bool is_from_mysql,
-                       struct field_type *type_out);
+bool logical_type_by_column(const struct column *column, struct yyjson_val *json,
+                            bool is_from_mysql, struct field_type *type_out);
 
 #endif

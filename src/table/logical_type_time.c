@@ -122,20 +122,20 @@ static void put_clock(const struct field_type *type, int64_t ticks, struct buffe
 }
 
 /* It is a text already, which few columns need in another form. */
-static enum meaning put_time_text(const struct conversion *conversion,
-                                  const struct field_type *type, const char *text, size_t size,
-                                  struct buffer *out)
+static enum logical_form put_time_text(const struct conversion *conversion,
+                                       const struct field_type *type, const char *text, size_t size,
+                                       struct buffer *out)
 {
     if (takes_days(conversion->kind) && has_odd_year(text)) {
         put_for_postgres(out, text, size);
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
     if (conversion->kind == COLUMN_INTERVAL && type->kind == FIELD_TIME && size > 0 &&
         text[size - 1] == 'Z') {
         buffer_put(out, text, size - 1);
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
-    return MEANING_SAME;
+    return LOGICAL_SAME;
 }
 
 static long member_number(yyjson_val *object, const char *name)
@@ -173,8 +173,9 @@ static bool keeps_number(const struct conversion *conversion)
            (kind == COLUMN_TEXT || kind == COLUMN_ANY || kind == COLUMN_JSON);
 }
 
-enum meaning meaning_put_time(struct conversion *conversion, const struct field_type *type,
-                              yyjson_val *json, struct buffer *out)
+enum logical_form logical_type_put_time(struct conversion *conversion,
+                                        const struct field_type *type, yyjson_val *json,
+                                        struct buffer *out)
 {
     const char *digits = yyjson_get_raw(json);
     char *end = NULL;
@@ -184,25 +185,25 @@ enum meaning meaning_put_time(struct conversion *conversion, const struct field_
         return put_time_text(conversion, type, yyjson_get_str(json), yyjson_get_len(json), out);
     }
     if (keeps_number(conversion)) {
-        return MEANING_SAME;
+        return LOGICAL_SAME;
     }
     if (yyjson_is_obj(json) && (type->kind == FIELD_DATE || type->kind == FIELD_TIME)) {
         put_time_object(type, json, out);
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
     /* Protobuf's Duration is seconds with a fraction, which only an interval needs as a text. */
     if (type->kind == FIELD_DURATION && type->digits == 0) {
         if (conversion->kind != COLUMN_INTERVAL || digits == NULL) {
-            return MEANING_SAME;
+            return LOGICAL_SAME;
         }
         buffer_put(out, digits, yyjson_get_len(json));
-        return MEANING_TEXT;
+        return LOGICAL_TEXT;
     }
     errno = 0;
     number = digits == NULL ? 0 : strtoll(digits, &end, 10);
     if (digits == NULL || errno != 0 || end != digits + yyjson_get_len(json)) {
         conversion->fault = "its type is a time, and it is no whole number of 64 bits";
-        return MEANING_NONE;
+        return LOGICAL_NONE;
     }
     if (type->kind == FIELD_TIME || type->kind == FIELD_DURATION) {
         put_clock(type, number, out);
@@ -213,5 +214,5 @@ enum meaning meaning_put_time(struct conversion *conversion, const struct field_
     } else {
         put_moment(conversion, JSON_TIME_DAY, number * DAY_S, 0, 0, out);
     }
-    return MEANING_TEXT;
+    return LOGICAL_TEXT;
 }

@@ -4,8 +4,9 @@
 
 #include "table/logical_type.h"
 
-/* As meaning_put, for a date, a time, a timestamp or a duration. */
-enum meaning meaning_put_time(struct conversion *conversion, const struct field_type *type,
-                              struct yyjson_val *json, struct buffer *out);
+/* As logical_type_put, for a date, a time, a timestamp or a duration. */
+enum logical_form logical_type_put_time(struct conversion *conversion,
+                                        const struct field_type *type, struct yyjson_val *json,
+                                        struct buffer *out);
 
 #endif

@@ -5,21 +5,21 @@
 struct planning {
     enum table_order order;
     bool may_reorder;
-    struct step **latest; /* of each key, by its hash */
+    struct round_row **latest; /* of each key, by its hash */
     size_t room;
-    const struct step *source_first; /* all rows since have the same source */
-    uint32_t floor;                  /* no later row gets a lower round */
-    uint32_t top;                    /* the highest round so far, */
-    uint8_t top_statement;           /* … and the statement of its last row */
+    const struct round_row *source_first; /* all rows since have the same source */
+    uint32_t floor;                       /* no later row gets a lower round */
+    uint32_t top;                         /* the highest round so far, */
+    uint8_t top_statement;                /* … and the statement of its last row */
 };
 
 /* Where the latest step with that key is, or belongs. */
-static struct step **planning_find(const struct planning *planning, struct bytes key)
+static struct round_row **planning_find(const struct planning *planning, struct bytes key)
 {
-    uint64_t hash = steps_hash(STEPS_HASH_FIRST, key);
+    uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST, key);
     size_t at = (hash ^ hash >> 32) & (planning->room - 1);
 
-    for (const struct step *found; (found = planning->latest[at]) != NULL;) {
+    for (const struct round_row *found; (found = planning->latest[at]) != NULL;) {
         if (found->key.size == key.size && memcmp(found->key.at, key.at, (size_t)key.size) == 0) {
             break;
         }
@@ -30,7 +30,7 @@ static struct step **planning_find(const struct planning *planning, struct bytes
 
 /* Nothing of `earlier` is left after `later`. A write doesn't undo a delete: that may have had
  * effects on other tables, and on columns that aren't written. */
-static bool step_overwrites(const struct step *later, const struct step *earlier)
+static bool round_row_overwrites(const struct round_row *later, const struct round_row *earlier)
 {
     if (later->erases) {
         return true;
@@ -45,8 +45,8 @@ static bool step_overwrites(const struct step *later, const struct step *earlier
            later->rank >= earlier->rank;
 }
 
-static bool planning_may_leave_out(const struct planning *planning, const struct step *earlier,
-                                   const struct step *later)
+static bool planning_may_leave_out(const struct planning *planning, const struct round_row *earlier,
+                                   const struct round_row *later)
 {
     if (planning->order != ORDER_FREE || earlier->is_needed) {
         return false;
@@ -57,7 +57,7 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
         return false;
     }
     if (planning->may_reorder || later->erases) {
-        return step_overwrites(later, earlier);
+        return round_row_overwrites(later, earlier);
     }
     /* Keys aren't exact here: a row in between may have this key in another spelling. So leave
      * `earlier` out only if all since are in its statement and from its source. Otherwise the table
@@ -65,17 +65,17 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     if (earlier->round != planning->top || earlier < planning->source_first) {
         return false;
     }
-    return step_overwrites(later, earlier);
+    return round_row_overwrites(later, earlier);
 }
 
-static uint32_t planning_round(const struct planning *planning, const struct step *step,
-                               struct step *earlier)
+static uint32_t planning_round(const struct planning *planning, const struct round_row *item,
+                               struct round_row *earlier)
 {
     uint32_t round = planning->floor;
 
     if (earlier != NULL && earlier->round >= planning->floor) {
         round = earlier->round + 1;
-        if (planning_may_leave_out(planning, earlier, step)) {
+        if (planning_may_leave_out(planning, earlier, item)) {
             round = earlier->round;
             earlier->round = ROUND_LEFT_OUT;
         }
@@ -83,13 +83,13 @@ static uint32_t planning_round(const struct planning *planning, const struct ste
     if (planning->may_reorder || round > planning->top) {
         return round;
     }
-    return planning->top + (step->statement == planning->top_statement ? 0 : 1);
+    return planning->top + (item->statement == planning->top_statement ? 0 : 1);
 }
 
-static int step_compare(const void *a, const void *b)
+static int round_row_compare(const void *a, const void *b)
 {
-    const struct step *first = *(struct step *const *)a;
-    const struct step *second = *(struct step *const *)b;
+    const struct round_row *first = *(struct round_row *const *)a;
+    const struct round_row *second = *(struct round_row *const *)b;
 
     if (first->round != second->round) {
         return first->round < second->round ? -1 : 1;
@@ -100,48 +100,48 @@ static int step_compare(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-struct step **steps_plan(struct step *steps, size_t count, enum table_order order)
+struct round_row **rounds_plan(struct round_row *items, size_t count, enum table_order order)
 {
     struct planning planning = {
         .order = order, .may_reorder = order == ORDER_FREE, .room = 16, .floor = 1};
-    struct step **plan = mem_grow(NULL, count + 1, sizeof(*plan));
+    struct round_row **plan = mem_grow(NULL, count + 1, sizeof(*plan));
     bool is_sorted = true;
 
     /* Two texts may be one key, whose rows must stay in their order. */
     for (size_t i = 0; i < count; i++) {
-        planning.may_reorder &= steps[i].key_is_exact || steps[i].is_alone;
+        planning.may_reorder &= items[i].key_is_exact || items[i].has_own_round;
     }
     while (planning.room < 2 * count) {
         planning.room *= 2;
     }
     planning.latest = mem_array(planning.room, sizeof(*planning.latest));
     for (size_t i = 0; i < count; i++) {
-        struct step *step = plan[i] = &steps[i];
+        struct round_row *item = plan[i] = &items[i];
 
-        if (i == 0 || step->source != steps[i - 1].source) {
-            planning.source_first = step;
+        if (i == 0 || item->source != items[i - 1].source) {
+            planning.source_first = item;
         }
-        if (step->is_alone || order == ORDER_SINGLE) {
-            step->round = planning.top + 1;
-            planning.floor = step->round + 1;
-        } else if (step->key.size < 0) {
-            step->round = planning_round(&planning, step, NULL);
+        if (item->has_own_round || order == ORDER_SINGLE) {
+            item->round = planning.top + 1;
+            planning.floor = item->round + 1;
+        } else if (item->key.size < 0) {
+            item->round = planning_round(&planning, item, NULL);
         } else {
-            struct step **latest = planning_find(&planning, step->key);
+            struct round_row **latest = planning_find(&planning, item->key);
 
-            step->round = planning_round(&planning, step, *latest);
-            *latest = step;
+            item->round = planning_round(&planning, item, *latest);
+            *latest = item;
         }
-        if (step->round >= planning.top) {
-            planning.top = step->round;
-            planning.top_statement = step->statement;
+        if (item->round >= planning.top) {
+            planning.top = item->round;
+            planning.top_statement = item->statement;
         }
     }
     for (size_t i = 1; is_sorted && i < count; i++) {
-        is_sorted = step_compare(&plan[i - 1], &plan[i]) < 0;
+        is_sorted = round_row_compare(&plan[i - 1], &plan[i]) < 0;
     }
     if (!is_sorted) {
-        qsort(plan, count, sizeof(*plan), step_compare);
+        qsort(plan, count, sizeof(*plan), round_row_compare);
     }
     free(planning.latest);
     return plan;

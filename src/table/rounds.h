@@ -15,13 +15,13 @@
 
 #include "table/table_def.h"
 
-struct step {
-    uint32_t row;      /* the caller's */
-    uint8_t statement; /* the caller's too: only rows with the same one go together */
-    bool is_alone;     /* no other row may be in its round, or be moved past it */
-    bool is_needed;    /* it may not be left out */
-    bool may_need_row; /* it may be refused if the table has no row with its key */
-    bool erases;       /* it deletes the row with its key, whatever that has */
+struct round_row {
+    uint32_t row;       /* the caller's */
+    uint8_t statement;  /* the caller's too: only rows with the same one go together */
+    bool has_own_round; /* no other row may be in its round, or be moved past it */
+    bool is_needed;     /* it may not be left out */
+    bool may_need_row;  /* it may be refused if the table has no row with its key */
+    bool erases;        /* it deletes the row with its key, whatever that has */
     bool writes;
     bool key_is_exact; /* no other text means the same key */
     struct bytes key;  /* null = it has none */
@@ -34,19 +34,19 @@ struct step {
     int64_t rank;
     uint64_t source;
 
-    uint32_t round; /* steps_plan sets it */
+    uint32_t round; /* rounds_plan sets it */
 };
 
 enum { ROUND_LEFT_OUT = 0 }; /* a later row overwrites all that this one does */
 
 /* The steps in the order of their rounds, and in each round by statement; the caller frees the
  * array. */
-struct step **steps_plan(struct step *steps, size_t count, enum table_order order);
+struct round_row **rounds_plan(struct round_row *items, size_t count, enum table_order order);
 
-/* FNV-1a. Begin with STEPS_HASH_FIRST. */
-#define STEPS_HASH_FIRST UINT64_C(14695981039346656037)
+/* FNV-1a. Begin with ROUNDS_HASH_FIRST. */
+#define ROUNDS_HASH_FIRST UINT64_C(14695981039346656037)
 
-static inline uint64_t steps_hash(uint64_t hash, struct bytes bytes)
+static inline uint64_t rounds_hash(uint64_t hash, struct bytes bytes)
 {
     for (int64_t i = 0; i < bytes.size; i++) {
         hash = (hash ^ (unsigned char)bytes.at[i]) * UINT64_C(1099511628211);

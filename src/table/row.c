@@ -36,10 +36,11 @@ void row_deinit(struct row *row)
 
 /* ---- faults ---- */
 
+enum { SUBJECT_SHOWN = 64 }; /* bytes: any name of PostgreSQL fits */
+
 void row_refuse(struct row *row, const char *subject, const char *why)
 {
-    snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: %s", err_fit(subject, POSTGRES_NAME_MAX + 1),
-             subject, why);
+    snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: %s", err_fit(subject, SUBJECT_SHOWN), subject, why);
 }
 
 void row_warn_of_reset(const struct table_def *def, struct column *column)
@@ -52,22 +53,23 @@ void row_warn_of_reset(const struct table_def *def, struct column *column)
     }
 }
 
-bool making_refuse(struct making *making, const char *subject, const char *why)
+bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why)
 {
-    row_refuse(making->row, subject, why);
+    row_refuse(builder->row, subject, why);
     return false;
 }
 
-bool making_refuse_part(struct making *making, const struct change_part *part, const char *name)
+bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
+                             const char *name)
 {
     yyjson_doc *doc;
     bool is_json;
 
     if (change_part_is_null(part)) {
-        return making_refuse(making, name, "missing");
+        return row_builder_refuse(builder, name, "missing");
     }
     if (part->text.size > 0 && part->text.at[0] == '\0') {
-        snprintf(making->row->fault, ROW_FAULT_SIZE,
+        snprintf(builder->row->fault, ROW_FAULT_SIZE,
                  "%s: begins with a schema registry's id: %s.format = registry reads it", name,
                  name);
         return false;
@@ -75,20 +77,20 @@ bool making_refuse_part(struct making *making, const struct change_part *part, c
     doc = change_json_read(part->text);
     is_json = doc != NULL || part->json != NULL;
     yyjson_doc_free(doc);
-    return making_refuse(making, name, is_json ? "no JSON object" : "not JSON");
+    return row_builder_refuse(builder, name, is_json ? "no JSON object" : "not JSON");
 }
 
 /* ---- the cells ---- */
 
 /* Finds each column's field. Fields mostly come in the order of the columns and of their schema. */
-static void making_match(struct making *making, const struct change_part *part)
+static void row_builder_match(struct row_builder *builder, const struct change_part *part)
 {
-    struct row *row = making->row;
+    struct row *row = builder->row;
     const struct field_type *type = part->type;
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
     size_t near = 0;
 
-    memset(row->fields, 0, making->def->count * sizeof(*row->fields));
+    memset(row->fields, 0, builder->def->count * sizeof(*row->fields));
     row->extra_count = 0;
     if (row->extra_room < names.max) {
         row->extra_room = names.max;
@@ -96,7 +98,7 @@ static void making_match(struct making *making, const struct change_part *part)
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *text = change_json_name(name);
-        struct column *column = table_def_column(making->def, text, yyjson_get_len(name), near);
+        struct column *column = table_def_column(builder->def, text, yyjson_get_len(name), near);
         const struct field_type *member =
             type != NULL && names.idx <= type->count ? &type->members[names.idx - 1] : NULL;
 
@@ -107,7 +109,7 @@ static void making_match(struct making *making, const struct change_part *part)
         if (member == NULL || member->name == NULL || strcmp(member->name, text) != 0) {
             member = field_type_member(type, text);
         }
-        near = (size_t)(column - making->def->columns);
+        near = (size_t)(column - builder->def->columns);
         if (row->fields[near].json == NULL) { /* of two with one name, the first counts */
             row->fields[near] =
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
@@ -115,17 +117,17 @@ static void making_match(struct making *making, const struct change_part *part)
         if (column->source != FROM_FIELD && warn_once(&column->warned, WARN_OF_NAME)) {
             log_warning("%s: the column %s gets a part of the record itself, and not the field of "
                         "that name. To keep that field, rename it in the source",
-                        making->def->name, column->name);
+                        builder->def->name, column->name);
         }
         column->has_field = true;
         near++;
     }
 }
 
-bool making_fill_part(struct making *making, struct cell *cell, const struct column *column,
-                      bool in_key)
+bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
+                           const struct column *column, bool in_key)
 {
-    const struct change *change = making->change;
+    const struct change *change = builder->change;
     const char *name = column->name + strlen("kafka_");
     struct bytes text = column->source == FROM_KEY ? change->record->key : change->record->value;
     const char *fault;
@@ -153,67 +155,67 @@ bool making_fill_part(struct making *making, struct cell *cell, const struct col
         break;
     }
     if (text.size < 0) {
-        bool is_needed = in_key || (!making->def->in_database && column->is_required &&
-                                    column->fallback == NULL && making->row->op == ROW_WRITE);
+        bool is_needed = in_key || (!builder->def->dialect->checks_values && column->is_required &&
+                                    column->default_expr == NULL && builder->row->op == ROW_WRITE);
 
         cell->kind = CELL_DEFAULT;
-        return !is_needed || making_refuse(making, name, "missing");
+        return !is_needed || row_builder_refuse(builder, name, "missing");
     }
-    fault = cell_fill_text(cell, making->def, column, in_key, text);
-    if (making->def->in_database && column->kind == COLUMN_BYTES) {
+    fault = cell_fill_text(cell, builder->def, column, in_key, text);
+    if (!builder->def->dialect->is_ledger && column->kind == COLUMN_BYTES) {
         cell->kind = CELL_BYTES;
     }
-    return fault == NULL || making_refuse(making, name, fault);
+    return fault == NULL || row_builder_refuse(builder, name, fault);
 }
 
 /* The settings say that the table is a copy of one in the source. */
-static bool making_is_copy(const struct making *making)
+static bool row_builder_is_copy(const struct row_builder *builder)
 {
-    enum table_key_setting setting = making->source->settings->key;
+    enum table_key_setting setting = builder->source->settings->key;
 
     return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
 }
 
 /* True: the record gives the column nothing, and the database generates its value. */
-static bool making_leaves_out(const struct making *making, size_t index)
+static bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
 {
-    const struct column *column = &making->def->columns[index];
-    enum table_key_setting setting = making->source->settings->key;
-    yyjson_val *json = making->row->fields[index].json;
-    bool is_copy = making_is_copy(making);
+    const struct column *column = &builder->def->columns[index];
+    enum table_key_setting setting = builder->source->settings->key;
+    yyjson_val *json = builder->row->fields[index].json;
+    bool is_copy = row_builder_is_copy(builder);
 
-    if (column->maker == MADE_GENERATED) {
+    if (column->generation == GENERATED_STORED) {
         return true;
     }
     if (column->source != FROM_FIELD) {
         return false; /* kafka_offset and the like always come from the record */
     }
     /* Unless the table is a copy, a primary key that can number the rows does so. */
-    if (!is_copy && table_key_has(table_def_primary(making->def), index)) {
-        return column->maker != MADE_NEVER ||
-               (setting == TABLE_KEY_NONE && column->fallback != NULL);
+    if (!is_copy && table_key_has(table_def_primary(builder->def), index)) {
+        return column->generation != GENERATED_NEVER ||
+               (setting == TABLE_KEY_NONE && column->default_expr != NULL);
     }
-    if (column->maker == MADE_NEVER) {
+    if (column->generation == GENERATED_NEVER) {
         return false;
     }
     /* It is an identity column. That takes the field only from a source's own row. */
     if (json == NULL || yyjson_is_null(json)) {
         return true;
     }
-    return !is_copy && !making->change->is_debezium;
+    return !is_copy && !builder->change->is_debezium;
 }
 
 /* What a null becomes. */
-static enum cell_kind making_null(const struct making *making, struct column *column)
+static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
 {
     bool is_meant =
-        making->change->is_debezium || making->source->settings->upsert == TABLE_UPSERT_MERGE;
+        builder->change->is_debezium || builder->source->settings->upsert == TABLE_UPSERT_MERGE;
 
-    if (column->fallback == NULL || (is_meant && !column->is_required)) {
+    if (column->default_expr == NULL || (is_meant && !column->is_required)) {
         return CELL_NULL;
     }
     if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
-        log_warning("%s: a null became the default of the column %s. %s", making->def->name,
+        log_warning("%s: a null became the default of the column %s. %s", builder->def->name,
                     column->name,
                     column->is_required ? "It is NOT NULL"
                                         : "With output.table.upsert = merge it would be NULL");
@@ -222,83 +224,83 @@ static enum cell_kind making_null(const struct making *making, struct column *co
 }
 
 /* What a column gets whose field is missing. */
-static enum cell_kind making_missing(const struct making *making)
+static enum cell_kind row_builder_missing(const struct row_builder *builder)
 {
-    if (making->finding != FIND_BY_KEY && making->finding != FIND_BY_VALUE) {
+    if (builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) {
         return CELL_DEFAULT;
     }
-    if (making->source->settings->upsert == TABLE_UPSERT_MERGE) {
+    if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
         return CELL_KEPT;
     }
     /* An event has the whole row: the source has no such column. */
-    return making->change->is_debezium ? CELL_DEFAULT : CELL_MISSING;
+    return builder->change->is_debezium ? CELL_DEFAULT : CELL_MISSING;
 }
 
-static bool making_fill_field(struct making *making, struct cell *cell, struct column *column,
-                              struct field field)
+static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
+                                   struct column *column, struct field field)
 {
-    const struct row *row = making->row;
-    const char *version = making->source->settings->version;
+    const struct row *row = builder->row;
+    const char *version = builder->source->settings->version;
     bool is_version = version != NULL && strcmp(version, column->name) == 0;
     const char *fault = NULL;
 
     /* A column such as `op` or `source` gets that member of the envelope. Not in a copy: there it
      * is a column that the source's table has dropped. */
-    if (field.json == NULL && (is_version || !making_is_copy(making)) &&
+    if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
         change_is_envelope_name(column->name, column->name_size)) {
-        field.json = change_envelope_member(making->change, column->name);
+        field.json = change_envelope_member(builder->change, column->name);
     }
     if (field.json == NULL) {
-        cell->kind = making_missing(making);
+        cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
-        cell->kind = making_null(making, column);
+        cell->kind = row_builder_null(builder, column);
     } else {
-        fault = cell_fill(cell, &making->rules, column, false, field);
+        fault = cell_fill(cell, &builder->rules, column, false, field);
     }
     if (fault != NULL) {
-        making->row->culprit = field.json;
-        return making_refuse(making, column->name, fault);
+        builder->row->culprit = field.json;
+        return row_builder_refuse(builder, column->name, fault);
     }
     if (cell->kind >= CELL_TEXT) {
         return true;
     }
     if (cell->kind == CELL_UNAVAILABLE && (row->key == NULL || row->op == ROW_REPLACE)) {
-        return making_refuse(making, column->name, ROW_NO_OLD_VALUE);
+        return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
     }
     if (is_version) {
-        return making_refuse(making, column->name, "missing, and it is output.table.version");
+        return row_builder_refuse(builder, column->name, "missing, and it is output.table.version");
     }
     /* NOT NULL. PostgreSQL checks that itself. */
-    if (!making->def->in_database && column->is_required && column->fallback == NULL &&
-        cell->kind < CELL_KEPT) {
-        return making_refuse(making, making->change->row.json == NULL ? "value" : column->name,
-                             "missing");
+    if (!builder->def->dialect->checks_values && column->is_required &&
+        column->default_expr == NULL && cell->kind < CELL_KEPT) {
+        return row_builder_refuse(
+            builder, builder->change->row.json == NULL ? "value" : column->name, "missing");
     }
     return true;
 }
 
 /* The cells of a write, but for those of its key. The row's fields are matched. */
-static bool making_fill_values(struct making *making)
+static bool row_builder_fill_values(struct row_builder *builder)
 {
-    const struct change_part *value = &making->change->row;
-    struct row *row = making->row;
+    const struct change_part *value = &builder->change->row;
+    struct row *row = builder->row;
     bool has_fields = yyjson_is_obj(value->json) || change_part_is_null(value);
     bool ok = true;
 
-    for (size_t i = 0; ok && i < making->def->count; i++) {
-        struct column *column = &making->def->columns[i];
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
 
         if (table_key_has(row->key, i)) {
             continue;
         }
-        if (making_leaves_out(making, i)) {
+        if (row_builder_leaves_out(builder, i)) {
             row->cells[i].kind = CELL_ABSENT;
         } else if (column->source != FROM_FIELD) {
-            ok = making_fill_part(making, &row->cells[i], column, false);
+            ok = row_builder_fill_part(builder, &row->cells[i], column, false);
         } else if (!has_fields) {
-            ok = making_refuse_part(making, value, "value");
+            ok = row_builder_refuse_part(builder, value, "value");
         } else {
-            ok = making_fill_field(making, &row->cells[i], column, row->fields[i]);
+            ok = row_builder_fill_field(builder, &row->cells[i], column, row->fields[i]);
         }
     }
     return ok;
@@ -306,86 +308,87 @@ static bool making_fill_values(struct making *making)
 
 /* Fills kafka_offset and the like for a delete. A soft delete stores them in the row, and a retry
  * compares them with the row's. */
-static bool making_fill_place(struct making *making, struct cell *cells)
+static bool row_builder_fill_place(struct row_builder *builder, struct cell *cells)
 {
     bool ok = true;
 
-    for (size_t i = 0; ok && i < making->def->count; i++) {
-        const struct column *column = &making->def->columns[i];
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        const struct column *column = &builder->def->columns[i];
 
-        if (column->maker == MADE_GENERATED || table_key_has(making->row->key, i)) {
+        if (column->generation == GENERATED_STORED || table_key_has(builder->row->key, i)) {
             continue;
         }
         if (column->source == FROM_DELETED) {
             cell_fill_integer(&cells[i], 1);
         } else if (column->source != FROM_FIELD && column->source <= FROM_KEY) {
-            ok = making_fill_part(making, &cells[i], column, false);
+            ok = row_builder_fill_part(builder, &cells[i], column, false);
         }
     }
     return ok;
 }
 
 /* The cells of a delete, but for those of its key. */
-static bool making_fill_deletion(struct making *making, struct cell *cells)
+static bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells)
 {
-    for (size_t i = 0; i < making->def->count; i++) {
-        if (!table_key_has(making->row->key, i)) {
-            cells[i].kind = making->def->columns[i].maker == MADE_NEVER ? CELL_NULL : CELL_ABSENT;
+    for (size_t i = 0; i < builder->def->count; i++) {
+        if (!table_key_has(builder->row->key, i)) {
+            cells[i].kind =
+                builder->def->columns[i].generation == GENERATED_NEVER ? CELL_NULL : CELL_ABSENT;
         }
     }
-    return making_fill_place(making, cells);
+    return row_builder_fill_place(builder, cells);
 }
 
 /* The cells that a row without a key is found by. Those that tell nothing are CELL_KEPT. */
-static bool making_fill_before(struct making *making, struct cell *cells)
+static bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
 {
-    const struct change_part *before = &making->change->before;
+    const struct change_part *before = &builder->change->before;
     bool tells = false;
 
-    making_match(making, before);
-    for (size_t i = 0; i < making->def->count; i++) {
-        struct column *column = &making->def->columns[i];
-        struct field field = making->row->fields[i];
+    row_builder_match(builder, before);
+    for (size_t i = 0; i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
+        struct field field = builder->row->fields[i];
         const char *fault = NULL;
 
-        cells[i].kind = making_leaves_out(making, i) ? CELL_ABSENT : CELL_KEPT;
+        cells[i].kind = row_builder_leaves_out(builder, i) ? CELL_ABSENT : CELL_KEPT;
         if (field.json == NULL || column->source != FROM_FIELD || cells[i].kind == CELL_ABSENT) {
             continue;
         }
         cells[i].kind = CELL_NULL;
         if (!yyjson_is_null(field.json)) {
-            fault = cell_fill(&cells[i], &making->rules, column, false, field);
+            fault = cell_fill(&cells[i], &builder->rules, column, false, field);
         }
         if (fault != NULL) {
-            making->row->culprit = field.json;
-            return making_refuse(making, column->name, fault);
+            builder->row->culprit = field.json;
+            return row_builder_refuse(builder, column->name, fault);
         }
         cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;
         tells |= cells[i].kind != CELL_KEPT;
     }
     if (!tells) {
-        return making_refuse(making, "before",
-                             "missing, and the record has no key: the source's table needs a "
-                             "primary key, or REPLICA IDENTITY FULL");
+        return row_builder_refuse(builder, "before",
+                                  "missing, and the record has no key: the source's table needs a "
+                                  "primary key, or REPLICA IDENTITY FULL");
     }
-    return making_fill_place(making, cells);
+    return row_builder_fill_place(builder, cells);
 }
 
 /* ---- what happens to the row ---- */
 
 /* A table with a column __deleted is meant to keep deleted rows. Debezium writes the field as a
  * text; a boolean may be anybody's. */
-static void making_read_flat_delete(struct making *making)
+static void row_builder_read_flat_delete(struct row_builder *builder)
 {
-    struct change *change = making->change;
+    struct change *change = builder->change;
 
-    for (size_t i = 0; making->finding != FIND_NOTHING && i < making->row->extra_count; i++) {
-        yyjson_val *value = yyjson_obj_iter_get_val(making->row->extras[i]);
+    for (size_t i = 0; builder->finding != FIND_NOTHING && i < builder->row->extra_count; i++) {
+        yyjson_val *value = yyjson_obj_iter_get_val(builder->row->extras[i]);
 
-        if (!yyjson_equals_str(making->row->extras[i], CHANGE_DELETED_FIELD)) {
+        if (!yyjson_equals_str(builder->row->extras[i], CHANGE_DELETED_FIELD)) {
             continue;
         }
-        making->row->extras[i] = making->row->extras[--making->row->extra_count];
+        builder->row->extras[i] = builder->row->extras[--builder->row->extra_count];
         if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
             change->op = CHANGE_DELETE;
             change->before = change->row;
@@ -395,84 +398,86 @@ static void making_read_flat_delete(struct making *making)
     }
 }
 
-static bool make_new_row(struct making *making)
+static bool make_new_row(struct row_builder *builder)
 {
-    const struct table_def *def = making->def;
+    const struct table_def *def = builder->def;
     bool is_log = def->parts[FROM_VALUE] != NULL || table_def_column(def, "op", 2, 0) != NULL;
 
-    if (making->change->op != CHANGE_WRITE && making->source->settings->key == TABLE_KEY_AUTO &&
-        !is_log && warn_once(&making->def->warned, WARN_OF_NEW_ROWS)) {
+    if (builder->change->op != CHANGE_WRITE && builder->source->settings->key == TABLE_KEY_AUTO &&
+        !is_log && warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
         log_warning("%s: an update or a delete became a new row, as the table has no primary key "
                     "that a record's key can fill. For a copy of the source, set output.table.key "
                     "= key; for a log of changes, output.table.key = none",
                     def->name);
     }
-    making->row->op = ROW_WRITE;
-    making->rules.is_log = true;
-    if (making->row->key != NULL &&
-        !making_fill_key(making, making->row->cells, &making->change->key, &making->change->row)) {
-        making->row->key = NULL; /* PostgreSQL names the column that is missing */
+    builder->row->op = ROW_WRITE;
+    builder->rules.is_log = true;
+    if (builder->row->key != NULL &&
+        !row_builder_fill_key(builder, builder->row->cells, &builder->change->key,
+                              &builder->change->row)) {
+        builder->row->key = NULL; /* PostgreSQL names the column that is missing */
     }
-    return making_fill_values(making);
+    return row_builder_fill_values(builder);
 }
 
-static bool make_truncation(struct making *making)
+static bool make_truncation(struct row_builder *builder)
 {
-    making->row->op = ROW_TRUNCATE;
-    making->row->key = NULL;
-    if (!making->source->is_one_partition) {
-        return making_refuse(making, "truncate",
-                             "several partitions fill the table, so which records come before it "
-                             "isn't known. Empty the table yourself, or fill it again");
+    builder->row->op = ROW_TRUNCATE;
+    builder->row->key = NULL;
+    if (!builder->source->is_one_partition) {
+        return row_builder_refuse(
+            builder, "truncate",
+            "several partitions fill the table, so which records come before it "
+            "isn't known. Empty the table yourself, or fill it again");
     }
-    return making_fill_deletion(making, making->row->cells);
+    return row_builder_fill_deletion(builder, builder->row->cells);
 }
 
-static bool make_without_key(struct making *making)
+static bool make_without_key(struct row_builder *builder)
 {
-    struct row *row = making->row;
+    struct row *row = builder->row;
 
-    if (making->change->op == CHANGE_TOMBSTONE) {
+    if (builder->change->op == CHANGE_TOMBSTONE) {
         row->op = ROW_SKIP;
         return true;
     }
-    if (making->change->op == CHANGE_DELETE) {
+    if (builder->change->op == CHANGE_DELETE) {
         row->op = ROW_DELETE;
-        return making_fill_before(making, row->cells);
+        return row_builder_fill_before(builder, row->cells);
     }
-    row->op = making->change->op == CHANGE_UPDATE ? ROW_REPLACE : ROW_WRITE;
+    row->op = builder->change->op == CHANGE_UPDATE ? ROW_REPLACE : ROW_WRITE;
     if (row->op == ROW_REPLACE) {
-        if (!making_fill_before(making, row->others)) {
+        if (!row_builder_fill_before(builder, row->others)) {
             return false;
         }
-        making_match(making, &making->change->row);
+        row_builder_match(builder, &builder->change->row);
     }
-    return making_fill_values(making);
+    return row_builder_fill_values(builder);
 }
 
 /* Debezium sends a change of the key as a delete and an insert, which lacks the large values. So
  * the delete moves the row, and the insert finds it. If the insert may have come first, the row
  * must not be moved: it could have been deleted since. */
-static bool make_deletion(struct making *making)
+static bool make_deletion(struct row_builder *builder)
 {
-    struct change *change = making->change;
-    struct row *row = making->row;
-    bool is_in_order = making->source->is_one_partition || making->source->new_key_follows;
+    struct change *change = builder->change;
+    struct row *row = builder->row;
+    bool is_in_order = builder->source->is_one_partition || builder->source->new_key_follows;
 
     row->op = ROW_DELETE;
-    if (!making_fill_key(making, row->cells, &change->key, &change->before)) {
+    if (!row_builder_fill_key(builder, row->cells, &change->key, &change->before)) {
         row->op = ROW_SKIP;
         return row->fault[0] == '\0';
     }
-    if (change->new_key.json != NULL && is_in_order && making->def->parts[FROM_DELETED] == NULL &&
-        making_can_move(making)) {
-        if (making_fill_key(making, row->others, &change->new_key, &change->new_key) &&
-            making_fill_deletion(making, row->others)) {
+    if (change->new_key.json != NULL && is_in_order && builder->def->parts[FROM_DELETED] == NULL &&
+        row_builder_can_move(builder)) {
+        if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
+            row_builder_fill_deletion(builder, row->others)) {
             row->op = ROW_MOVE;
         }
         row->fault[0] = '\0';
     }
-    return making_fill_deletion(making, making->row->cells);
+    return row_builder_fill_deletion(builder, builder->row->cells);
 }
 
 static bool keys_are_equal(const struct row *row)
@@ -490,29 +495,29 @@ static bool keys_are_equal(const struct row *row)
 
 /* Where a key column comes from the value, an update may change it. Then `before` tells the old
  * row. */
-static bool make_upsert(struct making *making)
+static bool make_upsert(struct row_builder *builder)
 {
-    struct change *change = making->change;
-    struct row *row = making->row;
+    struct change *change = builder->change;
+    struct row *row = builder->row;
 
     row->op = ROW_WRITE;
-    if (!making_fill_key(making, row->cells, &change->key, &change->row)) {
+    if (!row_builder_fill_key(builder, row->cells, &change->key, &change->row)) {
         return false;
     }
     if (change->op == CHANGE_UPDATE && change->before.json != NULL) {
-        if (making_fill_key(making, row->others, &change->key, &change->before) &&
-            !keys_are_equal(row) && making_fill_deletion(making, row->others)) {
+        if (row_builder_fill_key(builder, row->others, &change->key, &change->before) &&
+            !keys_are_equal(row) && row_builder_fill_deletion(builder, row->others)) {
             row->op = ROW_REPLACE;
         }
         row->fault[0] = '\0';
     }
-    return making_fill_values(making);
+    return row_builder_fill_values(builder);
 }
 
 bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
               struct change *change)
 {
-    struct making making = {
+    struct row_builder builder = {
         .row = row,
         .def = def,
         .source = source,
@@ -524,21 +529,21 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row->fault[0] = '\0';
     row->culprit = NULL;
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
-    making_match(&making, &change->row);
-    if (!making_choose_key(&making)) {
+    row_builder_match(&builder, &change->row);
+    if (!row_builder_choose_key(&builder)) {
         return false;
     }
-    if (change->event == NULL && released_opens_envelopes(def)) {
-        making_read_flat_delete(&making);
+    if (change->event == NULL && compat_opens_envelopes(def)) {
+        row_builder_read_flat_delete(&builder);
     }
-    if (making.finding == FIND_NOTHING) {
-        return make_new_row(&making);
+    if (builder.finding == FIND_NOTHING) {
+        return make_new_row(&builder);
     }
     if (change->op == CHANGE_TRUNCATE) {
-        return make_truncation(&making);
+        return make_truncation(&builder);
     }
-    if (making.finding == FIND_BY_BEFORE) {
-        return make_without_key(&making);
+    if (builder.finding == FIND_BY_BEFORE) {
+        return make_without_key(&builder);
     }
-    return change->op >= CHANGE_DELETE ? make_deletion(&making) : make_upsert(&making);
+    return change->op >= CHANGE_DELETE ? make_deletion(&builder) : make_upsert(&builder);
 }

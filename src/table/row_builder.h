@@ -12,7 +12,7 @@ enum row_finding {
     FIND_BY_BEFORE, /* a change event without a key: a row that equals its `before` */
 };
 
-struct making {
+struct row_builder {
     struct row *row;
     struct table_def *def;
     const struct row_source *source;
@@ -24,26 +24,27 @@ struct making {
 /* ---- row.c ---- */
 
 /* Fills row->fault with "SUBJECT: WHY". Returns false. */
-bool making_refuse(struct making *making, const char *subject, const char *why);
+bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why);
 
 /* The same for a key or a value that has no fields. `name`: "key" or "value". */
-bool making_refuse_part(struct making *making, const struct change_part *part, const char *name);
+bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
+                             const char *name);
 
 /* Fills the cell of a column that gets a part of the record itself, such as kafka_offset. */
-bool making_fill_part(struct making *making, struct cell *cell, const struct column *column,
-                      bool in_key);
+bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
+                           const struct column *column, bool in_key);
 
 /* ---- row_key.c ---- */
 
 /* Sets `finding` and row->key. */
-bool making_choose_key(struct making *making);
+bool row_builder_choose_key(struct row_builder *builder);
 
 /* The new key of the change tells each column of the row's key, and these may be updated. */
-bool making_can_move(const struct making *making);
+bool row_builder_can_move(const struct row_builder *builder);
 
 /* Fills the cells of the key's columns, from `key` or else from `value`. False without a fault: a
  * tombstone doesn't tell them. */
-bool making_fill_key(struct making *making, struct cell *cells, const struct change_part *key,
-                     const struct change_part *value);
+bool row_builder_fill_key(struct row_builder *builder, struct cell *cells,
+                          const struct change_part *key, const struct change_part *value);
 
 #endif

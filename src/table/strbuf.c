@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-__attribute__((format(printf, 2, 0))) static void script_print(struct buffer *script,
+__attribute__((format(printf, 2, 0))) static void strbuf_print(struct buffer *strbuf,
                                                                const char *format, va_list args)
 {
     char *piece;
@@ -14,21 +14,21 @@ __attribute__((format(printf, 2, 0))) static void script_print(struct buffer *sc
     if (size < 0) {
         abort(); /* as mem.h does */
     }
-    buffer_put(script, piece, (size_t)size + 1);
-    script->size--;
+    buffer_put(strbuf, piece, (size_t)size + 1);
+    strbuf->size--;
     free(piece);
 }
 
-void script_add(struct buffer *script, const char *format, ...)
+void strbuf_add(struct buffer *strbuf, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    script_print(script, format, args);
+    strbuf_print(strbuf, format, args);
     va_end(args);
 }
 
-void script_list(struct buffer *list, const char *between, const char *format, ...)
+void strbuf_list(struct buffer *list, const char *between, const char *format, ...)
 {
     va_list args;
 
@@ -36,20 +36,20 @@ void script_list(struct buffer *list, const char *between, const char *format, .
         buffer_put(list, between, strlen(between));
     }
     va_start(args, format);
-    script_print(list, format, args);
+    strbuf_print(list, format, args);
     va_end(args);
 }
 
-char *script_take(struct buffer *script)
+char *strbuf_take(struct buffer *strbuf)
 {
-    char *text = mem_text(script_text(script));
+    char *text = mem_text(strbuf_text(strbuf));
 
-    buffer_deinit(script);
-    *script = (struct buffer){0};
+    buffer_deinit(strbuf);
+    *strbuf = (struct buffer){0};
     return text;
 }
 
-char *script_quote(const char *text, char quote)
+char *strbuf_quote(const char *text, char quote)
 {
     char *quoted = mem_zero(2 * strlen(text) + 3);
     char *to = quoted;

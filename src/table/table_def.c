@@ -8,111 +8,6 @@
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-/* ---- types ---- */
-
-struct type_name {
-    const char *name;
-    enum column_kind kind;
-};
-
-/* As format_type() writes them, without what stands in parentheses. */
-static const struct type_name POSTGRES_TYPES[] = {
-    {"text", COLUMN_TEXT},
-    {"character varying", COLUMN_TEXT},
-    {"character", COLUMN_TEXT},
-    {"bpchar", COLUMN_TEXT},
-    {"citext", COLUMN_TEXT},
-    {"boolean", COLUMN_BOOLEAN},
-    {"smallint", COLUMN_INTEGER},
-    {"integer", COLUMN_INTEGER},
-    {"bigint", COLUMN_INTEGER},
-    {"real", COLUMN_REAL},
-    {"double precision", COLUMN_REAL},
-    {"numeric", COLUMN_DECIMAL},
-    {"money", COLUMN_DECIMAL},
-    {"bytea", COLUMN_BYTES},
-    {"json", COLUMN_JSON},
-    {"jsonb", COLUMN_JSON},
-    {"hstore", COLUMN_HSTORE},
-    {"date", COLUMN_DATE},
-    {"time without time zone", COLUMN_TIME},
-    {"time with time zone", COLUMN_TIME},
-    {"timestamp without time zone", COLUMN_TIMESTAMP},
-    {"timestamp with time zone", COLUMN_INSTANT},
-    {"interval", COLUMN_INTERVAL},
-    {"bit", COLUMN_BITS},
-    {"\"bit\"", COLUMN_BITS},
-    {"bit varying", COLUMN_BITS},
-    {"point", COLUMN_POINT},
-    {"geometry", COLUMN_GEOMETRY},
-    {"geography", COLUMN_GEOMETRY},
-    {"uuid", COLUMN_UUID},
-};
-
-/* SQLite goes by a piece of the type's name, and the first that fits counts. Up to DOUB these are
- * its rules of affinity. */
-static const struct type_name SQLITE_TYPES[] = {
-    {"INT", COLUMN_INTEGER}, {"CHAR", COLUMN_TEXT},          {"CLOB", COLUMN_TEXT},
-    {"TEXT", COLUMN_TEXT},   {"BLOB", COLUMN_BYTES},         {"REAL", COLUMN_REAL},
-    {"FLOA", COLUMN_REAL},   {"DOUB", COLUMN_REAL},          {"DEC", COLUMN_DECIMAL},
-    {"NUM", COLUMN_DECIMAL}, {"DATETIME", COLUMN_TIMESTAMP}, {"TIMESTAMP", COLUMN_TIMESTAMP},
-    {"DATE", COLUMN_DATE},   {"TIME", COLUMN_TIME},
-};
-
-static enum column_kind type_kind_in_sqlite(const char *type)
-{
-    for (size_t i = 0; i < COUNT(SQLITE_TYPES); i++) {
-        if (strcasestr(type, SQLITE_TYPES[i].name) != NULL) {
-            return SQLITE_TYPES[i].kind;
-        }
-    }
-    return COLUMN_ANY;
-}
-
-static enum column_kind type_kind_in_postgres(const char *type)
-{
-    char name[64];
-    size_t size = 0;
-    bool is_inside = false;
-
-    for (const char *at = type; *at != '\0' && *at != '[' && size + 1 < sizeof(name); at++) {
-        if (*at == '(' || *at == ')') {
-            is_inside = *at == '(';
-        } else if (*at == '.') {
-            size = 0; /* an extension's schema */
-        } else if (!is_inside) {
-            name[size++] = *at;
-        }
-    }
-    name[size] = '\0';
-    if (strncmp(name, "interval ", strlen("interval ")) == 0) { /* DAY TO SECOND */
-        return COLUMN_INTERVAL;
-    }
-    for (size_t i = 0; i < COUNT(POSTGRES_TYPES); i++) {
-        if (strcmp(name, POSTGRES_TYPES[i].name) == 0) {
-            return POSTGRES_TYPES[i].kind;
-        }
-    }
-    return COLUMN_OTHER;
-}
-
-static int type_size(const char *type, enum column_kind kind)
-{
-    const char *open = strchr(type, '(');
-    const char *comma = strchr(type, ',');
-
-    if (strncmp(type, "money", strlen("money")) == 0) {
-        return 2;
-    }
-    if (open == NULL || strncmp(type, "bit varying", strlen("bit varying")) == 0) {
-        return COLUMN_NO_SIZE;
-    }
-    if (kind == COLUMN_DECIMAL) {
-        return comma == NULL ? 0 : (int)strtol(comma + 1, NULL, 10);
-    }
-    return (int)strtol(open + 1, NULL, 10);
-}
-
 /* ---- reading ---- */
 
 static bool member_is_true(yyjson_val *object, const char *name)
@@ -153,10 +48,11 @@ static enum column_source column_source_of(const char *name)
     return FROM_FIELD;
 }
 
-static bool column_read(struct column *column, yyjson_val *json, bool in_database)
+static bool column_read(struct column *column, yyjson_val *json, const struct dialect *dialect)
 {
-    static const char *const MAKERS[] = {
-        [MADE_BY_DEFAULT] = "by default", [MADE_ALWAYS] = "always", [MADE_GENERATED] = "generated"};
+    static const char *const GENERATIONS[] = {[GENERATED_BY_DEFAULT] = "by default",
+                                              [GENERATED_ALWAYS] = "always",
+                                              [GENERATED_STORED] = "generated"};
     const char *name = member_text(json, "name");
     const char *type = member_text(json, "type");
 
@@ -166,20 +62,19 @@ static bool column_read(struct column *column, yyjson_val *json, bool in_databas
     *column = (struct column){
         .name = name,
         .name_size = strlen(name),
-        .sql_name = script_quote(name, '"'),
+        .sql_name = strbuf_quote(name, '"'),
         .type = type,
         .cast = member_text(json, "cast") != NULL ? member_text(json, "cast") : type,
-        .fallback = member_text(json, "default"),
-        .kind = in_database ? type_kind_in_postgres(type) : type_kind_in_sqlite(type),
-        .is_list = in_database && strstr(type, "[]") != NULL,
+        .default_expr = member_text(json, "default"),
         .source = column_source_of(name),
-        .maker = (enum column_maker)member_word(json, "made", MAKERS, (int)COUNT(MAKERS)),
+        .generation =
+            (enum column_generation)member_word(json, "made", GENERATIONS, (int)COUNT(GENERATIONS)),
         .is_required = member_is_true(json, "required"),
         .is_checked = member_is_true(json, "checked"),
         .is_strict = member_is_true(json, "strict"),
         .is_literal = member_is_true(json, "literal"),
     };
-    column->size = type_size(type, column->kind);
+    dialect->read_type(column);
     return true;
 }
 
@@ -211,10 +106,10 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
 
     def->name = member_text(root, "name");
-    def->in_database = member_is_true(root, "database");
+    def->dialect = member_is_true(root, "database") ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
     def->takes_copy = member_is_true(root, "copy");
-    def->judges_rows = member_is_true(root, "judges");
+    def->has_row_checks = member_is_true(root, "judges");
     def->has_heirs = member_is_true(root, "heirs");
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
@@ -225,10 +120,10 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     for (yyjson_val *json; (json = yyjson_arr_iter_next(&columns)) != NULL;) {
         struct column *column = &def->columns[def->count++];
 
-        if (!column_read(column, json, def->in_database)) {
+        if (!column_read(column, json, def->dialect)) {
             return false;
         }
-        if (column->source != FROM_FIELD && column->maker != MADE_GENERATED) {
+        if (column->source != FROM_FIELD && column->generation != GENERATED_STORED) {
             def->parts[column->source] = column;
         }
     }
@@ -273,18 +168,6 @@ void table_def_free(struct table_def *def)
 
 /* ---- questions ---- */
 
-size_t table_def_name_size(const char *name, size_t size)
-{
-    if (size <= POSTGRES_NAME_MAX) {
-        return size;
-    }
-    size = POSTGRES_NAME_MAX;
-    while (size > 0 && ((unsigned char)name[size] & 0xc0) == 0x80) { /* inside a letter */
-        size--;
-    }
-    return size;
-}
-
 void table_def_inherit(struct table_def *def, const struct table_def *old)
 {
     if (def == NULL || old == NULL) {
@@ -305,9 +188,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near)
 {
-    if (def->in_database) {
-        size = table_def_name_size(name, size);
-    }
+    size = dialect_name_size(def->dialect, name, size);
     for (size_t left = def->count, at = near; left > 0; left--, at++) {
         if (at >= def->count) {
             at = 0;

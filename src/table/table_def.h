@@ -11,6 +11,7 @@
 #define TABLE_DEF_H
 
 #include "protocol/records.h"
+#include "table/dialect.h"
 
 enum column_kind {
     COLUMN_OTHER, /* takes a text in its own form */
@@ -48,27 +49,27 @@ enum column_source {
 };
 
 /* The database makes the column's values. */
-enum column_maker {
-    MADE_NEVER,
-    MADE_BY_DEFAULT, /* an identity that takes other values, too; SQLite's INTEGER PRIMARY KEY */
-    MADE_ALWAYS,     /* an identity that takes them only with OVERRIDING SYSTEM VALUE */
-    MADE_GENERATED,  /* from other columns */
+enum column_generation {
+    GENERATED_NEVER,
+    GENERATED_BY_DEFAULT, /* an identity that takes other values, too; SQLite's INTEGER PRIMARY KEY */
+    GENERATED_ALWAYS,     /* an identity that takes them only with OVERRIDING SYSTEM VALUE */
+    GENERATED_STORED,     /* from other columns */
 };
 
-enum { COLUMN_NO_SIZE = -10000, POSTGRES_NAME_MAX = 63, SERIAL_KEYS_KEPT = 128 };
+enum { COLUMN_NO_SIZE = -10000, SERIAL_KEYS_KEPT = 128 };
 
 struct column {
     const char *name;
     size_t name_size;
-    char *sql_name;       /* in quotes */
-    const char *type;     /* of a domain, what it is made of */
-    const char *cast;     /* PostgreSQL's: a type to cast a text to, which cuts nothing off */
-    const char *fallback; /* its default, as SQL; NULL = it has none */
+    char *sql_name;           /* in quotes */
+    const char *type;         /* of a domain, what it is made of */
+    const char *cast;         /* PostgreSQL's: a type to cast a text to, which cuts nothing off */
+    const char *default_expr; /* its default, as SQL; NULL = it has none */
     enum column_kind kind;
     bool is_list; /* an array, of items of that kind */
     int size;     /* a decimal's scale, a time's digits of a second, a bit string's length */
     enum column_source source;
-    enum column_maker maker;
+    enum column_generation generation;
     bool is_required; /* NOT NULL */
     bool is_checked;  /* a CHECK looks at it */
     bool is_strict;   /* SQLite's: it takes only its own type */
@@ -106,7 +107,7 @@ struct table_def {
     char *text; /* the JSON */
     struct yyjson_doc *doc;
     const char *name;
-    bool in_database;
+    const struct dialect *dialect;
     struct column *columns;
     size_t count;
     struct column *parts[COLUMN_SOURCES]; /* the column of each source but FROM_FIELD, or NULL */
@@ -118,7 +119,7 @@ struct table_def {
     bool takes_copy; /* a view doesn't, nor a table with row security */
     /* A row may be refused by something that only an INSERT runs into: a CHECK, a domain, a
      * partition's bounds. NOT NULL and the length of a varchar don't count here. */
-    bool judges_rows;
+    bool has_row_checks;
     bool has_heirs; /* other tables inherit from it, and aren't its partitions */
     bool is_utc;    /* the session's time zone */
     int64_t id;
@@ -172,9 +173,6 @@ void table_def_inherit(struct table_def *def, const struct table_def *old);
  * PostgreSQL cuts long names, so the field's name is cut as well. */
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near);
-
-/* So many bytes of a name are kept by PostgreSQL. */
-size_t table_def_name_size(const char *name, size_t size);
 
 /* NULL = it has none. */
 const struct table_key *table_def_primary(const struct table_def *def);

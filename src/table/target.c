@@ -7,7 +7,6 @@
 #include "table/strbuf.h"
 
 #include <ctype.h>
-#include <strings.h>
 
 enum { RANKS_MAX = 32 };
 
@@ -15,12 +14,13 @@ enum { RANKS_MAX = 32 };
 
 static void name_add(struct buffer *name, const char *part)
 {
-    char *cut = mem_print("%.*s", (int)table_def_name_size(part, strlen(part)), part);
+    char *cut =
+        mem_print("%.*s", (int)dialect_name_size(&DIALECT_POSTGRES, part, strlen(part)), part);
     bool is_plain = !isdigit((unsigned char)cut[0]) &&
                     cut[strspn(cut, "abcdefghijklmnopqrstuvwxyz_0123456789")] == '\0';
-    char *quoted = script_quote(cut, '"');
+    char *quoted = strbuf_quote(cut, '"');
 
-    script_list(name, ".", "%s", is_plain ? cut : quoted);
+    strbuf_list(name, ".", "%s", is_plain ? cut : quoted);
     free(quoted);
     free(cut);
 }
@@ -33,13 +33,14 @@ char *target_name_in_database(const char *schema, const char *table)
         name_add(&name, schema);
     }
     name_add(&name, table);
-    return script_take(&name);
+    return strbuf_take(&name);
 }
 
 /* A dot in the setting separates schema and table. A dot in a topic's name doesn't. */
-static void target_name(struct target *target, const struct config *config, const char *topic)
+static void target_name(struct target *target, const struct targets *targets, const char *topic)
 {
-    const char *pattern = config->output_table;
+    const char *pattern = targets->config->output_table;
+    bool is_ledger = targets->dialect->is_ledger;
     const char *dot = strchr(pattern, '.');
     char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
     char *schema = config_table_name(before, topic);
@@ -47,15 +48,15 @@ static void target_name(struct target *target, const struct config *config, cons
     bool has_schema = schema[0] != '\0';
     char *quoted;
 
-    if (config->database != NULL) {
+    if (!is_ledger) {
         target->name = target_name_in_database(has_schema ? schema : NULL, table);
-        target->schema = has_schema ? script_quote(schema, '"') : NULL;
+        target->schema = has_schema ? strbuf_quote(schema, '"') : NULL;
     } else if (has_schema || dot == pattern) {
         target->name = mem_print("%s.%s", schema, table);
     } else {
         target->name = mem_text(table);
     }
-    quoted = script_quote(config->database != NULL ? table : target->name, '"');
+    quoted = strbuf_quote(is_ledger ? target->name : table, '"');
     target->sql_name =
         target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
     free(quoted);
@@ -72,9 +73,9 @@ static void target_free(struct target *target)
     free(target->sql_name);
     free(target->schema);
     config_list_deinit(&target->topics);
-    config_list_deinit(&target->watch.left_out);
+    config_list_deinit(&target->warnings.left_out);
     table_def_free(target->def);
-    lack_deinit(&target->lack);
+    ddl_deinit(&target->ddl);
     change_schemas_deinit(&target->schemas);
     free(target);
 }
@@ -82,13 +83,12 @@ static void target_free(struct target *target)
 static struct target *targets_add(struct targets *targets, const char *topic)
 {
     struct target *target = mem_zero(sizeof(*target));
-    bool in_database = targets->config->database != NULL;
 
-    target_name(target, targets->config, topic);
+    target_name(target, targets, topic);
     for (size_t i = 0; i < targets->count; i++) {
         const char *name = targets->items[i]->name;
 
-        if (in_database ? strcmp(name, target->name) == 0 : strcasecmp(name, target->name) == 0) {
+        if (dialect_is_same_name(targets->dialect, name, target->name)) {
             target_free(target);
             return targets->items[i];
         }
@@ -104,6 +104,7 @@ struct targets *targets_new(const struct config *config)
     struct targets *targets = mem_zero(sizeof(*targets));
 
     targets->config = config;
+    targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     /* A pattern may have found no topic yet. */
     if (strchr(config->output_table, '{') == NULL) {
         (void)targets_add(targets, "");
@@ -213,8 +214,8 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     table_def_inherit(def, target->def);
     table_def_free(target->def);
     target->def = def;
-    target->watch.records = 0;
-    target->watch.left_out_hash = 0;
+    target->warnings.records = 0;
+    target->warnings.left_out_hash = 0;
     targets->needs_ranks = true;
     return true;
 }
@@ -233,7 +234,7 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
             "each; if they shall share it, write its name in output.table",
             targets->config->output_table, target->topics.items[0], target->topics.items[1],
             target->name);
-    if (target->def == NULL || !released_may_share(target->def)) {
+    if (target->def == NULL || !compat_may_share(target->def)) {
         *err = why;
         return false;
     }
@@ -254,7 +255,8 @@ bool target_check(const struct targets *targets, struct target *target, struct e
     if (def == NULL) {
         return true;
     }
-    if (def->in_database && table_def_column(def, ROWS_DELETES, strlen(ROWS_DELETES), 0) != NULL) {
+    if (!def->dialect->is_ledger &&
+        table_def_column(def, ROWS_DELETES, strlen(ROWS_DELETES), 0) != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table: the job needs the name " ROWS_DELETES " for itself: rename "
                        "that column of the table %s",
@@ -268,8 +270,8 @@ bool target_check(const struct targets *targets, struct target *target, struct e
                        def->name, settings->version);
     }
     for (size_t i = 0; i < def->count; i++) {
-        takes_something |=
-            def->columns[i].maker == MADE_NEVER || table_key_has(table_def_primary(def), i);
+        takes_something |= def->columns[i].generation == GENERATED_NEVER ||
+                           table_key_has(table_def_primary(def), i);
     }
     return takes_something ||
            err_set(err, ERR_SETTINGS, 0,
@@ -278,23 +280,23 @@ bool target_check(const struct targets *targets, struct target *target, struct e
 
 void target_begin_run(struct target *target)
 {
-    target->is_lacking = false;
-    lack_deinit(&target->lack);
-    target->watch.new_tombstones = 0;
-    target->watch.last_record = 0;
+    target->needs_ddl = false;
+    ddl_deinit(&target->ddl);
+    target->warnings.new_tombstones = 0;
+    target->warnings.last_record = 0;
 }
 
 bool target_check_created(struct target *target, struct err *err)
 {
-    target->is_lacking = false;
+    target->needs_ddl = false;
     if (target->def == NULL) {
         return err_set(err, ERR_DECISION, 0,
                        "output.create.tables: the job can't find the table %s that it has created; "
                        "name its schema in output.table",
                        target->name);
     }
-    for (size_t i = 0; target->lack.is_for_columns && i < target->lack.count; i++) {
-        const struct lacking_column *column = &target->lack.columns[i];
+    for (size_t i = 0; target->ddl.is_for_columns && i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
 
         if (column->kind != FIELD_ANY &&
             table_def_column(target->def, column->name, strlen(column->name), 0) == NULL) {
@@ -309,7 +311,7 @@ bool target_check_created(struct target *target, struct err *err)
 
 void target_warn_of_guesses(const struct target *target)
 {
-    if (target->lack.has_lost_types) {
+    if (target->ddl.has_lost_types) {
         log_warning(
             "%s: Debezium's records have no schema with its types, so those of the new "
             "columns are guessed: times are numbers there. Let the connector write JSON with "
@@ -321,12 +323,12 @@ void target_warn_of_guesses(const struct target *target)
 
 struct change_schemas *target_schemas(struct target *target)
 {
-    return target->def == NULL || released_opens_envelopes(target->def) ? &target->schemas : NULL;
+    return target->def == NULL || compat_opens_envelopes(target->def) ? &target->schemas : NULL;
 }
 
 char *target_statement(const struct targets *targets, const struct target *target)
 {
-    return lack_statement(&target->lack, target->def,
-                          target->def != NULL ? target->def->name : target->sql_name,
-                          targets->config->database != NULL);
+    return ddl_statement(&target->ddl, target->def,
+                         target->def != NULL ? target->def->name : target->sql_name,
+                         targets->dialect);
 }

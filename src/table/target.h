@@ -12,7 +12,7 @@
 #include "table/row.h"
 
 /* Does each column find a field, and each field a column (target_warnings.c)? */
-struct target_watch {
+struct target_warnings {
     int64_t records;             /* with fields, so far */
     struct config_list left_out; /* fields without a column that the log has named */
     uint64_t left_out_hash;      /* of those that the last record had */
@@ -35,10 +35,10 @@ struct target {
     size_t rank;           /* its parents by foreign keys have lower ones */
     bool is_parent;        /* of another target */
 
-    bool is_lacking;  /* the last run has ended, as the table is missing or lacks columns, */
-    struct lack lack; /* … which are these */
+    bool needs_ddl; /* the last run has ended, as the table is missing or lacks columns, */
+    struct ddl ddl; /* … which are these */
     struct change_schemas schemas;
-    struct target_watch watch;
+    struct target_warnings warnings;
     bool is_sharing_told;
 };
 
@@ -49,6 +49,7 @@ struct topic_target {
 
 struct targets {
     const struct config *config;
+    const struct dialect *dialect;
     struct target **items;
     size_t count;
     struct topic_target *topics; /* by name */
@@ -95,12 +96,12 @@ char *target_name_in_database(const char *schema, const char *table);
 /* ---- target_warnings.c ---- */
 
 /* The record at `index` has given that row. */
-void target_watch_row(struct target *target, const struct change *change, const struct row *row,
-                      size_t index);
+void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
+                         size_t index);
 
 /* The run counts: logs what looks wrong. */
-void target_watch_end(struct target *target, const struct batch *batch,
-                      const struct records *records);
+void target_warnings_end(struct target *target, const struct batch *batch,
+                         const struct records *records);
 
 /* The names of the row's fields, for a message; the caller frees them. */
 char *target_field_names(const struct change *change);

@@ -20,7 +20,7 @@ enum {
 static void list_add(struct buffer *list, const char *name)
 {
     if (list->size < SHOWN_MAX) {
-        script_list(list, ", ", "%.*s", err_fit(name, SHOWN_MAX), name);
+        strbuf_list(list, ", ", "%.*s", err_fit(name, SHOWN_MAX), name);
     }
 }
 
@@ -32,68 +32,68 @@ char *target_field_names(const struct change *change)
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
         list_add(&names, change_json_name(name));
     }
-    return script_take(&names);
+    return strbuf_take(&names);
 }
 
 /* ---- fields without a column ---- */
 
 /* Fields of the first batch may be left out on purpose, so only later ones are a warning. */
-static void watch_tell_left_out(const struct target *target, const struct lack *lack)
+static void warnings_tell_left_out(const struct target *target, const struct ddl *ddl)
 {
-    char *statement =
-        lack_statement(lack, target->def, target->def->name, target->def->in_database);
+    char *statement = ddl_statement(ddl, target->def, target->def->name, target->def->dialect);
     struct buffer names = {0};
 
-    for (size_t i = 0; i < lack->count; i++) {
-        list_add(&names, lack->columns[i].name);
+    for (size_t i = 0; i < ddl->count; i++) {
+        list_add(&names, ddl->columns[i].name);
     }
-    log_line(target->watch.has_batch ? LOG_WARNING : LOG_INFO,
+    log_line(target->warnings.has_batch ? LOG_WARNING : LOG_INFO,
              "%s has no column for these %sfields, which are left out: %s. To keep them from now "
              "on, set output.create.columns = true, or: %s",
-             target->def->name, target->watch.has_batch ? "new " : "", script_text(&names),
+             target->def->name, target->warnings.has_batch ? "new " : "", strbuf_text(&names),
              statement);
     buffer_deinit(&names);
     free(statement);
 }
 
-static void watch_extras(struct target *target, const struct change *change, const struct row *row)
+static void warnings_extras(struct target *target, const struct change *change,
+                            const struct row *row)
 {
-    struct target_watch *watch = &target->watch;
-    struct lack lack = {0};
-    uint64_t hash = STEPS_HASH_FIRST;
+    struct target_warnings *warnings = &target->warnings;
+    struct ddl ddl = {0};
+    uint64_t hash = ROUNDS_HASH_FIRST;
 
     for (size_t i = 0; i < row->extra_count; i++) {
         yyjson_val *name = row->extras[i];
 
         /* With its zero byte if it has a value: only then is its type known. */
-        hash = steps_hash(hash,
-                          (struct bytes){.at = change_json_name(name),
-                                         .size = (int64_t)yyjson_get_len(name) +
-                                                 !yyjson_is_null(yyjson_obj_iter_get_val(name))});
+        hash = rounds_hash(hash,
+                           (struct bytes){.at = change_json_name(name),
+                                          .size = (int64_t)yyjson_get_len(name) +
+                                                  !yyjson_is_null(yyjson_obj_iter_get_val(name))});
     }
-    if (hash == watch->left_out_hash) {
+    if (hash == warnings->left_out_hash) {
         return;
     }
-    watch->left_out_hash = hash;
-    for (size_t i = 0; i < row->extra_count && watch->left_out.count < LEFT_OUT_MAX; i++) {
+    warnings->left_out_hash = hash;
+    for (size_t i = 0; i < row->extra_count && warnings->left_out.count < LEFT_OUT_MAX; i++) {
         const char *name = yyjson_get_str(row->extras[i]);
 
-        if (!config_list_has(&watch->left_out, name) &&
-            lack_add_field(&lack, target->def, change, row->extras[i])) {
-            config_list_add(&watch->left_out, mem_text(name));
+        if (!config_list_has(&warnings->left_out, name) &&
+            ddl_add_field(&ddl, target->def, change, row->extras[i])) {
+            config_list_add(&warnings->left_out, mem_text(name));
         }
     }
-    if (lack_has_columns(&lack)) {
-        watch_tell_left_out(target, &lack);
+    if (ddl_has_columns(&ddl)) {
+        warnings_tell_left_out(target, &ddl);
     }
-    lack_deinit(&lack);
+    ddl_deinit(&ddl);
 }
 
-void target_watch_row(struct target *target, const struct change *change, const struct row *row,
-                      size_t index)
+void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
+                         size_t index)
 {
     if (row->op == ROW_SKIP) {
-        target->watch.new_tombstones++;
+        target->warnings.new_tombstones++;
     }
     if (change->has_lost_types && warn_once(&target->def->warned, WARN_OF_FORM)) {
         log_warning("%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
@@ -101,15 +101,15 @@ void target_watch_row(struct target *target, const struct change *change, const 
                     "converter has optional.for.nullables=true",
                     target->def->name);
     }
-    target->watch.has_events |= change->event != NULL;
+    target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;
     }
-    target->watch.records++;
-    target->watch.last_record = index + 1;
+    target->warnings.records++;
+    target->warnings.last_record = index + 1;
     /* With the whole value in a column, no field is lost. */
     if (row->extra_count > 0 && target->def->parts[FROM_VALUE] == NULL) {
-        watch_extras(target, change, row);
+        warnings_extras(target, change, row);
     }
 }
 
@@ -146,18 +146,18 @@ static bool is_for_field(const struct table_def *def, size_t index)
 {
     const struct column *column = &def->columns[index];
 
-    return column->source == FROM_FIELD && column->maker == MADE_NEVER &&
+    return column->source == FROM_FIELD && column->generation == GENERATED_NEVER &&
            !table_key_has(table_def_primary(def), index) &&
            !change_is_envelope_name(column->name, column->name_size);
 }
 
 /* Warns of columns that no field fills. Those with a default may be meant so. It waits for many
  * records, since a field may be optional, unless a schema names all fields. */
-static void watch_columns(struct target *target, const struct change *last)
+static void warnings_columns(struct target *target, const struct change *last)
 {
     struct table_def *def = target->def;
     struct buffer empty = {0};
-    bool is_certain = target->watch.records >= SAMPLE_RECORDS || last->row.type != NULL;
+    bool is_certain = target->warnings.records >= SAMPLE_RECORDS || last->row.type != NULL;
     bool has_any = false;
 
     for (size_t i = 0; i < def->count; i++) {
@@ -173,7 +173,7 @@ static void watch_columns(struct target *target, const struct change *last)
         }
         is_spelt = is_misspelt(column, last);
         is_certain |= is_spelt;
-        if (is_spelt || column->fallback == NULL) {
+        if (is_spelt || column->default_expr == NULL) {
             list_add(&empty, column->name);
         }
     }
@@ -204,40 +204,40 @@ static int digits_of(int64_t number)
     return digits;
 }
 
-static void watch_tombstones(struct target *target)
+static void warnings_tombstones(struct target *target)
 {
-    struct target_watch *watch = &target->watch;
-    int64_t before = watch->tombstones;
+    struct target_warnings *warnings = &target->warnings;
+    int64_t before = warnings->tombstones;
 
-    watch->tombstones += watch->new_tombstones;
-    if (watch->has_events || digits_of(watch->tombstones) == digits_of(before)) {
+    warnings->tombstones += warnings->new_tombstones;
+    if (warnings->has_events || digits_of(warnings->tombstones) == digits_of(before)) {
         return;
     }
     if (warn_once(&target->def->warned, WARN_OF_TOMBSTONES)) {
         log_warning("%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
                     "doesn't tell its row. To delete rows, give the records the table's whole key, "
                     "and set output.table.key = key",
-                    target->def->name, watch->tombstones);
+                    target->def->name, warnings->tombstones);
     } else {
         log_info("%s: %" PRId64 " tombstones were skipped since the start", target->def->name,
-                 watch->tombstones);
+                 warnings->tombstones);
     }
 }
 
-void target_watch_end(struct target *target, const struct batch *batch,
-                      const struct records *records)
+void target_warnings_end(struct target *target, const struct batch *batch,
+                         const struct records *records)
 {
-    struct target_watch *watch = &target->watch;
+    struct target_warnings *warnings = &target->warnings;
     struct change last;
 
-    if (watch->new_tombstones > 0) {
-        watch_tombstones(target);
+    if (warnings->new_tombstones > 0) {
+        warnings_tombstones(target);
     }
-    if (watch->last_record > 0 && !was_warned(target->def->warned, WARN_OF_EMPTY)) {
-        change_read(&last, target_schemas(target), batch, records, watch->last_record - 1);
-        watch_columns(target, &last);
+    if (warnings->last_record > 0 && !was_warned(target->def->warned, WARN_OF_EMPTY)) {
+        change_read(&last, target_schemas(target), batch, records, warnings->last_record - 1);
+        warnings_columns(target, &last);
         change_deinit(&last);
     }
-    watch->has_batch |= watch->last_record > 0;
+    warnings->has_batch |= warnings->last_record > 0;
     target_begin_run(target);
 }

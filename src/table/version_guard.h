@@ -5,7 +5,7 @@
 
 #include "table/table_def.h"
 
-struct newest {
+struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* those that are written; NULL = it isn't */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_retry;                              /* the record was set aside earlier */
@@ -14,9 +14,9 @@ struct newest {
 
 /* The condition for a write, in which the row is called `t` and the record's values `values`. The
  * caller frees it. NULL: there is none. */
-char *newest_for_write(const struct newest *newest, const char *values);
+char *version_guard_for_write(const struct version_guard *guard, const char *values);
 
 /* The same for a delete. */
-char *newest_for_delete(const struct newest *newest, const char *values);
+char *version_guard_for_delete(const struct version_guard *guard, const char *values);
 
 #endif

@@ -299,7 +299,7 @@ static void next_batch(struct books *books, int64_t records)
 }
 
 /* The records set aside, too, and each record's partition. */
-static void complete_outbox(const struct user_sql_run *run)
+static void complete_outbox(const struct batch_run *run)
 {
     for (size_t i = 0; i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
@@ -325,7 +325,7 @@ static void complete_outbox(const struct user_sql_run *run)
     }
 }
 
-static bool store_asides(const struct books *books, const struct user_sql_run *run, struct err *err)
+static bool store_asides(const struct books *books, const struct batch_run *run, struct err *err)
 {
     bool ok = true;
 
@@ -349,7 +349,7 @@ static bool store_asides(const struct books *books, const struct user_sql_run *r
     return ok;
 }
 
-static void store(struct books *books, const struct user_sql_run *run)
+static void store(struct books *books, const struct batch_run *run)
 {
     bool whole = false;
     struct ledger_staging staging = {
@@ -371,7 +371,7 @@ static void store(struct books *books, const struct user_sql_run *run)
     free(outbox);
 }
 
-static void settle(struct books *books, const struct user_sql_run *run)
+static void settle(struct books *books, const struct batch_run *run)
 {
     struct ledger_settlement settlement = {
         .batch = books->batch.number,
@@ -392,7 +392,7 @@ static void run_batch(struct books *books, int64_t count, size_t size)
 {
     struct records records = {0};
     struct outbox outbox = {0};
-    struct user_sql_run run = {
+    struct batch_run run = {
         .batch = &books->batch,
         .records = &records,
         .limit = (size_t)count,
@@ -417,7 +417,7 @@ static void run_batch(struct books *books, int64_t count, size_t size)
     settle(books, &run);
     step("");
     ledger_checkpoint_wal(books->ledger);
-    user_sql_drop_asides(&run);
+    batch_run_drop_asides(&run);
     free(run.asides);
     outbox_deinit(&outbox);
     records_deinit(&records);

@@ -146,16 +146,16 @@ static void rows_add_value(struct buffer *rows, sqlite3_stmt *row, int at)
     int type = sqlite3_column_type(row, at);
 
     if (type == SQLITE_BLOB) {
-        script_add(rows, "x");
+        strbuf_add(rows, "x");
         for (int i = 0; i < sqlite3_column_bytes(row, at); i++) {
-            script_add(rows, "%02x", ((const unsigned char *)sqlite3_column_blob(row, at))[i]);
+            strbuf_add(rows, "%02x", ((const unsigned char *)sqlite3_column_blob(row, at))[i]);
         }
     } else if (type == SQLITE_NULL) {
-        script_add(rows, "NULL");
+        strbuf_add(rows, "NULL");
     } else {
         const char *quote = type == SQLITE_TEXT ? "'" : "";
 
-        script_add(rows, "%s%s%s", quote, (const char *)sqlite3_column_text(row, at), quote);
+        strbuf_add(rows, "%s%s%s", quote, (const char *)sqlite3_column_text(row, at), quote);
     }
 }
 
@@ -168,17 +168,17 @@ static char *scene_rows(const struct scene *scene)
 
     assert_int_equal(sqlite3_open(place.path, &db), SQLITE_OK);
     if (sqlite3_prepare_v2(db, query, -1, &row, NULL) != SQLITE_OK) {
-        script_add(&rows, "%s", sqlite3_errmsg(db));
+        strbuf_add(&rows, "%s", sqlite3_errmsg(db));
     }
     for (const char *between = ""; row != NULL && sqlite3_step(row) == SQLITE_ROW; between = "; ") {
         for (int i = 0; i < sqlite3_column_count(row); i++) {
-            script_add(&rows, "%s", i == 0 ? between : "|");
+            strbuf_add(&rows, "%s", i == 0 ? between : "|");
             rows_add_value(&rows, row, i);
         }
     }
     sqlite3_finalize(row);
     sqlite3_close(db);
-    return replace_all(script_take(&rows), '"', '\'');
+    return replace_all(strbuf_take(&rows), '"', '\'');
 }
 
 static bool scene_is_told(const struct scene *scene, const char *answer, const char *log)

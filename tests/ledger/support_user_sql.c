@@ -1,7 +1,7 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
-#include "table/target.h"
+#include "parts/stage/pipeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -76,7 +76,7 @@ static const char *shown(const struct bytes *bytes)
     return bytes->size < 0 ? "NULL" : bytes->at;
 }
 
-static void tell_run(const struct user_sql_run *run, char *answer)
+static void tell_run(const struct batch_run *run, char *answer)
 {
     for (size_t i = 0; i < run->outbox->count; i++) {
         const struct outbox_record *record = &run->outbox->items[i];
@@ -106,55 +106,71 @@ static void tell_run(const struct user_sql_run *run, char *answer)
     }
 }
 
+struct filled_tables find_filled(struct ledger *ledger, struct ledger *scratch,
+                                 const struct user_sql_text *source)
+{
+    struct filled_tables tables;
+    struct user_sql *sql = NULL;
+    struct err err = {0};
+
+    must(filled_tables_drop_changed(scratch, source->text, &err));
+    must(user_sql_open(scratch, source, 0, &sql, &err));
+    must(filled_tables_find(ledger, scratch, sql, &tables, &err));
+    user_sql_close(sql);
+    return tables;
+}
+
 /* Runs the batch as the job does, and tells what it left. */
-static bool run_batch(struct ledger *ledger, struct user_sql *sql, struct user_sql_run *run,
+static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct batch_run *run,
                       char *answer)
 {
-    const struct targets *targets = user_sql_targets(sql);
+    const struct targets *targets = output_table_targets(pipeline->table);
     struct err err = {0};
     bool ok;
 
     do {
         must(ledger_begin(ledger, &err));
-        ok = ledger_finish(ledger, user_sql_run(sql, run, &err), &err);
-    } while (!ok && user_sql_lacks(sql) && user_sql_create_lacking(sql, 0, &err));
+        ok = ledger_finish(ledger, pipeline_process(pipeline, run, &err), &err);
+    } while (!ok && output_table_needs_ddl(pipeline->table) &&
+             output_table_run_ddl(pipeline->table, 0, &err));
     if (!ok) {
         say(answer, "%s", err.text);
         return false;
     }
     tell_run(run, answer);
     for (size_t i = 0; targets != NULL && i < targets->count; i++) {
-        target_watch_end(targets->items[i], run->batch, run->records);
+        target_warnings_end(targets->items[i], run->batch, run->records);
     }
     return true;
 }
 
-static const char *run_all(struct ledger *ledger, const struct user_sql_text *source,
-                           const struct sql_filling *filling, const struct sql_input *inputs,
-                           size_t count, int64_t time_ms)
+static const char *run_all(struct ledger *ledger, const struct config *config,
+                           const struct user_sql_text *source, const struct sql_filling *filling,
+                           const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
     static char answer[ANSWER_SIZE];
     static const int32_t PARTITIONS[] = {2, 1}, ONE_PARTITION[] = {1, 1};
     size_t step = filling->is_one_by_one ? 1 : count;
     size_t first = 0;
     struct batch batch = BATCH;
-    struct user_sql *sql = NULL;
+    struct pipeline *pipeline = NULL;
     struct err err = {0};
     bool ok;
 
     answer[0] = '\0';
     batch.definition.input_count = filling->is_one_partition ? 1 : 2;
-    if (!user_sql_open(ledger, source, SQL_TIME_MS, &sql, &err)) {
+    if (!pipeline_compile(config, source, ledger, SQL_TIME_MS, &pipeline, &err)) {
         say(answer, "%s", err.text);
         return answer;
     }
     for (size_t i = 0; i < 2 && filling->defs[i] != NULL; i++) {
-        must(user_sql_define(sql, user_sql_targets(sql)->items[i], filling->defs[i], 0, &err));
+        must(output_table_define(pipeline->table, output_table_targets(pipeline->table)->items[i],
+                                 filling->defs[i], 0, &err));
     }
     do {
         struct records records = {0};
         struct outbox outbox = {0};
-        struct user_sql_run run = {
+        struct batch_run run = {
             .batch = &batch,
             .records = &records,
             .limit = step,
@@ -167,13 +183,13 @@ static const char *run_all(struct ledger *ledger, const struct user_sql_text *so
         };
 
         fill(&records, inputs, first, first + step);
-        ok = run_batch(ledger, sql, &run, answer);
-        user_sql_drop_asides(&run);
+        ok = run_batch(ledger, pipeline, &run, answer);
+        batch_run_drop_asides(&run);
         outbox_deinit(&outbox);
         records_deinit(&records);
         first += step;
     } while (ok && first < count);
-    user_sql_close(sql);
+    pipeline_close(pipeline);
     return answer;
 }
 
@@ -186,7 +202,8 @@ const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
 const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
                        const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
-    return run_all(ledger, source, &(struct sql_filling){0}, inputs, count, time_ms);
+    return run_all(ledger, &(struct config){0}, source, &(struct sql_filling){0}, inputs, count,
+                   time_ms);
 }
 
 static struct user_sql_text filling_source(const struct sql_filling *filling, struct config *config)
@@ -200,7 +217,7 @@ static struct user_sql_text filling_source(const struct sql_filling *filling, st
         .database = filling->defs[0] != NULL ? (char *)"postgresql://" : NULL,
     };
     return (struct user_sql_text){
-        .file = "p.sql", .text = filling->own != NULL ? filling->own : "", .fills = config};
+        .file = "p.sql", .text = filling->own != NULL ? filling->own : "", .only_creates = true};
 }
 
 const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
@@ -209,22 +226,22 @@ const char *run_filling(struct ledger *ledger, const struct sql_filling *filling
     struct config config;
     struct user_sql_text source = filling_source(filling, &config);
 
-    return run_all(ledger, &source, filling, inputs, count, SQL_TIME_MS);
+    return run_all(ledger, &config, &source, filling, inputs, count, SQL_TIME_MS);
 }
 
 char *print_filling(struct ledger *ledger, const struct sql_filling *filling)
 {
     struct config config;
     struct user_sql_text source = filling_source(filling, &config);
-    struct user_sql *sql = NULL;
+    struct pipeline *pipeline = NULL;
     struct err err = {0};
     char *text = NULL;
 
-    if (!user_sql_open(ledger, &source, SQL_TIME_MS, &sql, &err)) {
+    if (!pipeline_compile(&config, &source, ledger, SQL_TIME_MS, &pipeline, &err)) {
         return strdup(err.text);
     }
-    must(user_sql_print_fill(sql, &text, &err));
-    user_sql_close(sql);
+    must(output_table_print_sql(pipeline->table, &text, &err));
+    pipeline_close(pipeline);
     return text;
 }
 

@@ -3,7 +3,7 @@
 #define SUPPORT_USER_SQL_H
 
 #include "config/config.h"
-#include "sql/user_sql.h"
+#include "sql/filled_tables.h"
 
 #define SQL_TIME_MS INT64_C(1700000000000)
 
@@ -50,6 +50,10 @@ const char *run_filling(struct ledger *ledger, const struct sql_filling *filling
 
 /* The SQL that --check prints for such a job, or its complaint. The caller frees it. */
 char *print_filling(struct ledger *ledger, const struct sql_filling *filling);
+
+/* The tables that the text fills, as restart-from-beginning finds them. */
+struct filled_tables find_filled(struct ledger *ledger, struct ledger *scratch,
+                                 const struct user_sql_text *source);
 
 /* Fails the test if the answer hasn't these words. */
 void assert_says(const char *answer, const char *words);

@@ -52,7 +52,7 @@ static const char *run_batch(enum on_bad_record policy, const char *text, write_
     };
     struct records records = {0};
     struct outbox outbox = {0};
-    struct user_sql_run run = {
+    struct batch_run run = {
         .batch = &batch,
         .records = &records,
         .limit = (size_t)count,
@@ -62,7 +62,7 @@ static const char *run_batch(enum on_bad_record policy, const char *text, write_
         .outbox = &outbox,
     };
     struct ledger *ledger = must_open(&place);
-    struct user_sql *sql = NULL;
+    struct pipeline *pipeline = NULL;
     struct err err = {0};
     size_t size = 0;
     bool ok = false;
@@ -80,19 +80,19 @@ static const char *run_batch(enum on_bad_record policy, const char *text, write_
     }
     records_sort(&records, 1);
     looks = 0;
-    must(user_sql_open(ledger, &source, 0, &sql, &err));
+    must(pipeline_compile(&CONFIG, &source, ledger, 0, &pipeline, &err));
     do {
         must(ledger_begin(ledger, &err));
-        ok = pipeline_run(&CONFIG, ledger, sql, &run, &err) && ledger_commit(ledger, &err);
+        ok = pipeline_run(&CONFIG, ledger, pipeline, &run, &err) && ledger_commit(ledger, &err);
         ledger_rollback(ledger);
     } while (!ok && err.kind == ERR_CONTENT &&
-             bad_records_set_aside(&CONFIG, ledger, sql, &run, &err));
+             bad_records_set_aside(&CONFIG, ledger, pipeline, &run, &err));
     snprintf(answer, sizeof(answer), "%s", ok ? "" : err.text);
     for (size_t i = 0; ok && i < run.aside_count && size < ANSWER_SIZE - 8; i++) {
         size += (size_t)sprintf(answer + size, "%zu ", run.asides[i].record);
     }
-    user_sql_close(sql);
-    user_sql_drop_asides(&run);
+    pipeline_close(pipeline);
+    batch_run_drop_asides(&run);
     outbox_deinit(&outbox);
     records_deinit(&records);
     ledger_close(ledger);

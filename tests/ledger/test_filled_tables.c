@@ -1,5 +1,6 @@
 /* Which tables the user's SQL fills, and what emptying them leaves. */
 #include "support_ledger.h"
+#include "support_user_sql.h"
 
 #include "sql/filled_tables.h"
 #include "ledger/ledger_scratch.h"
@@ -19,7 +20,7 @@ static struct filled_tables find(struct ledger *ledger, const char *sql)
     struct err err = {0};
 
     must(ledger_scratch_open(place.path, "job", false, &scratch, &err));
-    must(filled_tables_find(ledger, scratch, &text, &tables, &err));
+    tables = find_filled(ledger, scratch, &text);
     ledger_close(scratch);
     return tables;
 }

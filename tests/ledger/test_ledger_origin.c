@@ -1,6 +1,7 @@
 /* Which release's results a ledger and its tables get. Each question goes to a scratch ledger and
  * to a reader before the file is upgraded, to its owner, and to a scratch ledger afterwards. */
 #include "support_ledger.h"
+#include "support_user_sql.h"
 
 #include "ledger/ledger_origin.h"
 #include "ledger/ledger_scratch.h"
@@ -149,7 +150,7 @@ static void a_table_that_is_filled_anew_is_todays(void **state)
     leave_ledger(19, TABLES ANSWERS);
     ledger = must_open(&place);
     scratch = must_copy();
-    must(filled_tables_find(ledger, scratch, &TEXT, &tables, &err));
+    tables = find_filled(ledger, scratch, &TEXT);
     must(ledger_begin(ledger, &err));
     must(filled_tables_empty(ledger, &tables, &err));
     must(ledger_origin_forget(ledger, "WORDS", false, &err));

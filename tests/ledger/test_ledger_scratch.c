@@ -37,7 +37,7 @@ static void run(struct ledger *scratch, const char *sql)
     struct user_sql_text text = {.file = "p.sql", .text = sql};
     struct records records = {0};
     struct outbox outbox = {0};
-    struct user_sql_run all = {.batch = &NOTHING, .records = &records, .outbox = &outbox};
+    struct batch_run all = {.batch = &NOTHING, .records = &records, .outbox = &outbox};
     struct user_sql *user_sql = NULL;
     struct err err = {0};
 

@@ -111,7 +111,7 @@ static size_t run_batch(struct ledger *ledger, struct story *story, size_t from,
     if (count > 1 && answer[0] != '\0' && answer[0] != '-') {
         return run_batch(ledger, story, from, count / 2, refused);
     }
-    script_add(refused, "%s%s", answer, answer[0] == '\0' || answer[0] == '-' ? "" : "\n");
+    strbuf_add(refused, "%s%s", answer, answer[0] == '\0' || answer[0] == '-' ? "" : "\n");
     return count;
 }
 
@@ -144,13 +144,13 @@ static void run_story(struct ledger *ledger, struct story *story, uint64_t *rand
     }
     qsort(lines, count, sizeof(*lines), line_compare); /* they come by partition */
     for (size_t i = 0; i < count; i++) {
-        script_add(outcome, "%s\n", lines[i]);
+        strbuf_add(outcome, "%s\n", lines[i]);
     }
     ask_text(&place,
              "SELECT json_group_array(json_array(id, a, b)) || (SELECT json_group_array(what) "
              "FROM log) FROM (SELECT * FROM t ORDER BY id, a, b)",
              text, sizeof(text));
-    script_add(outcome, "%s", text);
+    strbuf_add(outcome, "%s", text);
     tell(&place, "DELETE FROM t; DELETE FROM log");
     buffer_deinit(&refused);
 }

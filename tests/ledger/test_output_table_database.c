@@ -50,14 +50,14 @@ static const char *def_of(const char *name, const char *columns)
         const char *own = strsep(&column, ":");
 
         if (own[0] == '*') {
-            script_list(&key, ",", "\"%s\"", ++own);
+            strbuf_list(&key, ",", "\"%s\"", ++own);
         }
-        script_list(&list, ",", "{\"name\":\"%s\",\"type\":\"%s\"}", own,
+        strbuf_list(&list, ",", "{\"name\":\"%s\",\"type\":\"%s\"}", own,
                     column == NULL ? "text" : column);
     }
     snprintf(text, sizeof(texts[0]),
              "{\"name\":\"%s\",\"database\":true,\"columns\":[%s],\"keys\":[%s%s%s]}", name,
-             list.at, key.size == 0 ? "" : "{\"primary\":true,\"columns\":[", script_text(&key),
+             list.at, key.size == 0 ? "" : "{\"primary\":true,\"columns\":[", strbuf_text(&key),
              key.size == 0 ? "" : "]}");
     buffer_deinit(&list);
     buffer_deinit(&key);

@@ -27,10 +27,10 @@ enum { KINDS = 4, RECORDS = KINDS * KINDS * 2 };
 
 static struct ledger *ledger;
 static struct records records;
-static struct user_sql_run usual; /* each run begins so */
-static const char *meanwhile;     /* SQL that runs between opening and running; may be NULL */
-static size_t passed_count;       /* of the last run: its output records, */
-static struct err complaint;      /* … or why it failed */
+static struct batch_run usual; /* each run begins so */
+static const char *meanwhile;  /* SQL that runs between opening and running; may be NULL */
+static size_t passed_count;    /* of the last run: its output records, */
+static struct err complaint;   /* … or why it failed */
 
 /* Each kind of key with each kind of value, with and without headers. */
 static int setup(void **state)
@@ -50,11 +50,11 @@ static int setup(void **state)
                                                      .range = i % 3 == 0});
     }
     records_sort(&records, BATCH.range_count);
-    usual = (struct user_sql_run){.batch = &BATCH,
-                                  .records = &records,
-                                  .limit = RECORDS,
-                                  .default_topic = "out",
-                                  .time_ms = SQL_TIME_MS};
+    usual = (struct batch_run){.batch = &BATCH,
+                               .records = &records,
+                               .limit = RECORDS,
+                               .default_topic = "out",
+                               .time_ms = SQL_TIME_MS};
     meanwhile = NULL;
     return 0;
 }
@@ -71,7 +71,7 @@ static void run_text(const char *text)
 {
     struct user_sql *sql = NULL;
     struct outbox outbox = {0};
-    struct user_sql_run run = usual;
+    struct batch_run run = usual;
     struct err err;
 
     must(user_sql_open(ledger, &(struct user_sql_text){.file = "p.sql", .text = text}, SQL_TIME_MS,
@@ -87,7 +87,7 @@ static void run_text(const char *text)
     }
     ledger_rollback(ledger);
     passed_count = outbox.count;
-    user_sql_drop_asides(&run);
+    batch_run_drop_asides(&run);
     outbox_deinit(&outbox);
     user_sql_close(sql);
 }
@@ -148,7 +148,7 @@ static void rows_of_several_statements_add_up(void **state)
 
 /* Tells what a writer of Avro or Protobuf would get. */
 static bool refuse_row(void *arg, const char *topic, const struct input_record *input,
-                       const struct own_bytes *own, struct outbox_record *record, char **made,
+                       const struct raw_bytes *own, struct outbox_record *record, char **made,
                        struct err *err)
 {
     (void)arg;

@@ -18,10 +18,10 @@ static void assert_converts(const char *type, const char *value, bool is_text, c
     struct bytes found = {.at = value, .size = (int64_t)strlen(value)};
     char *text;
 
-    found = plain_convert(def, &def->columns[0], found, is_text, &room);
+    found = coerce_value(def, &def->columns[0], found, is_text, &room);
     text = mem_print("%.*s", (int)found.size, found.at);
     assert_string_equal(text, expected);
-    if (!plain_looks_at(&def->columns[0])) {
+    if (!coerce_applies_to(&def->columns[0])) {
         assert_string_equal(value, expected);
     }
     free(text);

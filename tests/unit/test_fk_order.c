@@ -31,10 +31,10 @@ static char *lay_out(const char *changes)
     const struct config config = {0};
     struct buffer found = {0};
     struct rows rows = {0};
-    struct layout layout;
+    struct fk_order fk_order;
     char *all = strdup(changes);
 
-    layout_init(&layout, &rows, &(struct targets){.config = &config, .count = TABLES}, false);
+    fk_order_init(&fk_order, &rows, &(struct targets){.config = &config, .count = TABLES}, false);
     for (char *rest = all, *word; (word = strsep(&rest, " ")) != NULL;) {
         struct cell key = {.kind = CELL_TEXT, .text = {.at = word + 1, .size = 1}};
         struct cell new_key = {.kind = CELL_TEXT, .text = {.at = word + 2, .size = 1}};
@@ -44,22 +44,22 @@ static char *lay_out(const char *changes)
                           .others = &new_key};
 
         row.op = word[0] == '>' ? ROW_MOVE : row.op;
-        layout_add(&layout, &each[word[1] >= 'a' ? LINES : ORDERS], &row,
-                   &(struct rows_origin){.offset = word - all}, true);
+        fk_order_add(&fk_order, &each[word[1] >= 'a' ? LINES : ORDERS], &row,
+                     &(struct rows_origin){.offset = word - all}, true);
     }
-    layout_finish(&layout);
+    fk_order_finish(&fk_order);
     for (size_t t = 0; t < rows.table_count; t++) {
         struct bytes *lines = rows_lines(&rows.tables[t]);
 
         for (size_t i = 0; i < rows.tables[t].count; i++) {
-            script_list(&found, " ", "%s", all + rows_origin(lines[i]).offset);
+            strbuf_list(&found, " ", "%s", all + rows_origin(lines[i]).offset);
         }
         free(lines);
     }
     rows_deinit(&rows);
     table_def_free(def);
     free(all);
-    return script_take(&found);
+    return strbuf_take(&found);
 }
 
 static void assert_layout(const char *changes, const char *expected)
@@ -137,7 +137,7 @@ static void changes_that_a_foreign_key_took_one_by_one_pass_in_their_layout(void
             word[1] = (is_line ? "abc" : "012")[draw_below(&random, KEYS)];
             word[2] = "012"[draw_below(&random, KEYS)];
             if (shop_apply(&expected, word)) {
-                script_list(&changes, " ", "%s", word);
+                strbuf_list(&changes, " ", "%s", word);
                 count++;
             }
         }

@@ -19,7 +19,7 @@ struct example {
     int digits;
     enum column_kind column;
     const char *json;
-    const char *meaning; /* bytes are in hex; behind a ! stand words of the fault */
+    const char *form; /* bytes are in hex; behind a ! stand words of the fault */
 };
 
 static char *with_quotes(const char *text)
@@ -64,11 +64,12 @@ static void assert_examples(const struct example *examples, size_t count)
         struct conversion conversion = {.kind = example->column};
         yyjson_doc *doc = must_read(example->json);
         struct buffer out = {0};
-        enum meaning meaning = meaning_put(&conversion, &type, yyjson_doc_get_root(doc), &out);
+        enum logical_form form =
+            logical_type_put(&conversion, &type, yyjson_doc_get_root(doc), &out);
 
-        if (meaning == MEANING_SAME) {
+        if (form == LOGICAL_SAME) {
             buffer_put(&out, SAME, strlen(SAME));
-        } else if (meaning == MEANING_BYTES) {
+        } else if (form == LOGICAL_BYTES) {
             struct buffer bytes = out;
             char hex[3];
 
@@ -79,8 +80,8 @@ static void assert_examples(const struct example *examples, size_t count)
             }
             buffer_deinit(&bytes);
         }
-        assert_int_equal(meaning == MEANING_NONE, conversion.fault != NULL);
-        assert_means(example->json, &out, conversion.fault, example->meaning);
+        assert_int_equal(form == LOGICAL_NONE, conversion.fault != NULL);
+        assert_means(example->json, &out, conversion.fault, example->form);
         yyjson_doc_free(doc);
     }
 }
@@ -215,7 +216,7 @@ static void bits_bytes_shapes_and_documents_go_by_their_column(void **state)
 static void a_value_means_the_same_wherever_it_stands(void **state)
 {
     static const struct {
-        const char *schema, *json, *meaning;
+        const char *schema, *json, *form;
     } CASES[] = {
         {"{'type':'array','items':{" DAY "}}", "[1,null,[2]]",
          "['1970-01-02',null,['1970-01-03']]"},
@@ -238,9 +239,9 @@ static void a_value_means_the_same_wherever_it_stands(void **state)
         bool ok;
 
         field_type_read_connect(&type, yyjson_doc_get_root(schema));
-        assert_true(meaning_may_differ(&type));
-        ok = meaning_put_json(&conversion, &type, yyjson_doc_get_root(doc), &out);
-        assert_means(CASES[i].json, &out, ok ? NULL : conversion.fault, CASES[i].meaning);
+        assert_true(logical_type_may_differ(&type));
+        ok = logical_type_put_json(&conversion, &type, yyjson_doc_get_root(doc), &out);
+        assert_means(CASES[i].json, &out, ok ? NULL : conversion.fault, CASES[i].form);
         field_type_deinit(&type);
         yyjson_doc_free(schema);
         yyjson_doc_free(doc);
@@ -281,8 +282,8 @@ static void without_a_schema_the_column_tells_the_type(void **state)
         yyjson_doc *doc = must_read(CASES[i].json);
         struct field_type type = {0};
 
-        assert_int_equal(meaning_by_column(&def->columns[0], yyjson_doc_get_root(doc),
-                                           CASES[i].is_from_mysql, &type),
+        assert_int_equal(logical_type_by_column(&def->columns[0], yyjson_doc_get_root(doc),
+                                                CASES[i].is_from_mysql, &type),
                          CASES[i].type != FIELD_ANY);
         assert_int_equal(type.kind, CASES[i].type);
         assert_int_equal(type.digits, CASES[i].digits);

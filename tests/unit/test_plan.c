@@ -31,7 +31,7 @@ static void set_up(struct planning *planning, const char *settings, struct ledge
 
 static void tear_down(struct planning *planning)
 {
-    shards_deinit(&planning->topics.shards);
+    group_assignment_deinit(&planning->topics.assignment);
     definition_deinit(&planning->topics.definition);
     config_free(planning->config);
 }
@@ -120,13 +120,13 @@ static void ends_that_were_asked_for_other_partitions_dont_count(void **unused)
 
     (void)unused;
     set_up(&planning, "", inputs, ends, 2);
-    planning.topics.shards.shared = true;
-    shards_set(&planning.topics.shards, "a", 0, SHARD_OURS);
-    shards_set(&planning.topics.shards, "a", 1, SHARD_GIVEN);
+    planning.topics.assignment.shared = true;
+    group_assignment_set(&planning.topics.assignment, "a", 0, PARTITION_OWNED);
+    group_assignment_set(&planning.topics.assignment, "a", 1, PARTITION_ASSIGNED);
     planning.planner.ends.count = 1;
-    planning.planner.ends.shard_changes = planning.topics.shards.changes;
+    planning.planner.ends.assignment_changes = planning.topics.assignment.changes;
     assert_true(plan_ends_reached(&planning.planner));
-    shards_set(&planning.topics.shards, "a", 1, SHARD_OURS);
+    group_assignment_set(&planning.topics.assignment, "a", 1, PARTITION_OWNED);
     assert_false(plan_ends_reached(&planning.planner));
     tear_down(&planning);
 }
@@ -140,8 +140,8 @@ static void records_that_wait_in_partitions_of_others_arent_told(void **unused)
 
     (void)unused;
     set_up(&planning, "", inputs, NULL, 2);
-    planning.topics.shards.shared = true;
-    shards_set(&planning.topics.shards, "a", 1, SHARD_OURS);
+    planning.topics.assignment.shared = true;
+    group_assignment_set(&planning.topics.assignment, "a", 1, PARTITION_OWNED);
     assert_int_equal(input_lag_waiting(&lag, &planning.topics), 1);
     tear_down(&planning);
 }

@@ -108,8 +108,8 @@ static void a_change_event_of_debezium_has_lost_its_meanings(void **state)
         type_of(HEAD "message Envelope { string source = 1; string op = 2; }");
 
     (void)state;
-    assert_true(event.has_lost_meanings);
-    assert_false(other.has_lost_meanings);
+    assert_true(event.has_lost_logical_types);
+    assert_false(other.has_lost_logical_types);
     assert_made(event, "{before:{at:int64!},after:{at:int64!},source:{connector:text!},op:text!}!");
     field_type_deinit(&other);
 }

@@ -38,7 +38,7 @@ static struct translated untyped(struct bytes bytes)
 static void a_translated_record_keeps_its_own_bytes(void **state)
 {
     struct records records = {0};
-    struct own_bytes own;
+    struct raw_bytes own;
 
     (void)state;
     add(&records, 1, "k1", "v1");
@@ -50,16 +50,16 @@ static void a_translated_record_keeps_its_own_bytes(void **state)
     records_sort(&records, 2);
 
     assert_text(records.items[0].value, "v2");
-    own = records_own(&records, &records.items[0]);
+    own = records_raw(&records, &records.items[0]);
     assert_text(own.key, NULL);
     assert_text(own.value, "v2");
     assert_null(own.fault);
-    own = records_own(&records, &records.items[1]);
+    own = records_raw(&records, &records.items[1]);
     assert_text(own.value, "v3");
     assert_string_equal(own.fault, "is damaged");
     assert_text(records.items[2].key, "k1");
     assert_text(records.items[2].value, "{\"a\":1}");
-    own = records_own(&records, &records.items[2]);
+    own = records_raw(&records, &records.items[2]);
     assert_text(own.key, "k1");
     assert_text(own.value, "v1");
     assert_int_equal(records.faults, 1);
@@ -87,7 +87,7 @@ static void the_end_of_the_own_bytes_needs_no_copy(void **state)
     records_translate(&records, 0, untyped(records.items[0].key), untyped(json), NULL);
     assert_int_equal(records.bytes.taken, taken);
     assert_text(records.items[0].value, "{\"a\":1}");
-    assert_int_equal(records_own(&records, &records.items[0]).value.size, sizeof(VALUE) - 1);
+    assert_int_equal(records_raw(&records, &records.items[0]).value.size, sizeof(VALUE) - 1);
     records_deinit(&records);
 }
 

@@ -16,42 +16,42 @@ enum { DELETE, WRITE, MERGE }; /* statements */
 enum { STEPS_MAX = 24, KEYS = 4, COLUMNS = 2, SEEDS = 30000 };
 
 /* A capital is another text for the same key. */
-static struct step step_of(size_t row, const char *key, uint8_t statement)
+static struct round_row round_row_of(size_t row, const char *key, uint8_t statement)
 {
-    return (struct step){.row = (uint32_t)row,
-                         .statement = statement,
-                         .erases = statement == DELETE,
-                         .writes = statement != DELETE,
-                         .key_is_exact = key[0] >= 'a',
-                         .key = {.at = key, .size = 1},
-                         .has_rank = true};
+    return (struct round_row){.row = (uint32_t)row,
+                              .statement = statement,
+                              .erases = statement == DELETE,
+                              .writes = statement != DELETE,
+                              .key_is_exact = key[0] >= 'a',
+                              .key = {.at = key, .size = 1},
+                              .has_rank = true};
 }
 
-/* Rows and rounds as rounds.h draws them. Behind a row, ! is `is_alone` and ? `is_needed`. */
+/* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round` and ? `is_needed`. */
 static void assert_plan(const char *rows, enum table_order order, const char *expected)
 {
-    struct step steps[STEPS_MAX];
+    struct round_row items[STEPS_MAX];
     const char *words[STEPS_MAX];
     struct buffer found = {0};
     char *all = strdup(rows);
     size_t count = 0;
-    struct step **plan;
+    struct round_row **plan;
 
     for (char *rest = all, *word; (word = strsep(&rest, " ")) != NULL; count++) {
         words[count] = word;
-        steps[count] =
-            word[0] == '-' ? step_of(count, word + 1, DELETE) : step_of(count, word, WRITE);
-        steps[count].is_alone = strchr(word, '!') != NULL;
-        steps[count].is_needed = strchr(word, '?') != NULL;
+        items[count] = word[0] == '-' ? round_row_of(count, word + 1, DELETE)
+                                      : round_row_of(count, word, WRITE);
+        items[count].has_own_round = strchr(word, '!') != NULL;
+        items[count].is_needed = strchr(word, '?') != NULL;
     }
-    plan = steps_plan(steps, count, order);
+    plan = rounds_plan(items, count, order);
     for (size_t i = 0; i < count; i++) {
         if (plan[i]->round != ROUND_LEFT_OUT) {
-            script_list(&found, i > 0 && plan[i - 1]->round != plan[i]->round ? " | " : " ", "%s",
+            strbuf_list(&found, i > 0 && plan[i - 1]->round != plan[i]->round ? " | " : " ", "%s",
                         words[plan[i]->row]);
         }
     }
-    assert_string_equal(script_text(&found), expected);
+    assert_string_equal(strbuf_text(&found), expected);
     buffer_deinit(&found);
     free(plan);
     free(all);
@@ -91,64 +91,65 @@ struct stored {
 };
 
 /* `kept` has a bit for each column. A version always decides, a timestamp only between sources. */
-static void table_apply(struct stored *table, const struct step *step, bool is_version)
+static void table_apply(struct stored *table, const struct round_row *item, bool is_version)
 {
-    struct stored *row = &table[(step->key.at[0] | ' ') - 'a'];
+    struct stored *row = &table[(item->key.at[0] | ' ') - 'a'];
 
-    if (step->erases) {
+    if (item->erases) {
         *row = (struct stored){.was_deleted = true};
         return;
     }
-    if (row->is_there && step->rank < row->rank && (is_version || step->source != row->source)) {
+    if (row->is_there && item->rank < row->rank && (is_version || item->source != row->source)) {
         return;
     }
     row->is_there = true;
-    row->rank = step->rank;
-    row->source = step->source;
+    row->rank = item->rank;
+    row->source = item->source;
     for (size_t i = 0; i < COLUMNS; i++) {
-        row->columns[i] = (step->kept >> i & 1) != 0 ? row->columns[i] : step->row + 1;
+        row->columns[i] = (item->kept >> i & 1) != 0 ? row->columns[i] : item->row + 1;
     }
 }
 
-static struct step step_draw(uint64_t *random, size_t row, bool has_capitals, bool is_version)
+static struct round_row round_row_draw(uint64_t *random, size_t row, bool has_capitals,
+                                       bool is_version)
 {
     static const char LETTERS[] = "abcdABCD";
     const char *key = &LETTERS[draw_below(random, has_capitals ? 2 * KEYS : KEYS)];
-    struct step step = step_of(row, key, (uint8_t)draw_below(random, MERGE + 1));
+    struct round_row item = round_row_of(row, key, (uint8_t)draw_below(random, MERGE + 1));
 
-    step.kept = step.statement == MERGE ? 1 + draw_below(random, 3) : 0;
-    step.rank = draw_below(random, 3);
-    step.source = is_version ? 0 : draw_below(random, 2);
-    step.is_alone = draw_below(random, 20) == 0 || (step.kept != 0 && !step.key_is_exact);
-    step.may_need_row = step.statement == MERGE && draw_below(random, 2) == 0;
-    step.is_needed = draw_below(random, 10) == 0;
-    return step;
+    item.kept = item.statement == MERGE ? 1 + draw_below(random, 3) : 0;
+    item.rank = draw_below(random, 3);
+    item.source = is_version ? 0 : draw_below(random, 2);
+    item.has_own_round = draw_below(random, 20) == 0 || (item.kept != 0 && !item.key_is_exact);
+    item.may_need_row = item.statement == MERGE && draw_below(random, 2) == 0;
+    item.is_needed = draw_below(random, 10) == 0;
+    return item;
 }
 
 /* Nothing is left out that must stay, and a round has each text of a key once. */
-static void assert_rounds(struct step *const *plan, size_t count, enum table_order order)
+static void assert_rounds(struct round_row *const *plan, size_t count, enum table_order order)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct step *step = plan[i];
+        const struct round_row *item = plan[i];
 
-        assert_true(order == ORDER_FREE || step->row == i);
-        if (step->round == ROUND_LEFT_OUT) {
-            assert_true(order == ORDER_FREE && !step->is_needed && !step->is_alone);
+        assert_true(order == ORDER_FREE || item->row == i);
+        if (item->round == ROUND_LEFT_OUT) {
+            assert_true(order == ORDER_FREE && !item->is_needed && !item->has_own_round);
             continue;
         }
-        for (size_t k = i + 1; k < count && plan[k]->round == step->round; k++) {
-            assert_true(order != ORDER_SINGLE && !step->is_alone && !plan[k]->is_alone);
-            assert_int_not_equal(plan[k]->key.at[0], step->key.at[0]);
+        for (size_t k = i + 1; k < count && plan[k]->round == item->round; k++) {
+            assert_true(order != ORDER_SINGLE && !item->has_own_round && !plan[k]->has_own_round);
+            assert_int_not_equal(plan[k]->key.at[0], item->key.at[0]);
         }
     }
 }
 
-static void steps_print(const struct step *steps, size_t count)
+static void rounds_print(const struct round_row *items, size_t count)
 {
-    for (const struct step *step = steps; step < steps + count; step++) {
-        print_error("%c: statement %d, kept %d, rank %d, source %d: round %u\n", step->key.at[0],
-                    step->statement, (int)step->kept, (int)step->rank, (int)step->source,
-                    step->round);
+    for (const struct round_row *item = items; item < items + count; item++) {
+        print_error("%c: statement %d, kept %d, rank %d, source %d: round %u\n", item->key.at[0],
+                    item->statement, (int)item->kept, (int)item->rank, (int)item->source,
+                    item->round);
     }
 }
 
@@ -162,14 +163,14 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
         bool has_capitals = draw_below(&random, 3) == 0;
         bool is_version = draw_below(&random, 2) == 0;
         struct stored expected[KEYS] = {0}, found[KEYS] = {0};
-        struct step steps[STEPS_MAX];
-        struct step **plan;
+        struct round_row items[STEPS_MAX];
+        struct round_row **plan;
 
         for (size_t i = 0; i < count; i++) {
-            steps[i] = step_draw(&random, i, has_capitals, is_version);
-            table_apply(expected, &steps[i], is_version);
+            items[i] = round_row_draw(&random, i, has_capitals, is_version);
+            table_apply(expected, &items[i], is_version);
         }
-        plan = steps_plan(steps, count, order);
+        plan = rounds_plan(items, count, order);
         assert_rounds(plan, count, order);
         for (size_t i = 0; i < count; i++) {
             if (plan[i]->round != ROUND_LEFT_OUT) {
@@ -178,7 +179,7 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
         }
         free(plan);
         if (memcmp(found, expected, sizeof(found)) != 0) {
-            steps_print(steps, count);
+            rounds_print(items, count);
             fail_msg("the seed %d gives another table", (int)seed);
         }
     }

@@ -18,7 +18,7 @@ static void assert_text(struct bytes bytes, const char *wanted)
 /* A batch of one record, which has only a key. */
 struct fixture {
     struct config *config;
-    struct translator *translator;
+    struct serde *serde;
     struct records records;
 };
 
@@ -28,31 +28,31 @@ static void fixture_init(struct fixture *fixture, const char *format, struct byt
     struct err err;
 
     *fixture = (struct fixture){.config = config_case_good(settings)};
-    assert_true(translator_open(fixture->config, NULL, NULL, NULL, &fixture->translator, &err));
+    assert_true(serde_open(fixture->config, NULL, NULL, NULL, &fixture->serde, &err));
     records_add(&fixture->records,
                 &(struct input_record){.key = key, .value.size = -1, .headers.size = -1});
     free(settings);
 }
 
-static struct own_bytes fixture_read(struct fixture *fixture)
+static struct raw_bytes fixture_read(struct fixture *fixture)
 {
     struct err err;
 
-    assert_true(translator_read(fixture->translator, &fixture->records, 0, "in", NULL, &err));
-    return records_own(&fixture->records, &fixture->records.items[0]);
+    assert_true(serde_read(fixture->serde, &fixture->records, 0, "in", NULL, &err));
+    return records_raw(&fixture->records, &fixture->records.items[0]);
 }
 
 static void fixture_deinit(struct fixture *fixture)
 {
     records_deinit(&fixture->records);
-    translator_close(fixture->translator);
+    serde_close(fixture->serde);
     config_free(fixture->config);
 }
 
 static void assert_number(const char *format, struct bytes key, const char *text, const char *type)
 {
     struct fixture fixture;
-    struct own_bytes own;
+    struct raw_bytes own;
 
     fixture_init(&fixture, format, key);
     own = fixture_read(&fixture);
@@ -113,9 +113,9 @@ static void a_sample_gets_its_type_and_keeps_its_text(void **state)
 
     (void)state;
     fixture_init(&fixture, "long", BYTES("123"));
-    translator_give_types(fixture.translator, &fixture.records, 0);
+    serde_give_types(fixture.serde, &fixture.records, 0);
     assert_text(fixture.records.items[0].key, "123");
-    assert_type(records_own(&fixture.records, &fixture.records.items[0]).key_type, "int64!");
+    assert_type(records_raw(&fixture.records, &fixture.records.items[0]).key_type, "int64!");
     fixture_deinit(&fixture);
 }
 

@@ -98,7 +98,7 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
 static bool find_batches(struct survey *survey, struct err *err)
 {
-    const struct database_standing *database = &survey->database;
+    const struct database_progress *database = &survey->database;
 
     if (!survey_ask_database(survey, false, err)) {
         return false;
@@ -107,7 +107,7 @@ static bool find_batches(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "The database %s lacks the rows of the batches %" PRId64 " to %" PRId64
                    ". The job goes on without them.",
-                   database_visit_name(survey->visit), database->found.place.batch + 1,
+                   database_admin_name(survey->database_admin), database->found.written.batch + 1,
                    database->written.batch);
     }
     return true;
@@ -121,7 +121,7 @@ static bool put_losses(const struct survey *survey, const struct losses *of_outp
     const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
               (survey->database.verdict != ROWS_BEHIND ||
-               ledger_database_put(survey->ledger, &survey->database.found.place, err));
+               ledger_database_put(survey->ledger, &survey->database.found.written, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_partition *place = &inputs->items[i];

@@ -366,9 +366,10 @@ static bool judge_database(struct survey *survey, struct result *result, struct 
         return false;
     }
     if (survey_check_database(survey, &why)) {
-        result->database_batch = survey->visit != NULL ? survey->database.found.place.batch : -1;
+        result->database_batch =
+            survey->database_admin != NULL ? survey->database.found.written.batch : -1;
     } else if (result->different++ == 0) {
-        result->first_different = survey->database.found.place.batch + 1;
+        result->first_different = survey->database.found.written.batch + 1;
         result->difference = mem_text(why.text);
     }
     return true;

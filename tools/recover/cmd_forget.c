@@ -118,7 +118,9 @@ bool run_forget(struct survey *survey, struct err *err)
                     : "%s was created again: the job reads it from its beginning, and goes on with "
                       "its other topics.%s",
                survey->line.input,
-               survey->is_sql ? " The tables keep what the old topic's records have changed." : "");
+               survey->stages_batches
+                   ? " The tables keep what the old topic's records have changed."
+                   : "");
     if (in_ledger && survey->line.yes && !begin_anew(survey, err)) {
         return false;
     }

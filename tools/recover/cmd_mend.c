@@ -191,7 +191,7 @@ static bool rebuild_file(struct survey *survey, struct err *err)
                is_there ? "The ledger is damaged. To move it away: %s" : "There is no ledger %s",
                what);
     free(what);
-    if (!survey->is_sql) {
+    if (!survey->stages_batches) {
         answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
                                     "one, put it there, and call this again");
     }
@@ -252,7 +252,7 @@ static bool mend_topics(struct mending *it, struct err *err)
 static bool mend_records(struct mending *it, struct err *err)
 {
     const struct survey *survey = it->survey;
-    bool can_replay = !survey->is_sql && survey->config->provenance == PROVENANCE_HEADERS;
+    bool can_replay = !survey->stages_batches && survey->config->provenance == PROVENANCE_HEADERS;
 
     return try_step(it, can_replay ? &REPLAY : &ACCEPT_LOSS, err) &&
            (survey->config->group_share || survey->batch.is_staged || try_step(it, &REWIND, err));

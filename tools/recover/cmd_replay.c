@@ -249,7 +249,7 @@ static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64
 
 static bool check_job(const struct survey *survey, struct err *err)
 {
-    if (survey->is_sql) {
+    if (survey->stages_batches) {
         return err_set(
             err, ERR_DECISION, 0,
             "what a SQL pipeline has made can't be made again; to go on without the lost "

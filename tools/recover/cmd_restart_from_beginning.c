@@ -69,16 +69,21 @@ static bool find_tables(struct restarting *it, struct err *err)
 {
     const struct config *config = it->survey->config;
     struct ledger *scratch = NULL;
+    struct pipeline *pipeline = NULL;
     struct user_sql_text source;
     char *text = NULL;
     bool ok;
 
-    if (!config_is_sql(config)) {
+    if (!config_stages_batches(config)) {
         return true;
     }
     ok = ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, err) &&
          (text = pipeline_text(config, &source, err)) != NULL &&
-         filled_tables_find(it->survey->ledger, scratch, &source, &it->tables, err);
+         filled_tables_drop_changed(scratch, text, err) &&
+         pipeline_compile(config, &source, scratch, 0, &pipeline, err) &&
+         (pipeline->sql == NULL ||
+          filled_tables_find(it->survey->ledger, scratch, pipeline->sql, &it->tables, err));
+    pipeline_close(pipeline);
     free(text);
     ledger_close(scratch);
     return ok;
@@ -167,11 +172,11 @@ static void tell_inputs_and_tables(const struct restarting *it)
                    command_line_number(table->rows, rows),
                    table->has_changed ? ", and is made anew, as its definition has changed" : "");
     }
-    if (it->survey->database.found.place.batch > 0) {
+    if (it->survey->database.found.written.batch > 0) {
         answer_add(&it->survey->answer,
                    "The tables of the database %s keep their rows. One without a primary key gets "
                    "them a second time, unless you empty it.",
-                   database_visit_name(it->survey->visit));
+                   database_admin_name(it->survey->database_admin));
     }
 }
 
@@ -298,7 +303,8 @@ static bool begin_anew(struct restarting *it, struct err *err)
     struct mark_text mark;
 
     survey_settle(survey);
-    if ((survey->visit != NULL && !database_visit_forget_job(survey->visit, err)) ||
+    if ((survey->database_admin != NULL &&
+         !database_admin_forget_job(survey->database_admin, err)) ||
         (it->is_lost && !make_ledger(survey, err)) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
         !ledger_begin(survey->ledger, err) ||

@@ -140,7 +140,7 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
 {
     const struct survey *survey = it->survey;
 
-    if (!config_is_sql(survey->config)) {
+    if (!config_stages_batches(survey->config)) {
         return err_set(err, ERR_DECISION, 0,
                        "this job has no SQL. To send its input again from a record on: "
                        "oncesink-recover rewind %s --to TOPIC[PARTITION]=OFFSET",
@@ -463,7 +463,7 @@ static bool retry_records(struct survey *survey, struct err *err)
     struct retrying it = {.survey = survey};
     bool ok;
 
-    if (survey->config->group_share && config_is_sql(survey->config)) {
+    if (survey->config->group_share && config_stages_batches(survey->config)) {
         return shared_retry(survey, err);
     }
     it.in_errors = mem_array(survey->line.place_count, sizeof(bool));

@@ -40,10 +40,10 @@ static const struct command_line_usage USAGE = {
 /* The database gets again all batches that it lacks. */
 static bool refills_database(const struct survey *survey)
 {
-    const struct database_standing *database = &survey->database;
+    const struct database_progress *database = &survey->database;
 
-    return database->is_alone && database->verdict == ROWS_BEHIND &&
-           survey->line.to_batch <= database->found.place.batch + 1;
+    return database->fills_only_database && database->verdict == ROWS_BEHIND &&
+           survey->line.to_batch <= database->found.written.batch + 1;
 }
 
 static bool check_job(struct survey *survey, struct err *err)
@@ -58,7 +58,7 @@ static bool check_job(struct survey *survey, struct err *err)
     if (refills_database(survey)) {
         return true;
     }
-    if (is_to_batch && survey->database.is_alone) {
+    if (is_to_batch && survey->database.fills_only_database) {
         if (!survey_check_database(survey, err)) {
             return false;
         }
@@ -66,7 +66,7 @@ static bool check_job(struct survey *survey, struct err *err)
                !survey->line.to_cut) {
         return err_set(err, ERR_DECISION, 0,
                        "a job that fills a database can only go back to a batch: use --to-batch");
-    } else if (survey->is_sql && !survey->line.to_cut) {
+    } else if (survey->stages_batches && !survey->line.to_cut) {
         return err_set(
             err, ERR_DECISION, 0,
             "the tables of a SQL pipeline have counted these records, and can't go back. To start "
@@ -130,11 +130,12 @@ static bool choose_targets(struct survey *survey, struct err *err)
     if (line->to_cut) {
         return moved_inputs_find_cut(survey, err);
     }
-    if (survey->database.is_alone && !survey_tell_retried(survey, line->to_batch - 1, err)) {
+    if (survey->database.fills_only_database &&
+        !survey_tell_retried(survey, line->to_batch - 1, err)) {
         return false;
     }
     /* An earlier rewind may have taken back the batches that the ledger has behind that one. */
-    if (refills_database(survey) && line->to_batch == survey->database.found.place.batch + 1) {
+    if (refills_database(survey) && line->to_batch == survey->database.found.written.batch + 1) {
         return survey_follow_database(survey, err);
     }
     survey->time_ms = line->to_time_ms;
@@ -216,7 +217,7 @@ static bool give_up_batch(struct survey *survey, struct err *err)
 /* The batch in doubt was planned with offsets that the partition had before it was cut. */
 static bool put_targets(struct survey *survey, struct err *err)
 {
-    bool has_database = survey->database.is_alone && !survey->line.to_cut;
+    bool has_database = survey->database.fills_only_database && !survey->line.to_cut;
     struct mark_text mark;
     bool ok;
 
@@ -227,7 +228,7 @@ static bool put_targets(struct survey *survey, struct err *err)
     ok = survey_write_marks(survey, &mark, err) && ledger_begin(survey->ledger, err) &&
          moved_inputs_put(survey, err) && survey_note_answer(survey, err) &&
          (!has_database ||
-          (ledger_database_put(survey->ledger, &survey->database.found.place, err) &&
+          (ledger_database_put(survey->ledger, &survey->database.found.written, err) &&
            ledger_database_go_back(survey->ledger, survey->line.to_batch - 1, err)));
     return ledger_finish(survey->ledger, ok, err);
 }
@@ -258,8 +259,8 @@ bool run_rewind(struct survey *survey, struct err *err)
                    "Up to %s records are sent again. What is in the outputs stays.",
                    command_line_number(offsets, number));
     }
-    if (inputs->count > 0 && survey->database.is_alone &&
-        survey->line.to_batch <= survey->database.found.place.batch) {
+    if (inputs->count > 0 && survey->database.fills_only_database &&
+        survey->line.to_batch <= survey->database.found.written.batch) {
         answer_add(&survey->answer, "A table without a primary key gets rows a second time.");
     }
     survey->must_decide = true;

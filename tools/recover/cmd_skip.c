@@ -30,7 +30,8 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
     const struct command_line_offset *record = &survey->line.record;
     bool is_error = false;
 
-    for (size_t i = 0; config_is_sql(config) && !is_error && i < config->input_topics.count; i++) {
+    for (size_t i = 0; config_stages_batches(config) && !is_error && i < config->input_topics.count;
+         i++) {
         char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
 
         is_error = strcmp(errors, record->topic) == 0;

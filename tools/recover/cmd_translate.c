@@ -41,7 +41,7 @@ static bool judge_settings(const struct survey *survey, struct err *err)
     if (strcmp(config->group_id, survey->line.group) == 0) {
         return err_set(err, ERR_USAGE, 0, "'%s' is the job's own group", survey->line.group);
     }
-    if (survey->is_sql) {
+    if (survey->stages_batches) {
         return err_set(err, ERR_DECISION, 0,
                        "the outputs have what a SQL pipeline has made, and no copies: no offset "
                        "there stands for one of the input");
@@ -240,7 +240,7 @@ static bool describe_hitch(const struct translating *it, const struct translate_
     case TRANSLATE_NOT_COPIED:
         snprintf(to, room, "isn't copied yet, only up to %" PRId64, place->hitch);
         break;
-    case TRANSLATE_LACKS:
+    case TRANSLATE_NEEDS_SCHEMA:
         snprintf(to, room,
                  "the group hasn't read record %" PRId64 ", and %s doesn't have it (any more)",
                  place->hitch, place->copy->topic);

@@ -242,7 +242,7 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
     struct last_search it = {.survey = survey, .doubts = doubts};
     bool ok;
 
-    if (config_is_sql(survey->config)) {
+    if (config_stages_batches(survey->config)) {
         for (size_t i = 0; i < inputs; i++) {
             const struct ledger_input *input = survey->places[SIDE_INPUTS].items[i].input;
 
@@ -331,8 +331,9 @@ static bool is_unmarked(const void *arg, const struct survey_partition *place)
 {
     const struct survey *survey = arg;
 
-    return place->mark.offset >= 0 ? !place->mark.ours
-                                   : survey->line.to_last_copied || config_is_sql(survey->config);
+    return place->mark.offset >= 0
+               ? !place->mark.ours
+               : survey->line.to_last_copied || config_stages_batches(survey->config);
 }
 
 /* What becomes of the input. `untold`: why nothing tells where it was. */

@@ -66,7 +66,7 @@ static void tell_what_is_lacking(const struct reconstruct *it)
 bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
 {
     struct survey *survey = it->survey;
-    int64_t found = survey->database.found.place.batch;
+    int64_t found = survey->database.found.written.batch;
     int64_t last = reconstruct_last_batch(it);
 
     if (!survey_follow_database(survey, err) || !find_unsure(it, err) ||
@@ -99,13 +99,13 @@ bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, str
     const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     const struct postgres_job *found = &survey->database.found;
     const struct ledger_catch_up catch_up = {.settled = settled,
-                                             .batch = found->place.batch,
+                                             .batch = found->written.batch,
                                              .retried = found->repeats.retried,
                                              .unsure_until = it->unsure_until};
-    bool ok = ledger_database_put(survey->ledger, &found->place, err) &&
+    bool ok = ledger_database_put(survey->ledger, &found->written, err) &&
               (survey->database.verdict == ROWS_BEHIND ||
                ledger_database_catch_up(survey->ledger, &catch_up, err)) &&
-              ledger_database_go_back(survey->ledger, found->place.batch, err);
+              ledger_database_go_back(survey->ledger, found->written.batch, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_partition *place = &inputs->items[i];

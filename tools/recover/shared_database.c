@@ -31,7 +31,8 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
     const struct survey *survey = wanting->survey;
 
     if (survey->line.place_count == 0) {
-        return database_visit_choose(survey->visit, NULL, want, wanting_take, wanting, err);
+        return database_admin_choose(survey->database_admin, NULL, want, wanting_take, wanting,
+                                     err);
     }
     for (size_t i = 0; i < survey->line.place_count; i++) {
         const struct command_line_offset *place = &survey->line.places[i];
@@ -39,7 +40,8 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
             .topic = place->topic, .partition = place->partition, .offset = place->offset};
         int64_t before = wanting->records;
 
-        if (!database_visit_choose(survey->visit, &which, want, wanting_take, wanting, err)) {
+        if (!database_admin_choose(survey->database_admin, &which, want, wanting_take, wanting,
+                                   err)) {
             return false;
         }
         if (!want && wanting->records == before) {
@@ -123,7 +125,7 @@ bool shared_skip(struct survey *survey, struct err *err)
                "still can't be processed. All other records are processed as before.",
                place->topic, (int)place->partition, place->offset);
     return !survey->line.yes ||
-           database_visit_skip(survey->visit, &record, survey->line.reason, err);
+           database_admin_skip(survey->database_admin, &record, survey->line.reason, err);
 }
 
 /* ---- forget ---- */
@@ -192,7 +194,7 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
 
         (void)shared_offsets_put(&firsts, &row);
     }
-    ok = ok && database_visit_move(survey->visit, &firsts, topic, err);
+    ok = ok && database_admin_move(survey->database_admin, &firsts, topic, err);
     shared_offsets_deinit(&firsts);
     return ok;
 }
@@ -264,9 +266,9 @@ static bool reconcile_check(const struct survey *survey, struct err *err)
     const struct survey_side *places = &survey->places[SIDE_INPUTS];
     const struct database_shared *state = &survey->shared;
 
-    if (!state->job.is_shared && state->job.place.batch > 0) {
+    if (!state->job.is_shared && state->job.written.batch > 0) {
         return err_set(err, ERR_DECISION, 0, DATABASE_NOT_SHARED,
-                       database_visit_name(survey->visit));
+                       database_admin_name(survey->database_admin));
     }
     for (size_t i = 0; i < places->count; i++) {
         const struct survey_partition *place = &places->items[i];
@@ -305,7 +307,7 @@ bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
         }
     }
     ok = !survey->line.yes || moved.count == 0 ||
-         database_visit_move(survey->visit, &moved, NULL, err);
+         database_admin_move(survey->database_admin, &moved, NULL, err);
     shared_offsets_deinit(&moved);
     return ok;
 }

@@ -28,7 +28,7 @@ static bool survey_open(struct survey *survey, struct err *err)
         return false;
     }
     provenance_job(survey->config->job_name, survey->job);
-    survey->is_sql = config_is_sql(survey->config);
+    survey->stages_batches = config_stages_batches(survey->config);
     return true;
 }
 
@@ -44,7 +44,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.nothing);
     }
-    database_visit_free(survey.visit);
+    database_admin_free(survey.database_admin);
     shared_offsets_deinit(&survey.shared.offsets);
     free(survey.read_tables);
     output_reader_free(survey.reader);
@@ -101,7 +101,7 @@ bool survey_open_ledger(struct survey *survey, struct err *err)
         return false;
     }
     batch_deinit(&survey->batch);
-    survey->is_sql |= ran_sql;
+    survey->stages_batches |= ran_sql;
     return ledger_unsettled(survey->ledger, &survey->batch, &survey->in_doubt, err) &&
            load_rows(survey, err);
 }

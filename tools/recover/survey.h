@@ -64,16 +64,16 @@ struct survey {
     bool takes_others;               /* the command is for a job that is on other clusters now */
 
     struct ledger *ledger; /* NULL = not opened */
-    bool is_sql;           /* a SQL pipeline's tables belong to the ledger's offsets */
+    bool stages_batches;   /* a SQL pipeline's tables belong to the ledger's offsets */
     bool in_doubt;
     struct batch batch; /* the one in doubt; zero if there is none */
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
 
-    struct database_visit *visit;      /* NULL = not asked, or the job has no database */
-    struct database_standing database; /* without one, it is ROWS_LEVEL */
-    struct database_shared shared;     /* survey_ask_shared */
-    char *read_tables;                 /* of user_sql_read_tables */
+    struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
+    struct database_progress database;     /* without one, it is ROWS_LEVEL */
+    struct database_shared shared;         /* survey_ask_shared */
+    char *read_tables;                     /* of user_sql_read_tables */
 
     struct survey_side places[SIDES];
     struct output_reader *reader;
@@ -124,7 +124,7 @@ MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct e
 /* Of a shared job with a database: fills `shared`. */
 MUST_CHECK bool survey_ask_shared(struct survey *survey, struct err *err);
 
-/* Sets database.is_alone and read_tables, by today's SQL. */
+/* Sets database.fills_only_database and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 
 /* Warns of what going back behind that batch doesn't bring again. */

@@ -26,12 +26,13 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
     if (survey->config->database == NULL || survey->config->group_share) {
         return true;
     }
-    if (survey->visit == NULL) {
-        survey->visit = database_visit_new(survey->config, survey->patience);
+    if (survey->database_admin == NULL) {
+        survey->database_admin = database_admin_new(survey->config, survey->patience);
     }
     ok = (survey->ledger != NULL || open_scratch(survey, &scratch, err)) &&
-         database_visit_ask(survey->visit, survey->ledger != NULL ? survey->ledger : scratch,
-                            beside, &survey->database, err);
+         database_admin_ask(survey->database_admin,
+                            survey->ledger != NULL ? survey->ledger : scratch, beside,
+                            &survey->database, err);
     ledger_close(scratch);
     /* No ledger can be mended by a row that says nothing of the offsets. */
     return ok && (!survey->database.found.is_shared || survey_check_database(survey, err));
@@ -39,26 +40,27 @@ bool survey_ask_database(struct survey *survey, bool beside, struct err *err)
 
 bool survey_ask_shared(struct survey *survey, struct err *err)
 {
-    if (survey->visit == NULL) {
-        survey->visit = database_visit_new(survey->config, survey->patience);
+    if (survey->database_admin == NULL) {
+        survey->database_admin = database_admin_new(survey->config, survey->patience);
     }
     shared_offsets_deinit(&survey->shared.offsets);
     survey->shared = (struct database_shared){0};
-    return database_visit_ask_shared(survey->visit, &survey->shared, err);
+    return database_admin_ask_shared(survey->database_admin, &survey->shared, err);
 }
 
 bool survey_ask_sql(struct survey *survey, struct err *err)
 {
     struct ledger *scratch = NULL;
-    struct user_sql *sql = NULL;
-    bool ok =
-        survey->config->database == NULL || (open_scratch(survey, &scratch, err) &&
-                                             pipeline_open(survey->config, scratch, 0, &sql, err));
+    struct pipeline *pipeline = NULL;
+    bool ok = survey->config->database == NULL ||
+              (open_scratch(survey, &scratch, err) &&
+               pipeline_open(survey->config, scratch, 0, &pipeline, err));
 
-    survey->database.is_alone = sql != NULL && user_sql_is_for_database(sql);
+    survey->database.fills_only_database = pipeline != NULL && pipeline_is_for_database(pipeline);
     free(survey->read_tables);
-    survey->read_tables = sql == NULL ? NULL : user_sql_read_tables(sql);
-    user_sql_close(sql);
+    survey->read_tables =
+        pipeline == NULL || pipeline->sql == NULL ? NULL : user_sql_read_tables(pipeline->sql);
+    pipeline_close(pipeline);
     ledger_close(scratch);
     return ok;
 }
@@ -82,9 +84,9 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
 
 bool survey_check_database(const struct survey *survey, struct err *err)
 {
-    return survey->visit == NULL ||
-           database_standing_check(&survey->database, survey->config, survey->ledger,
-                                   database_visit_name(survey->visit), err);
+    return survey->database_admin == NULL ||
+           database_progress_check(&survey->database, survey->config, survey->ledger,
+                                   database_admin_name(survey->database_admin), err);
 }
 
 /* `then`: the partition as the database has it. */
@@ -112,7 +114,7 @@ static void follow_new_input(const struct survey *survey, struct survey_partitio
 {
     bool is_marked = place->input == NULL && place->mark.ours && place->mark.offset >= 0;
 
-    if (is_marked && place->mark.text.batch <= survey->database.found.place.batch) {
+    if (is_marked && place->mark.text.batch <= survey->database.found.written.batch) {
         place->began = place->mark.offset;
     }
     place->to = place->began;
@@ -130,7 +132,7 @@ bool survey_follow_database(struct survey *survey, struct err *err)
     const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
     struct ledger_inputs then = {0};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-              database_visit_read_inputs(survey->visit, &survey->database, &then, err);
+              database_admin_read_inputs(survey->database_admin, &survey->database, &then, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *place = &inputs->items[i];

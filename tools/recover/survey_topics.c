@@ -271,7 +271,7 @@ bool survey_define(const struct survey *survey, struct definition *definition_ou
     struct topics topics = {.config = survey->config, .metadata = survey->metadata, .named = named};
     bool ok;
 
-    for (size_t i = 0; survey->is_sql && i < outputs->count; i++) {
+    for (size_t i = 0; survey->stages_batches && i < outputs->count; i++) {
         const struct survey_partition *place = &outputs->items[i];
 
         if (place->is_there && place->partition == 0 && !place->is_error) {

@@ -7,11 +7,11 @@
 
 enum translate_verdict {
     TRANSLATE_FOUND,
-    TRANSLATE_NOT_COPIED, /* up to `hitch` only */
-    TRANSLATE_LACKS,      /* the input has a record at `hitch` that the copy doesn't have */
-    TRANSLATE_BEYOND,     /* the input ends at `hitch` */
-    TRANSLATE_LOST,       /* the copy has lost records, and nobody has decided yet what then */
-    TRANSLATE_DISORDERED, /* records that the group has read stand behind others */
+    TRANSLATE_NOT_COPIED,   /* up to `hitch` only */
+    TRANSLATE_NEEDS_SCHEMA, /* the input has a record at `hitch` that the copy doesn't have */
+    TRANSLATE_BEYOND,       /* the input ends at `hitch` */
+    TRANSLATE_LOST,         /* the copy has lost records, and nobody has decided yet what then */
+    TRANSLATE_DISORDERED,   /* records that the group has read stand behind others */
 };
 
 /* An input partition that the group reads. It is the `own` of both its places. */

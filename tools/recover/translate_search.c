@@ -223,7 +223,7 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
     if (!aside) {
         place->verdict = translation_gap(&place->translation, place->settled).ahead
                              ? TRANSLATE_NOT_COPIED
-                             : TRANSLATE_LACKS;
+                             : TRANSLATE_NEEDS_SCHEMA;
         place->hitch = message->offset;
         input->until = message->offset + 1;
     }

@@ -24,7 +24,7 @@
 
 enum {
     PAUSE_MS = 200,
-    DOUBTS_MAX = 10, /* tries after an error that may pass (postgres_may_pass) */
+    DOUBTS_MAX = 10, /* tries after an error that may pass (postgres_may_be_transient) */
 };
 
 struct database *database_new(struct job *job)
@@ -57,18 +57,19 @@ void database_free(struct database *database)
 /* ---- before a batch ---- */
 
 /* *is_there_out: it has the staged batch. */
-static bool database_compare(const struct database *database, const struct postgres_job *found,
-                             bool *is_there_out, struct err *err)
+static bool database_check_progress(const struct database *database,
+                                    const struct postgres_job *found, bool *is_there_out,
+                                    struct err *err)
 {
     const struct runtime *runtime = &database->job->runtime;
-    struct database_standing place = {.found = *found,
-                                      .is_alone = user_sql_is_for_database(database->job->sql)};
+    struct database_progress place = {
+        .found = *found, .fills_only_database = pipeline_is_for_database(database->job->pipeline)};
 
-    if (!database_standing_judge(&place, runtime->ledger, err)) {
+    if (!database_progress_judge(&place, runtime->ledger, err)) {
         return false;
     }
     *is_there_out = place.verdict == ROWS_THERE;
-    return database_standing_check(&place, runtime->config, runtime->ledger,
+    return database_progress_check(&place, runtime->config, runtime->ledger,
                                    postgres_name(database->postgres), err);
 }
 
@@ -81,7 +82,7 @@ static bool database_note_name(void *arg, struct err *err)
 }
 
 /* A member compares nothing here: it does so in each transaction (M3). */
-static bool database_greet(struct database *database, struct err *err)
+static bool database_on_connect(struct database *database, struct err *err)
 {
     struct postgres *postgres = database->postgres;
     const char *job = database->job->runtime.config->job_name;
@@ -91,21 +92,21 @@ static bool database_greet(struct database *database, struct err *err)
     if (!postgres_job_read(postgres, job, false, &found, err)) {
         return false;
     }
-    if (!database->is_shared && !database_compare(database, &found, &is_there, err)) {
+    if (!database->is_shared && !database_check_progress(database, &found, &is_there, err)) {
         return false;
     }
     if (!found.has_table && !postgres_job_make_table(postgres, err)) {
         return false;
     }
     return database->is_shared ? postgres_offset_make_tables(postgres, err)
-                               : postgres_write_end_old(postgres, job, &database->begun, err);
+                               : postgres_write_terminate_old(postgres, job, &database->begun, err);
 }
 
 static bool database_connect(struct database *database, struct err *err)
 {
     struct postgres *postgres = database->postgres;
     char *before = mem_text(postgres_name(postgres));
-    bool ok = postgres_connect(postgres, err) && database_greet(database, err);
+    bool ok = postgres_connect(postgres, err) && database_on_connect(database, err);
 
     if (ok && strcmp(before, postgres_name(postgres)) != 0) {
         ok = runtime_transaction(&database->job->runtime, database_note_name, database, err);
@@ -123,7 +124,7 @@ static struct database_columns database_columns(struct database *database)
 {
     return (struct database_columns){.postgres = database->postgres,
                                      .tables = &database->tables,
-                                     .sql = database->job->sql,
+                                     .pipeline = database->job->pipeline,
                                      .is_shared = database->is_shared,
                                      .wall_ms = clock_wall_ms(&database->job->runtime.clock)};
 }
@@ -132,17 +133,17 @@ static struct database_columns database_columns(struct database *database)
 static void database_let_go(struct database *database, struct err *err)
 {
     postgres_disconnect(database->postgres);
-    postgres_tables_doubt(&database->tables);
+    postgres_tables_invalidate(&database->tables);
     if (err->kind == ERR_CONTENT) {
         err->kind = ERR_DECISION; /* no row has caused it, so none can be set aside */
     }
 }
 
-bool database_persist(struct database *database, database_attempt *attempt, void *arg,
-                      const struct patience *patience, struct err *err)
+bool database_keep_trying(struct database *database, database_attempt *attempt, void *arg,
+                          const struct patience *patience, struct err *err)
 {
     bool is_stale = postgres_is_connected(database->postgres);
-    int doubts = 0;
+    int failures = 0;
     struct wait wait;
 
     wait_init(&wait, patience);
@@ -153,8 +154,8 @@ bool database_persist(struct database *database, database_attempt *attempt, void
             continue;
         }
         /* Only time tells whether such an error passes. */
-        if (err->kind == ERR_DECISION && postgres_may_pass(database->postgres) &&
-            doubts++ < DOUBTS_MAX) {
+        if (err->kind == ERR_DECISION && postgres_may_be_transient(database->postgres) &&
+            failures++ < DOUBTS_MAX) {
             err->kind = ERR_TEMPORARY;
         }
         if (err->kind != ERR_TEMPORARY || !wait_pause(&wait, PAUSE_MS, err)) {
@@ -167,16 +168,16 @@ bool database_persist(struct database *database, database_attempt *attempt, void
 
 bool database_try(struct database *database, database_attempt *attempt, void *arg, struct err *err)
 {
-    int doubts_max;
+    int failures_max;
 
     if (attempt(database, arg, err)) {
         return true;
     }
     database_let_go(database, err);
     /* The rows may be made for columns that have changed since. Then the next batch succeeds. */
-    doubts_max = postgres_may_pass(database->postgres) ? DOUBTS_MAX : 1;
+    failures_max = postgres_may_be_transient(database->postgres) ? DOUBTS_MAX : 1;
     if ((err->kind == ERR_DECISION || err->kind == ERR_SETTINGS) &&
-        database->doubts++ < doubts_max) {
+        database->failures++ < failures_max) {
         err->kind = ERR_TEMPORARY;
     }
     return false;
@@ -188,17 +189,18 @@ static void database_warn(void *arg, const char *text)
     log_warning("%s", text);
 }
 
-static bool database_meet(struct database *database, void *arg, struct err *err)
+static bool database_load_columns(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
 
     (void)arg;
     if (!database_reach(database, err) ||
-        !database_columns_meet(&columns, &database->job->active.plan, err)) {
+        !database_columns_load(&columns, &database->job->active.plan, err)) {
         return false;
     }
     if (database->is_shared && !database->has_warned) {
-        database->has_warned = database_columns_find_orders(&columns, database_warn, NULL, err);
+        database->has_warned =
+            database_columns_find_foreign_keys(&columns, database_warn, NULL, err);
         return database->has_warned;
     }
     return true;
@@ -206,10 +208,10 @@ static bool database_meet(struct database *database, void *arg, struct err *err)
 
 bool database_prepare(struct database *database, struct err *err)
 {
-    struct patience patience = sql_patience(database->job);
+    struct patience patience = stage_patience(database->job);
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    return database_persist(database, database_meet, NULL, &patience, err);
+    return database_keep_trying(database, database_load_columns, NULL, &patience, err);
 }
 
 static bool database_create(struct database *database, void *arg, struct err *err)
@@ -220,14 +222,15 @@ static bool database_create(struct database *database, void *arg, struct err *er
     return database_reach(database, err) && database_columns_create(&columns, err);
 }
 
-bool database_create_lacking(struct job *job, struct err *err)
+bool database_run_ddl(struct job *job, struct err *err)
 {
     struct database *database = job->database;
-    struct patience patience = sql_patience(job);
+    struct patience patience = stage_patience(job);
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    return database->is_shared ? database_try(database, database_create, NULL, err)
-                               : database_persist(database, database_create, NULL, &patience, err);
+    return database->is_shared
+               ? database_try(database, database_create, NULL, err)
+               : database_keep_trying(database, database_create, NULL, &patience, err);
 }
 
 const struct retry_source *database_retry_source(const struct database *database)
@@ -283,10 +286,10 @@ static bool database_write_tables(struct database *database, struct database_ref
 static bool database_commit(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
-    struct postgres_job now = {.place.batch = job->active.plan.number};
+    struct postgres_job now = {.written.batch = job->active.plan.number};
 
-    memcpy(now.place.ledger, job->runtime.identity->uuid, UUID_SIZE);
-    memcpy(now.place.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
+    memcpy(now.written.ledger, job->runtime.identity->uuid, UUID_SIZE);
+    memcpy(now.written.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
     memcpy(now.incarnation, job->runtime.incarnation, INCARNATION_SIZE);
     return ledger_database_repeats(job->runtime.ledger, &now.repeats, err) &&
            failpoint("database-before-commit", err) &&
@@ -297,7 +300,7 @@ static bool database_commit(struct database *database, struct err *err)
 
 int database_read_next(void *job)
 {
-    return sql_read_next(job);
+    return stage_read_next(job);
 }
 
 /* Deferred constraints are checked after the last row. If one is broken, nobody knows by which
@@ -337,7 +340,7 @@ static bool database_write(struct database *database, void *arg, struct err *err
     if (!database_reach(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, false, &found, err) ||
         !postgres_write_begin(postgres, &database->begun, err) ||
-        !database_compare(database, &found, &is_there, err)) {
+        !database_check_progress(database, &found, &is_there, err)) {
         return false;
     }
     /* The batch can be read before a synchronous standby has it. This transaction has changed the
@@ -366,5 +369,5 @@ bool database_deliver(struct job *job, struct err *err)
     if (job->database->is_shared) {
         return database_deliver_shared(job->database, err);
     }
-    return database_persist(job->database, database_write, NULL, &patience, err);
+    return database_keep_trying(job->database, database_write, NULL, &patience, err);
 }

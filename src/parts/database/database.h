@@ -2,12 +2,12 @@
  * the database gets them before Kafka gets the outbox. Main thread.
  *
  *     database_prepare → the SQL runs, and the batch is staged → database_deliver → Kafka
- *                          └ database_create_lacking ─► it runs again
+ *                          └ database_run_ddl ─► it runs again
  *
  * In a shared job the database also has the offsets, and what is set aside:
  *
- *     database_begin_inputs → database_take → database_plan_follow
- *                                               └─► each batch as above → database_note_sent
+ *     database_begin_inputs → database_acquire → database_plan_follow
+ *                                               └─► each batch as above → database_ack_sent
  *
  * All wait for a database that is away. ERR_DECISION: it has other batches than the ledger says
  * (D3), or a permission is missing. ERR_SETTINGS: log-in, tables or columns aren't as the job needs
@@ -31,8 +31,8 @@ void database_free(struct database *database); /* accepts NULL */
  * now. */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
 
-/* After user_sql_lacks: creates the tables and columns that the records ask for. */
-MUST_CHECK bool database_create_lacking(struct job *job, struct err *err);
+/* After output_table_needs_ddl: creates the tables and columns that the records ask for. */
+MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,
  * and the outbox has a record for each that it refuses. */
@@ -48,11 +48,11 @@ const struct retry_source *database_retry_source(const struct database *database
 MUST_CHECK bool database_begin_inputs(struct database *database, struct err *err);
 
 /* M2, the take. `items`: what the group has, by a stable reading. Each gets the offset to claim. */
-MUST_CHECK bool database_take(struct database *database, struct group_offset *items, size_t count,
-                              struct err *err);
+MUST_CHECK bool database_acquire(struct database *database, struct group_offset *items,
+                                 size_t count, struct err *err);
 
 /* M7, the look, if it is due. Between two batches. Sets job->retries if some are wanted. */
-MUST_CHECK bool database_look(struct database *database, struct err *err);
+MUST_CHECK bool database_poll(struct database *database, struct err *err);
 
 /* M9: the ledger's last process was a member, and this one runs alone. ERR_DECISION: the ledger
  * isn't level with the database. */
@@ -65,7 +65,7 @@ MUST_CHECK bool database_end_sharing(struct database *database, struct err *err)
 void database_plan_follow(struct database *database);
 
 /* M5, the note: after a batch. */
-MUST_CHECK bool database_note_sent(struct database *database, struct err *err);
+MUST_CHECK bool database_ack_sent(struct database *database, struct err *err);
 
 /* --until-end: the database has all that the job shall read, and nothing waits for a dead letter or
  * a retry. False also if it doesn't answer. */

@@ -6,63 +6,63 @@
 
 #include <stdlib.h>
 
-struct database_visit {
+struct database_admin {
     const struct config *config;
     struct postgres *postgres;
     struct postgres_tables tables;
 };
 
-struct database_visit *database_visit_new(const struct config *config, struct patience patience)
+struct database_admin *database_admin_new(const struct config *config, struct patience patience)
 {
-    struct database_visit *visit = mem_zero(sizeof(*visit));
+    struct database_admin *admin = mem_zero(sizeof(*admin));
 
-    visit->config = config;
-    visit->postgres = postgres_new(config);
-    postgres_wait_with(visit->postgres, patience, NULL, NULL);
-    return visit;
+    admin->config = config;
+    admin->postgres = postgres_new(config);
+    postgres_wait_with(admin->postgres, patience, NULL, NULL);
+    return admin;
 }
 
-void database_visit_free(struct database_visit *visit)
+void database_admin_free(struct database_admin *admin)
 {
-    if (visit != NULL) {
-        postgres_tables_deinit(&visit->tables);
-        postgres_free(visit->postgres);
-        free(visit);
+    if (admin != NULL) {
+        postgres_tables_deinit(&admin->tables);
+        postgres_free(admin->postgres);
+        free(admin);
     }
 }
 
-bool database_visit_ask(struct database_visit *visit, struct ledger *ledger, bool beside,
-                        struct database_standing *standing, struct err *err)
+bool database_admin_ask(struct database_admin *admin, struct ledger *ledger, bool beside,
+                        struct database_progress *progress, struct err *err)
 {
-    return postgres_connect(visit->postgres, err) &&
-           database_standing_ask(standing, visit->postgres, visit->config->job_name, ledger, beside,
+    return postgres_connect(admin->postgres, err) &&
+           database_progress_ask(progress, admin->postgres, admin->config->job_name, ledger, beside,
                                  err);
 }
 
-const char *database_visit_name(const struct database_visit *visit)
+const char *database_admin_name(const struct database_admin *admin)
 {
-    return postgres_name(visit->postgres);
+    return postgres_name(admin->postgres);
 }
 
-bool database_visit_read_inputs(struct database_visit *visit, struct database_standing *standing,
+bool database_admin_read_inputs(struct database_admin *admin, struct database_progress *progress,
                                 struct ledger_inputs *inputs_out, struct err *err)
 {
-    return postgres_job_read_inputs(visit->postgres, visit->config->job_name, &standing->found,
+    return postgres_job_read_inputs(admin->postgres, admin->config->job_name, &progress->found,
                                     inputs_out, err);
 }
 
-bool database_visit_forget_job(struct database_visit *visit, struct err *err)
+bool database_admin_forget_job(struct database_admin *admin, struct err *err)
 {
-    return postgres_job_delete(visit->postgres, visit->config->job_name, err);
+    return postgres_job_delete(admin->postgres, admin->config->job_name, err);
 }
 
 /* ---- a shared job ---- */
 
-bool database_visit_ask_shared(struct database_visit *visit, struct database_shared *state,
+bool database_admin_ask_shared(struct database_admin *admin, struct database_shared *state,
                                struct err *err)
 {
-    struct postgres *postgres = visit->postgres;
-    const char *job = visit->config->job_name;
+    struct postgres *postgres = admin->postgres;
+    const char *job = admin->config->job_name;
 
     if (!postgres_connect(postgres, err) ||
         !postgres_job_read(postgres, job, false, &state->job, err) ||
@@ -73,29 +73,29 @@ bool database_visit_ask_shared(struct database_visit *visit, struct database_sha
                                   postgres_aside_count(postgres, job, &state->entries, err));
 }
 
-bool database_visit_choose(struct database_visit *visit, const struct ledger_record *which,
+bool database_admin_choose(struct database_admin *admin, const struct ledger_record *which,
                            bool want, void (*take)(void *arg, const char *reason, int64_t count),
                            void *arg, struct err *err)
 {
-    return postgres_aside_choose(visit->postgres, visit->config->job_name, which, want, take, arg,
+    return postgres_aside_choose(admin->postgres, admin->config->job_name, which, want, take, arg,
                                  err);
 }
 
-bool database_visit_skip(struct database_visit *visit, const struct ledger_record *record,
+bool database_admin_skip(struct database_admin *admin, const struct ledger_record *record,
                          const char *reason, struct err *err)
 {
     const struct aside_entry entry = {
         .record = *record, .reason = reason, .refused_row.size = -1, .packed_row.size = -1};
 
-    return postgres_aside_send(visit->postgres, visit->config->job_name, "skip", &entry, err) &&
-           postgres_finish(visit->postgres, err);
+    return postgres_aside_send(admin->postgres, admin->config->job_name, "skip", &entry, err) &&
+           postgres_finish(admin->postgres, err);
 }
 
-bool database_visit_move(struct database_visit *visit, const struct shared_offsets *offsets,
+bool database_admin_move(struct database_admin *admin, const struct shared_offsets *offsets,
                          const char *forgotten, struct err *err)
 {
-    struct postgres *postgres = visit->postgres;
-    const char *job = visit->config->job_name;
+    struct postgres *postgres = admin->postgres;
+    const char *job = admin->config->job_name;
     struct postgres_job found;
     bool ok;
 
@@ -105,7 +105,7 @@ bool database_visit_move(struct database_visit *visit, const struct shared_offse
         !postgres_job_begin(postgres, job, true, &found, err)) {
         return false;
     }
-    if (!found.is_shared && found.place.batch > 0) {
+    if (!found.is_shared && found.written.batch > 0) {
         return err_set(err, ERR_DECISION, 0, DATABASE_NOT_SHARED, postgres_name(postgres));
     }
     if (!postgres_offset_lock(postgres, job, err)) {
@@ -121,53 +121,55 @@ bool database_visit_move(struct database_visit *visit, const struct shared_offse
            postgres_job_commit_shared(postgres, job, err);
 }
 
-bool database_visit_find_orders(struct database_visit *visit, struct user_sql *sql,
-                                void (*warn)(void *arg, const char *text), void *arg,
-                                struct err *err)
+bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipeline *pipeline,
+                                      void (*warn)(void *arg, const char *text), void *arg,
+                                      struct err *err)
 {
     const struct database_columns columns = {
-        .postgres = visit->postgres, .tables = &visit->tables, .sql = sql};
+        .postgres = admin->postgres, .tables = &admin->tables, .pipeline = pipeline};
 
-    return database_columns_find_orders(&columns, warn, arg, err);
+    return database_columns_find_foreign_keys(&columns, warn, arg, err);
 }
 
 /* ---- a rehearsal ---- */
 
-bool database_visit_rehearse(struct database_visit *visit, struct user_sql *sql,
-                             const struct database_standing *standing, struct err *err)
+bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
+                            const struct database_progress *progress, struct err *err)
 {
-    bool is_shared = config_shares_database(visit->config);
-    const struct database_columns columns = {
-        .postgres = visit->postgres, .tables = &visit->tables, .sql = sql, .is_shared = is_shared};
+    bool is_shared = config_shares_database(admin->config);
+    const struct database_columns columns = {.postgres = admin->postgres,
+                                             .tables = &admin->tables,
+                                             .pipeline = pipeline,
+                                             .is_shared = is_shared};
 
-    if (!database_columns_meet(&columns, NULL, err) ||
-        !postgres_run(visit->postgres, mem_text("BEGIN"), err)) {
+    if (!database_columns_load(&columns, NULL, err) ||
+        !postgres_run(admin->postgres, mem_text("BEGIN"), err)) {
         return false;
     }
-    if (!standing->found.has_table && !postgres_job_make_table(visit->postgres, err)) {
+    if (!progress->found.has_table && !postgres_job_make_table(admin->postgres, err)) {
         return false;
     }
-    if (is_shared && (!postgres_offset_make_tables(visit->postgres, err) ||
-                      !postgres_offset_try(visit->postgres, err))) {
+    if (is_shared && (!postgres_offset_make_tables(admin->postgres, err) ||
+                      !postgres_offset_try(admin->postgres, err))) {
         return false;
     }
-    return postgres_job_try(visit->postgres, err);
+    return postgres_job_try(admin->postgres, err);
 }
 
-bool database_visit_find_table(struct database_visit *visit, const char *name,
+bool database_admin_find_table(struct database_admin *admin, const char *name,
                                struct table_def **def_out, struct err *err)
 {
-    return postgres_tables_need(&visit->tables, visit->postgres, name, def_out, err);
+    return postgres_tables_need(&admin->tables, admin->postgres, name, def_out, err);
 }
 
-bool database_visit_try_rows(struct database_visit *visit, struct table_def *def,
+bool database_admin_try_rows(struct database_admin *admin, struct table_def *def,
                              const struct rows_table *rows, struct err *err)
 {
-    return postgres_write(visit->postgres, def, &(struct postgres_rows){.rows = rows}, err);
+    return postgres_write(admin->postgres, def, &(struct postgres_rows){.rows = rows}, err);
 }
 
-bool database_visit_try_create(struct database_visit *visit, const struct target *target,
+bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                const char *statement, struct err *err)
 {
-    return database_columns_run(visit->postgres, target, statement, err);
+    return database_columns_run(admin->postgres, target, statement, err);
 }

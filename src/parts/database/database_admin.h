@@ -1,7 +1,7 @@
 /* A connection to the job's database from outside a running job: for --check=brokers and
  * oncesink-recover. Main thread.
  *
- *     database_visit_new → database_visit_ask or …_ask_shared → the others → database_visit_free
+ *     database_admin_new → database_admin_ask or …_ask_shared → the others → database_admin_free
  *
  * Unlike the job, a visit doesn't wait for a database that is away. */
 #ifndef DATABASE_ADMIN_H
@@ -9,29 +9,29 @@
 
 #include "parts/database/database_progress.h"
 #include "postgres/postgres_aside.h"
-#include "sql/user_sql.h"
+#include "parts/stage/pipeline.h"
 #include "table/target.h"
 
-struct database_visit;
+struct database_admin;
 
 /* Doesn't connect. `config` is borrowed. `patience` is for each answer. */
-struct database_visit *database_visit_new(const struct config *config, struct patience patience);
-void database_visit_free(struct database_visit *visit); /* accepts NULL */
+struct database_admin *database_admin_new(const struct config *config, struct patience patience);
+void database_admin_free(struct database_admin *admin); /* accepts NULL */
 
-/* Connects, and compares the database with the ledger: as database_standing_ask. */
-MUST_CHECK bool database_visit_ask(struct database_visit *visit, struct ledger *ledger, bool beside,
-                                   struct database_standing *standing, struct err *err);
+/* Connects, and compares the database with the ledger: as database_progress_ask. */
+MUST_CHECK bool database_admin_ask(struct database_admin *admin, struct ledger *ledger, bool beside,
+                                   struct database_progress *progress, struct err *err);
 
 /* How messages call the database. */
-const char *database_visit_name(const struct database_visit *visit);
+const char *database_admin_name(const struct database_admin *admin);
 
 /* Where the inputs went on after the database's last batch: as postgres_job_read_inputs. */
-MUST_CHECK bool database_visit_read_inputs(struct database_visit *visit,
-                                           struct database_standing *standing,
+MUST_CHECK bool database_admin_read_inputs(struct database_admin *admin,
+                                           struct database_progress *progress,
                                            struct ledger_inputs *inputs_out, struct err *err);
 
 /* The job starts over: deletes its row in oncesink_job, if there is one. */
-MUST_CHECK bool database_visit_forget_job(struct database_visit *visit, struct err *err);
+MUST_CHECK bool database_admin_forget_job(struct database_admin *admin, struct err *err);
 
 /* ---- a shared job ---- */
 
@@ -48,31 +48,32 @@ struct database_shared {
 };
 
 /* Connects, and fills a zero `state`. The caller frees its offsets, also after an error. */
-MUST_CHECK bool database_visit_ask_shared(struct database_visit *visit,
+MUST_CHECK bool database_admin_ask_shared(struct database_admin *admin,
                                           struct database_shared *state, struct err *err);
 
 /* As postgres_aside_choose. The tables must be there. */
-MUST_CHECK bool database_visit_choose(struct database_visit *visit,
+MUST_CHECK bool database_admin_choose(struct database_admin *admin,
                                       const struct ledger_record *which, bool want,
                                       void (*take)(void *arg, const char *reason, int64_t count),
                                       void *arg, struct err *err);
 
 /* A person gives the record up. Of `record`, topic, partition and offset count. */
-MUST_CHECK bool database_visit_skip(struct database_visit *visit,
+MUST_CHECK bool database_admin_skip(struct database_admin *admin,
                                     const struct ledger_record *record, const char *reason,
                                     struct err *err);
 
 /* The partitions go on at these offsets, in one transaction. Entries of records that the job will
  * read again are deleted. `forgotten`: a topic that was created again, whose old rows go and whose
  * entries stay; NULL = none. ERR_DECISION: the job runs alone. */
-MUST_CHECK bool database_visit_move(struct database_visit *visit,
+MUST_CHECK bool database_admin_move(struct database_admin *admin,
                                     const struct shared_offsets *offsets, const char *forgotten,
                                     struct err *err);
 
-/* As database_columns_find_orders, after database_visit_rehearse. */
-MUST_CHECK bool database_visit_find_orders(struct database_visit *visit, struct user_sql *sql,
-                                           void (*warn)(void *arg, const char *text), void *arg,
-                                           struct err *err);
+/* As database_columns_find_foreign_keys, after database_admin_dry_run. */
+MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
+                                                 struct pipeline *pipeline,
+                                                 void (*warn)(void *arg, const char *text),
+                                                 void *arg, struct err *err);
 
 /* ---- a rehearsal ----
  *
@@ -81,19 +82,19 @@ MUST_CHECK bool database_visit_find_orders(struct database_visit *visit, struct 
 
 /* Defines the tables of `sql` as they are now, begins the transaction, and tries the job's own
  * tables. */
-MUST_CHECK bool database_visit_rehearse(struct database_visit *visit, struct user_sql *sql,
-                                        const struct database_standing *standing, struct err *err);
+MUST_CHECK bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
+                                       const struct database_progress *progress, struct err *err);
 
 /* *def_out belongs to the visit. ERR_SETTINGS: there is no such table. */
-MUST_CHECK bool database_visit_find_table(struct database_visit *visit, const char *name,
+MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const char *name,
                                           struct table_def **def_out, struct err *err);
 
 /* Tries the statements that would write such rows. */
-MUST_CHECK bool database_visit_try_rows(struct database_visit *visit, struct table_def *def,
+MUST_CHECK bool database_admin_try_rows(struct database_admin *admin, struct table_def *def,
                                         const struct rows_table *rows, struct err *err);
 
 /* Tries the statement that would create the target's table. */
-MUST_CHECK bool database_visit_try_create(struct database_visit *visit, const struct target *target,
+MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                           const char *statement, struct err *err);
 
 #endif

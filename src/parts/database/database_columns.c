@@ -8,7 +8,7 @@ enum { ANSWER_MS = 10000 };
 
 /* ---- the tables as they are ---- */
 
-static bool columns_meet_target(const struct database_columns *columns, struct target *target,
+static bool columns_load_target(const struct database_columns *columns, struct target *target,
                                 struct err *err)
 {
     struct table_def *def;
@@ -16,19 +16,19 @@ static bool columns_meet_target(const struct database_columns *columns, struct t
     if (!postgres_tables_find(columns->tables, columns->postgres, target->name, &def, err)) {
         return false;
     }
-    if (def != NULL && target->def != NULL && !target->is_lacking &&
+    if (def != NULL && target->def != NULL && !target->needs_ddl &&
         strcmp(def->text, target->def->text) != 0) {
         log_notice("the columns of the table %s have changed: the job goes on with them",
                    def->name);
     }
     if (def == NULL && target->def != NULL &&
-        user_sql_targets(columns->sql)->config->table.create_tables) {
+        output_table_targets(columns->pipeline->table)->config->table.create_tables) {
         log_warning("the table %s is gone. Its next record creates it again, without the rows that "
                     "it had",
                     target->name);
     }
-    if (!user_sql_define(columns->sql, target, def == NULL ? NULL : def->text, columns->wall_ms,
-                         err)) {
+    if (!output_table_define(columns->pipeline->table, target, def == NULL ? NULL : def->text,
+                             columns->wall_ms, err)) {
         return false;
     }
     if (columns->is_shared && target->def != NULL && target->def->release != RELEASE_NONE) {
@@ -40,13 +40,13 @@ static bool columns_meet_target(const struct database_columns *columns, struct t
             "oncesinkd(8), Upgrade",
             target->def->name);
     }
-    return target_check(user_sql_targets(columns->sql), target, err);
+    return target_check(output_table_targets(columns->pipeline->table), target, err);
 }
 
-static bool columns_meet_targets(const struct database_columns *columns, const struct batch *batch,
+static bool columns_load_targets(const struct database_columns *columns, const struct batch *batch,
                                  struct err *err)
 {
-    struct targets *targets = user_sql_targets(columns->sql);
+    struct targets *targets = output_table_targets(columns->pipeline->table);
     bool ok = true;
 
     for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
@@ -54,7 +54,7 @@ static bool columns_meet_targets(const struct database_columns *columns, const s
     }
     if (batch == NULL || batch->range_count == 0) {
         for (size_t i = 0; ok && i < targets->count; i++) {
-            ok = columns_meet_target(columns, targets->items[i], err);
+            ok = columns_load_target(columns, targets->items[i], err);
         }
         return ok;
     }
@@ -62,18 +62,19 @@ static bool columns_meet_targets(const struct database_columns *columns, const s
         uint32_t input = batch->ranges[i].input;
 
         if (i == 0 || input != batch->ranges[i - 1].input) {
-            ok = columns_meet_target(
+            ok = columns_load_target(
                 columns, targets_find(targets, batch->definition.inputs[input].topic), err);
         }
     }
     return ok;
 }
 
-bool database_columns_meet(const struct database_columns *columns, const struct batch *batch,
+bool database_columns_load(const struct database_columns *columns, const struct batch *batch,
                            struct err *err)
 {
-    const struct rows *shape = user_sql_shape(columns->sql);
-    bool ok = user_sql_targets(columns->sql) == NULL || columns_meet_targets(columns, batch, err);
+    const struct rows *shape = pipeline_shape(columns->pipeline);
+    bool ok = output_table_targets(columns->pipeline->table) == NULL ||
+              columns_load_targets(columns, batch, err);
 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
         struct table_def *def;
@@ -91,8 +92,8 @@ bool database_columns_meet(const struct database_columns *columns, const struct 
 static bool columns_copy_defs(const struct database_columns *columns, struct table_def **defs,
                               size_t *count, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(columns->sql);
-    const struct rows *shape = user_sql_shape(columns->sql);
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    const struct rows *shape = pipeline_shape(columns->pipeline);
 
     for (size_t i = 0; i < (targets != NULL ? targets->count : shape->table_count); i++) {
         const char *name = targets != NULL ? targets->items[i]->name : shape->tables[i].name;
@@ -108,12 +109,12 @@ static bool columns_copy_defs(const struct database_columns *columns, struct tab
     return true;
 }
 
-bool database_columns_find_orders(const struct database_columns *columns,
-                                  void (*warn)(void *arg, const char *text), void *arg,
-                                  struct err *err)
+bool database_columns_find_foreign_keys(const struct database_columns *columns,
+                                        void (*warn)(void *arg, const char *text), void *arg,
+                                        struct err *err)
 {
-    const struct targets *targets = user_sql_targets(columns->sql);
-    size_t room = targets != NULL ? targets->count : user_sql_shape(columns->sql)->table_count;
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    size_t room = targets != NULL ? targets->count : pipeline_shape(columns->pipeline)->table_count;
     struct table_def **defs = mem_array(room, sizeof(struct table_def *));
     size_t count = 0;
     bool ok = columns_copy_defs(columns, defs, &count, err) &&
@@ -149,7 +150,7 @@ bool database_columns_find_orders(const struct database_columns *columns,
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err)
 {
-    char *statement = lack_has_columns(&target->lack) ? target_statement(targets, target) : NULL;
+    char *statement = ddl_has_columns(&target->ddl) ? target_statement(targets, target) : NULL;
 
     err_set(err, ERR_SETTINGS, 0,
             "the database has no table %s: create it, set output.create.tables = true, or fix its "
@@ -195,7 +196,7 @@ static bool columns_begin_creating(const struct database_columns *columns,
     if (!columns->is_shared) {
         return postgres_run(postgres, mem_text(POSTGRES_BEGIN), err);
     }
-    postgres_tables_doubt(columns->tables);
+    postgres_tables_invalidate(columns->tables);
     if (!postgres_run(postgres, mem_text(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS POSTGRES_CREATE_LOCK),
                       err) ||
         !postgres_tables_find(columns->tables, postgres, target->name, &def, err)) {
@@ -212,7 +213,7 @@ static bool columns_begin_creating(const struct database_columns *columns,
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
                                struct err *err)
 {
-    const struct targets *targets = user_sql_targets(columns->sql);
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
     const char *setting = target->def == NULL ? "output.create.tables" : "output.create.columns";
     char *statement;
     bool is_done;
@@ -225,7 +226,7 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
         return false;
     }
     if (is_done) {
-        return columns_meet_target(columns, target, err);
+        return columns_load_target(columns, target, err);
     }
     statement = target_statement(targets, target);
     ok = database_columns_run(columns->postgres, target, statement, err) &&
@@ -240,16 +241,16 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
                 setting, why.text, statement);
     }
     free(statement);
-    postgres_tables_doubt(columns->tables);
-    return ok && columns_meet_target(columns, target, err) && target_check_created(target, err);
+    postgres_tables_invalidate(columns->tables);
+    return ok && columns_load_target(columns, target, err) && target_check_created(target, err);
 }
 
 bool database_columns_create(const struct database_columns *columns, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(columns->sql);
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
 
     for (size_t i = 0; i < targets->count; i++) {
-        if (targets->items[i]->is_lacking && !columns_create_for(columns, targets->items[i], err)) {
+        if (targets->items[i]->needs_ddl && !columns_create_for(columns, targets->items[i], err)) {
             return false;
         }
     }
@@ -258,11 +259,11 @@ bool database_columns_create(const struct database_columns *columns, struct err 
 
 /* ---- for --try ---- */
 
-bool database_columns_learn(const struct config *config, struct user_sql *sql, struct err *err)
+bool database_columns_learn(const struct config *config, struct pipeline *pipeline, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(sql);
+    const struct targets *targets = output_table_targets(pipeline->table);
     struct postgres_tables tables = {0};
-    struct database_columns columns = {.tables = &tables, .sql = sql};
+    struct database_columns columns = {.tables = &tables, .pipeline = pipeline};
     bool are_known = true;
     bool ok;
 
@@ -274,22 +275,22 @@ bool database_columns_learn(const struct config *config, struct user_sql *sql, s
     }
     columns.postgres = postgres_new(config);
     postgres_wait_with(columns.postgres, (struct patience){.timeout_ms = ANSWER_MS}, NULL, NULL);
-    ok = postgres_connect(columns.postgres, err) && database_columns_meet(&columns, NULL, err);
+    ok = postgres_connect(columns.postgres, err) && database_columns_load(&columns, NULL, err);
     postgres_tables_deinit(&tables);
     postgres_free(columns.postgres);
     return ok;
 }
 
-bool database_columns_imagine(struct user_sql *sql, struct err *err)
+bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(sql);
+    const struct targets *targets = output_table_targets(pipeline->table);
     bool ok = true;
 
     for (size_t i = 0; ok && i < targets->count; i++) {
         struct target *target = targets->items[i];
         char *text;
 
-        if (!target->is_lacking) {
+        if (!target->needs_ddl) {
             continue;
         }
         if (target->def == NULL && !targets->config->table.create_tables) {
@@ -299,10 +300,10 @@ bool database_columns_imagine(struct user_sql *sql, struct err *err)
         log_notice("the job would run: %s", text);
         target_warn_of_guesses(target);
         free(text);
-        text = lack_imagine(&target->lack, target->def,
-                            target->def != NULL ? target->def->name : target->sql_name);
-        ok = user_sql_define(sql, target, text, 0, err) && target_check_created(target, err) &&
-             target_check(targets, target, err);
+        text = ddl_assume_done(&target->ddl, target->def,
+                               target->def != NULL ? target->def->name : target->sql_name);
+        ok = output_table_define(pipeline->table, target, text, 0, err) &&
+             target_check_created(target, err) && target_check(targets, target, err);
         free(text);
     }
     return ok;

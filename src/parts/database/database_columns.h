@@ -3,12 +3,12 @@
 #define DATABASE_COLUMNS_H
 
 #include "postgres/postgres_table.h"
-#include "sql/user_sql.h"
+#include "parts/stage/pipeline.h"
 
 struct database_columns {
     struct postgres *postgres; /* is connected */
     struct postgres_tables *tables;
-    struct user_sql *sql;
+    struct pipeline *pipeline;
     bool is_shared; /* other processes fill the same tables */
     int64_t wall_ms;
 };
@@ -16,16 +16,16 @@ struct database_columns {
 /* ERR_SETTINGS: the SQL names a table or a column that isn't there. With output.table: defines the
  * targets of the batch's ranges as their tables are now, or all targets if it has none. `batch` may
  * be NULL. A table that is missing is no error yet: its records tell how it can be created. */
-MUST_CHECK bool database_columns_meet(const struct database_columns *columns,
+MUST_CHECK bool database_columns_load(const struct database_columns *columns,
                                       const struct batch *batch, struct err *err);
 
 /* Calls `warn` for each of the job's tables that has a foreign key to another one of them. Only one
  * process can write a parent before its child. */
-MUST_CHECK bool database_columns_find_orders(const struct database_columns *columns,
-                                             void (*warn)(void *arg, const char *text), void *arg,
-                                             struct err *err);
+MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns *columns,
+                                                   void (*warn)(void *arg, const char *text),
+                                                   void *arg, struct err *err);
 
-/* After user_sql_lacks: creates what is lacking, and commits that. ERR_SETTINGS: a table is
+/* After output_table_needs_ddl: creates what is lacking, and commits that. ERR_SETTINGS: a table is
  * missing, and output.create.tables isn't set. */
 MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
 
@@ -40,10 +40,10 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
 
 /* For --try, on a connection of its own: asks for the tables of output.table, if the ledger doesn't
  * know all of them. */
-MUST_CHECK bool database_columns_learn(const struct config *config, struct user_sql *sql,
+MUST_CHECK bool database_columns_learn(const struct config *config, struct pipeline *pipeline,
                                        struct err *err);
 
-/* For --try, after user_sql_lacks: goes on as if that was created, and logs the statements. */
-MUST_CHECK bool database_columns_imagine(struct user_sql *sql, struct err *err);
+/* For --try, after output_table_needs_ddl: goes on as if that was created, and logs the statements. */
+MUST_CHECK bool database_columns_assume_created(struct pipeline *pipeline, struct err *err);
 
 #endif

@@ -17,11 +17,12 @@
 
 /* ---- entries are added ---- */
 
-static struct aside_entry entry_of_record(const struct user_sql_run *run,
-                                          const struct user_sql_aside *aside)
+static struct aside_entry entry_of_record(const struct batch_run *run,
+                                          const struct batch_aside *aside)
 {
     return (struct aside_entry){
-        .record = sql_ledger_record(run->batch, run->records, &run->records->items[aside->record]),
+        .record =
+            stage_ledger_record(run->batch, run->records, &run->records->items[aside->record]),
         .has_record = true,
         .reason = aside->reason,
         .refused_row.size = -1,
@@ -50,13 +51,13 @@ static struct aside_entry entry_of_row(const struct database_refused *refused,
 bool database_entries_put(struct database *database, struct database_refused *refused,
                           struct err *err)
 {
-    const struct user_sql_run *run = sql_last_run(database->job);
+    const struct batch_run *run = stage_last_run(database->job);
     const char *job = database->job->runtime.config->job_name;
     struct postgres *postgres = database->postgres;
     /* What fails again has had its dead letter. */
     const char *state = run->is_retry ? "kept" : "unsent";
     size_t count;
-    const int64_t *ids = sql_retried(database->job, &count);
+    const int64_t *ids = stage_retried(database->job, &count);
     bool ok = count == 0 || postgres_aside_delete_wanted(postgres, job, ids, count, err);
 
     if (!ok || run->aside_count + refused->count == 0) {
@@ -261,7 +262,7 @@ static bool retrying_load(struct retrying *retrying, struct err *err)
 {
     struct database *database = retrying->database;
 
-    postgres_wait_with(database->postgres, sql_patience(database->job), NULL, NULL);
+    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
     if (!database_try(database, retrying_attempt, retrying, err)) {
         return false;
     }

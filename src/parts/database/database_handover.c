@@ -22,7 +22,7 @@
 
 /* ---- M8: the first rows ---- */
 
-struct beginning {
+struct sharing_start {
     /* For each input partition that the job reads. Kafka is asked before the database: a partition
      * gets its row before its offset in the group, so an offset without a row is no race. */
     const struct ledger_input **inputs;
@@ -37,60 +37,60 @@ struct beginning {
     int attempts;
 };
 
-static void beginning_forget(struct beginning *beginning)
+static void sharing_start_forget(struct sharing_start *start)
 {
-    ledger_inputs_deinit(&beginning->alone);
-    shared_offsets_deinit(&beginning->found);
-    shared_offsets_deinit(&beginning->added);
+    ledger_inputs_deinit(&start->alone);
+    shared_offsets_deinit(&start->found);
+    shared_offsets_deinit(&start->added);
 }
 
-static void beginning_list(struct beginning *beginning, const struct topics *topics)
+static void sharing_start_list(struct sharing_start *start, const struct topics *topics)
 {
     size_t room = topics->inputs.count;
 
-    beginning->inputs = mem_array(room, sizeof(const struct ledger_input *));
-    beginning->marks = mem_array(room, sizeof(*beginning->marks));
-    beginning->starts = mem_array(room, sizeof(*beginning->starts));
+    start->inputs = mem_array(room, sizeof(const struct ledger_input *));
+    start->marks = mem_array(room, sizeof(*start->marks));
+    start->starts = mem_array(room, sizeof(*start->starts));
     for (size_t i = 0; i < room; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
         if (definition_find_input(&topics->definition, input->topic) >= 0 &&
             topics_has_input(topics, input)) {
-            beginning->marks[beginning->count] =
+            start->marks[start->count] =
                 (struct group_offset){.topic = input->topic, .partition = input->partition};
-            beginning->starts[beginning->count] =
+            start->starts[start->count] =
                 (struct listed_offset){.topic = input->topic, .partition = input->partition};
-            beginning->inputs[beginning->count++] = input;
+            start->inputs[start->count++] = input;
         }
     }
 }
 
-static struct shared_first beginning_facts(const struct beginning *beginning, size_t index)
+static struct shared_first sharing_start_facts(const struct sharing_start *start, size_t index)
 {
-    const struct group_offset *mark = &beginning->marks[index];
-    int64_t alone = ledger_inputs_find(&beginning->alone, mark->topic, mark->partition);
+    const struct group_offset *mark = &start->marks[index];
+    int64_t alone = ledger_inputs_find(&start->alone, mark->topic, mark->partition);
     struct shared_first first = {
         .group = {.has_offset = mark->offset >= 0, .ours = mark->ours, .text = mark->text},
         .group_offset = mark->offset,
-        .alone_offset = alone < 0 ? -1 : beginning->alone.items[alone].next_offset,
-        .alone_batch = beginning->job.place.batch,
-        .database_has_topic = shared_offsets_have_topic(&beginning->found, mark->topic) ||
-                              ledger_inputs_count(&beginning->alone, mark->topic) > 0,
+        .alone_offset = alone < 0 ? -1 : start->alone.items[alone].next_offset,
+        .alone_batch = start->job.written.batch,
+        .database_has_topic = shared_offsets_have_topic(&start->found, mark->topic) ||
+                              ledger_inputs_count(&start->alone, mark->topic) > 0,
     };
 
     /* A topic's partitions stand together, from 0 on. */
-    for (size_t i = index - (size_t)mark->partition; i < beginning->count && !first.group_has_topic;
+    for (size_t i = index - (size_t)mark->partition; i < start->count && !first.group_has_topic;
          i++) {
-        if (strcmp(beginning->marks[i].topic, mark->topic) != 0) {
+        if (strcmp(start->marks[i].topic, mark->topic) != 0) {
             break;
         }
-        first.group_has_topic = beginning->marks[i].offset >= 0;
+        first.group_has_topic = start->marks[i].offset >= 0;
     }
     return first;
 }
 
-static bool beginning_refuse(const struct database *database, enum shared_beginning why,
-                             const struct group_offset *mark, struct err *err)
+static bool sharing_start_refuse(const struct database *database, enum shared_beginning why,
+                                 const struct group_offset *mark, struct err *err)
 {
     const struct config *config = database->job->runtime.config;
     const char *name = postgres_name(database->postgres);
@@ -114,104 +114,106 @@ static bool beginning_refuse(const struct database *database, enum shared_beginn
         config->group_id, mark->topic, name, config_path(config), config_path(config));
 }
 
-static void beginning_add(struct beginning *beginning, const struct ledger_input *input,
-                          int64_t offset)
+static void sharing_start_add(struct sharing_start *start, const struct ledger_input *input,
+                              int64_t offset)
 {
     struct shared_offset row = {
         .topic = input->topic, .partition = input->partition, .next_offset = offset};
 
     memcpy(row.topic_id, input->topic_id, TOPIC_ID_SIZE);
-    (void)shared_offsets_put(&beginning->added, &row);
+    (void)shared_offsets_put(&start->added, &row);
 }
 
-static bool beginning_choose(const struct database *database, struct beginning *beginning,
-                             size_t index, struct err *err)
+static bool sharing_start_choose(const struct database *database, struct sharing_start *start,
+                                 size_t index, struct err *err)
 {
-    const struct ledger_input *input = beginning->inputs[index];
-    const struct shared_first first = beginning_facts(beginning, index);
+    const struct ledger_input *input = start->inputs[index];
+    const struct shared_first first = sharing_start_facts(start, index);
     enum shared_beginning where = shared_offset_begin(&first);
-    int64_t start = beginning->starts[index].offset;
+    int64_t log_start = start->starts[index].offset;
 
     switch (where) {
     case BEGIN_AT_ALONE: /* it is added, with the id of the topic that was read */
         return true;
     case BEGIN_AT_GROUP:
-        beginning_add(beginning, input, first.group_offset);
+        sharing_start_add(start, input, first.group_offset);
         return true;
     case BEGIN_AT_START:
-        beginning_add(beginning, input, start);
+        sharing_start_add(start, input, log_start);
         return true;
     case BEGIN_AT_RESET: /* as it was when this ledger learnt of the topic */
-        beginning_add(beginning, input, input->first_offset > start ? input->first_offset : start);
+        sharing_start_add(start, input,
+                          input->first_offset > log_start ? input->first_offset : log_start);
         return true;
     case BEGIN_UNSETTLED:
     case BEGIN_OTHER_DATABASE:
         break;
     }
-    return beginning_refuse(database, where, &beginning->marks[index], err);
+    return sharing_start_refuse(database, where, &start->marks[index], err);
 }
 
 /* Locks the job's row, and reads what the database has. */
-static bool beginning_read(struct database *database, struct beginning *beginning, struct err *err)
+static bool sharing_start_read(struct database *database, struct sharing_start *start,
+                               struct err *err)
 {
     struct postgres *postgres = database->postgres;
     const char *job = database->job->runtime.config->job_name;
 
     /* A process that hangs may hold the row. */
-    if (beginning->attempts++ > 0 &&
-        !postgres_write_end_old(postgres, job, &(struct postgres_moment){0}, err)) {
+    if (start->attempts++ > 0 &&
+        !postgres_write_terminate_old(postgres, job, &(struct postgres_xact_start){0}, err)) {
         return false;
     }
-    if (!postgres_job_begin(postgres, job, true, &beginning->job, err)) {
+    if (!postgres_job_begin(postgres, job, true, &start->job, err)) {
         return false;
     }
-    if (!beginning->job.is_shared &&
-        !postgres_job_read_inputs(postgres, job, &beginning->job, &beginning->alone, err)) {
+    if (!start->job.is_shared &&
+        !postgres_job_read_inputs(postgres, job, &start->job, &start->alone, err)) {
         return false;
     }
-    return postgres_offset_read(postgres, job, &beginning->found, err);
+    return postgres_offset_read(postgres, job, &start->found, err);
 }
 
-static bool beginning_attempt(struct database *database, void *arg, struct err *err)
+static bool sharing_start_attempt(struct database *database, void *arg, struct err *err)
 {
-    struct beginning *beginning = arg;
+    struct sharing_start *start = arg;
     const char *job = database->job->runtime.config->job_name;
 
-    beginning_forget(beginning);
-    if (!database_reach(database, err) || !beginning_read(database, beginning, err)) {
+    sharing_start_forget(start);
+    if (!database_reach(database, err) || !sharing_start_read(database, start, err)) {
         return false;
     }
-    for (size_t i = 0; i < beginning->alone.count; i++) { /* also of topics that aren't read now */
-        beginning_add(beginning, &beginning->alone.items[i], beginning->alone.items[i].next_offset);
+    for (size_t i = 0; i < start->alone.count; i++) { /* also of topics that aren't read now */
+        sharing_start_add(start, &start->alone.items[i], start->alone.items[i].next_offset);
     }
-    for (size_t i = 0; i < beginning->count; i++) {
-        const struct group_offset *mark = &beginning->marks[i];
+    for (size_t i = 0; i < start->count; i++) {
+        const struct group_offset *mark = &start->marks[i];
 
-        if (shared_offsets_find(&beginning->found, mark->topic, mark->partition) == NULL &&
-            !beginning_choose(database, beginning, i, err)) {
+        if (shared_offsets_find(&start->found, mark->topic, mark->partition) == NULL &&
+            !sharing_start_choose(database, start, i, err)) {
             return false;
         }
     }
-    return postgres_offset_put(database->postgres, job, &beginning->added, err) &&
+    return postgres_offset_put(database->postgres, job, &start->added, err) &&
            postgres_job_commit_shared(database->postgres, job, err);
 }
 
-static bool beginning_look(struct database *database, void *arg, struct err *err)
+static bool sharing_start_look(struct database *database, void *arg, struct err *err)
 {
-    struct beginning *beginning = arg;
+    struct sharing_start *start = arg;
 
-    beginning_forget(beginning);
+    sharing_start_forget(start);
     return database_reach(database, err) &&
            postgres_offset_read(database->postgres, database->job->runtime.config->job_name,
-                                &beginning->found, err);
+                                &start->found, err);
 }
 
-static bool beginning_is_needed(const struct beginning *beginning)
+static bool sharing_start_is_needed(const struct sharing_start *start)
 {
-    for (size_t i = 0; i < beginning->count; i++) {
-        const struct group_offset *mark = &beginning->marks[i];
+    for (size_t i = 0; i < start->count; i++) {
+        const struct group_offset *mark = &start->marks[i];
 
-        if (shared_offsets_find(&beginning->found, mark->topic, mark->partition) == NULL) {
+        if (shared_offsets_find(&start->found, mark->topic, mark->partition) == NULL) {
             return true;
         }
     }
@@ -222,54 +224,53 @@ bool database_begin_inputs(struct database *database, struct err *err)
 {
     struct runtime *runtime = &database->job->runtime;
     struct patience patience = loop_patience(&runtime->loop, -1);
-    struct beginning beginning = {0};
+    struct sharing_start start = {0};
     bool ok;
 
-    beginning_list(&beginning, &database->job->topics);
+    sharing_start_list(&start, &database->job->topics);
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    ok = database_persist(database, beginning_look, &beginning, &patience, err);
-    if (ok && beginning_is_needed(&beginning)) {
-        ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, beginning.marks, beginning.count,
-                                err) &&
-             runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, beginning.starts,
-                                  beginning.count, err) &&
-             database_persist(database, beginning_attempt, &beginning, &patience, err);
+    ok = database_keep_trying(database, sharing_start_look, &start, &patience, err);
+    if (ok && sharing_start_is_needed(&start)) {
+        ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, start.marks, start.count, err) &&
+             runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, start.starts, start.count,
+                                  err) &&
+             database_keep_trying(database, sharing_start_attempt, &start, &patience, err);
     }
-    if (ok && beginning.alone.count > 0) {
+    if (ok && start.alone.count > 0) {
         log_notice(
             "the job is shared from now on: oncesink_offset in the database %s tells how far "
             "it is",
             postgres_name(database->postgres));
     }
-    beginning_forget(&beginning);
-    free((void *)beginning.inputs);
-    free(beginning.marks);
-    free(beginning.starts);
+    sharing_start_forget(&start);
+    free((void *)start.inputs);
+    free(start.marks);
+    free(start.starts);
     return ok;
 }
 
 /* ---- M9: alone again ---- */
 
-struct ending {
+struct sharing_end {
     struct job *job;
     struct shared_offsets rows;
     struct postgres_job now; /* the job's row from now on */
 };
 
-static bool ending_is_read(const struct ending *ending, const struct shared_offset *row)
+static bool sharing_end_is_read(const struct sharing_end *end, const struct shared_offset *row)
 {
-    return config_list_has(&ending->job->runtime.config->input_topics, row->topic);
+    return config_list_has(&end->job->runtime.config->input_topics, row->topic);
 }
 
-static bool ending_check(const struct database *database, const struct ending *ending,
-                         struct err *err)
+static bool sharing_end_check(const struct database *database, const struct sharing_end *end,
+                              struct err *err)
 {
-    for (size_t i = 0; i < ending->rows.count; i++) {
-        const struct shared_offset *row = &ending->rows.items[i];
+    for (size_t i = 0; i < end->rows.count; i++) {
+        const struct shared_offset *row = &end->rows.items[i];
         const struct ledger_input *input =
-            topics_inputs_find(&ending->job->topics, row->topic, row->partition);
+            topics_inputs_find(&end->job->topics, row->topic, row->partition);
 
-        if (!ending_is_read(ending, row)) {
+        if (!sharing_end_is_read(end, row)) {
             continue;
         }
         if (input == NULL || input->next_offset != row->next_offset || row->first_unsent >= 0 ||
@@ -281,7 +282,7 @@ static bool ending_check(const struct database *database, const struct ending *e
                 "one once more as a member: oncesinkd --until-end --set group.share=true "
                 "--set delivery.mode=transactional %s",
                 postgres_name(database->postgres), row->topic, row->partition,
-                config_path(ending->job->runtime.config));
+                config_path(end->job->runtime.config));
         }
     }
     return true;
@@ -290,40 +291,40 @@ static bool ending_check(const struct database *database, const struct ending *e
 /* The ledger gets the offsets of topics that aren't read now, since their rows go. Dead letters of
  * the shared time may have been retried since, so they are unsure (D5). If the database's
  * transaction fails after this, all is done again. */
-static bool ending_store(void *arg, struct err *err)
+static bool sharing_end_store(void *arg, struct err *err)
 {
-    struct ending *ending = arg;
-    struct runtime *runtime = &ending->job->runtime;
+    struct sharing_end *end = arg;
+    struct runtime *runtime = &end->job->runtime;
     struct ledger *ledger = runtime->ledger;
-    struct rows_written *place = &ending->now.place;
+    struct rows_written *written = &end->now.written;
     /* Batch 0 in the job's row would mean that the job has written nothing. */
     bool ok = runtime->identity->settled > 0 || ledger_renumber(ledger, 1, err);
 
-    for (size_t i = 0; ok && i < ending->rows.count; i++) {
-        const struct shared_offset *row = &ending->rows.items[i];
+    for (size_t i = 0; ok && i < end->rows.count; i++) {
+        const struct shared_offset *row = &end->rows.items[i];
         struct ledger_input input = {.topic = row->topic,
                                      .partition = row->partition,
                                      .next_offset = row->next_offset,
                                      .leader_epoch = -1};
 
         memcpy(input.topic_id, row->topic_id, TOPIC_ID_SIZE);
-        ok = ending_is_read(ending, row) || ledger_input_put(ledger, &input, err);
+        ok = sharing_end_is_read(end, row) || ledger_input_put(ledger, &input, err);
     }
-    memcpy(place->ledger, runtime->identity->uuid, UUID_SIZE);
-    memcpy(ending->now.incarnation, runtime->incarnation, INCARNATION_SIZE);
-    place->batch = runtime->identity->settled;
-    return ok && ledger_draw_digits(place->stamp, STAMP_SIZE, err) &&
-           ledger_database_put(ledger, place, err) &&
+    memcpy(written->ledger, runtime->identity->uuid, UUID_SIZE);
+    memcpy(end->now.incarnation, runtime->incarnation, INCARNATION_SIZE);
+    written->batch = runtime->identity->settled;
+    return ok && ledger_draw_digits(written->stamp, STAMP_SIZE, err) &&
+           ledger_database_put(ledger, written, err) &&
            ledger_database_catch_up(ledger,
-                                    &(struct ledger_catch_up){.settled = place->batch,
-                                                              .batch = place->batch,
-                                                              .retried = place->batch,
-                                                              .unsure_until = place->batch},
+                                    &(struct ledger_catch_up){.settled = written->batch,
+                                                              .batch = written->batch,
+                                                              .retried = written->batch,
+                                                              .unsure_until = written->batch},
                                     err) &&
-           ledger_database_repeats(ledger, &ending->now.repeats, err);
+           ledger_database_repeats(ledger, &end->now.repeats, err);
 }
 
-static bool ending_commit(struct database *database, struct ending *ending, struct err *err)
+static bool sharing_end_commit(struct database *database, struct sharing_end *end, struct err *err)
 {
     struct job *job = database->job;
     struct postgres *postgres = database->postgres;
@@ -331,13 +332,13 @@ static bool ending_commit(struct database *database, struct ending *ending, stru
     struct aside_counts counts;
 
     if (!postgres_offset_lock(postgres, name, err) ||
-        !postgres_offset_read(postgres, name, &ending->rows, err) ||
-        !ending_check(database, ending, err) ||
+        !postgres_offset_read(postgres, name, &end->rows, err) ||
+        !sharing_end_check(database, end, err) ||
         !postgres_aside_count(postgres, name, &counts, err) ||
-        !runtime_transaction(&job->runtime, ending_store, ending, err) ||
+        !runtime_transaction(&job->runtime, sharing_end_store, end, err) ||
         !topics_inputs_load(&job->topics, err) ||
         !postgres_offset_delete(postgres, name, NULL, err) ||
-        !postgres_job_commit(postgres, name, &ending->now, &job->topics.inputs, err)) {
+        !postgres_job_commit(postgres, name, &end->now, &job->topics.inputs, err)) {
         return false;
     }
     log_notice("the job runs alone from now on: its ledger tells how far it is");
@@ -350,11 +351,11 @@ static bool ending_commit(struct database *database, struct ending *ending, stru
 }
 
 /* It doesn't call database_reach, whose comparison (D3) would refuse the row. */
-static bool ending_attempt(struct database *database, void *arg, struct err *err)
+static bool sharing_end_attempt(struct database *database, void *arg, struct err *err)
 {
     struct postgres *postgres = database->postgres;
     const char *name = database->job->runtime.config->job_name;
-    struct ending ending = {.job = database->job};
+    struct sharing_end end = {.job = database->job};
     struct postgres_job found;
     bool ok;
 
@@ -367,8 +368,8 @@ static bool ending_attempt(struct database *database, void *arg, struct err *err
         return true;
     }
     ok = postgres_job_begin(postgres, name, true, &found, err) &&
-         (!found.is_shared || ending_commit(database, &ending, err));
-    shared_offsets_deinit(&ending.rows);
+         (!found.is_shared || sharing_end_commit(database, &end, err));
+    shared_offsets_deinit(&end.rows);
     return ok;
 }
 
@@ -378,7 +379,7 @@ bool database_end_sharing(struct database *database, struct err *err)
     bool ok;
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    ok = database_persist(database, ending_attempt, NULL, &patience, err);
+    ok = database_keep_trying(database, sharing_end_attempt, NULL, &patience, err);
     postgres_disconnect(database->postgres);
     return ok;
 }

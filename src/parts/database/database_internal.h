@@ -19,18 +19,18 @@ struct database {
     struct job *job;
     struct postgres *postgres;
     struct postgres_tables tables;
-    struct postgres_moment begun; /* of the last transaction for a batch */
+    struct postgres_xact_start begun; /* of the last transaction for a batch */
     bool is_shared;
 
     /* The rest is a member's. */
-    struct shared_offsets held; /* the rows as it left them; only those of SHARD_OURS count */
+    struct shared_offsets held; /* the rows as it left them; only those of PARTITION_OWNED count */
     struct shared_offsets sent; /* ranges whose dead letters Kafka gets now, until they are noted */
     bool follows;               /* the batch that is planned only lets Kafka follow (M4) */
     struct ledger_row_origin *retried; /* beside the rows that the batch retries as rows */
     size_t retried_count;
-    int doubts;       /* failures since the last commit that a person may have to mend */
+    int failures;     /* failures since the last commit that a person may have to mend */
     bool has_warned;  /* of tables that need one order */
-    int64_t look_ms;  /* CLOCK_MONOTONIC: when to look next (M7), */
+    int64_t poll_ms;  /* CLOCK_MONOTONIC: when to look next (M7), */
     int64_t count_ms; /* … and to count the entries */
     int64_t waiting;  /* their last count; −1 = there was none */
 };
@@ -44,8 +44,8 @@ MUST_CHECK bool database_reach(struct database *database, struct err *err);
 
 /* Until the attempt succeeds, or fails for a reason that doesn't pass. After each failure the
  * connection is ended. */
-MUST_CHECK bool database_persist(struct database *database, database_attempt *attempt, void *arg,
-                                 const struct patience *patience, struct err *err);
+MUST_CHECK bool database_keep_trying(struct database *database, database_attempt *attempt,
+                                     void *arg, const struct patience *patience, struct err *err);
 
 /* M6: a member tries once. ERR_TEMPORARY: it gives its batch up, and begins again. */
 MUST_CHECK bool database_try(struct database *database, database_attempt *attempt, void *arg,

@@ -6,54 +6,54 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-bool database_standing_judge(struct database_standing *place, struct ledger *ledger,
+bool database_progress_judge(struct database_progress *progress, struct ledger *ledger,
                              struct err *err)
 {
     char staged[STAMP_SIZE];
 
-    if (!ledger_database_load(ledger, &place->written, staged, err)) {
+    if (!ledger_database_load(ledger, &progress->written, staged, err)) {
         return false;
     }
-    place->verdict = rows_judge(&place->found.place, &place->written, staged);
+    progress->verdict = rows_judge(&progress->found.written, &progress->written, staged);
     return true;
 }
 
 /* A job that runs meanwhile may commit between our two readings. The ledger is read first, so the
  * database then seems to be ahead. A second reading of the ledger tells whether it really is. */
-bool database_standing_ask(struct database_standing *place, struct postgres *postgres,
+bool database_progress_ask(struct database_progress *progress, struct postgres *postgres,
                            const char *job, struct ledger *ledger, bool beside, struct err *err)
 {
-    const struct rows_written *found = &place->found.place;
+    const struct rows_written *found = &progress->found.written;
     struct rows_written later;
     char staged[STAMP_SIZE];
 
-    if (!ledger_database_load(ledger, &place->written, staged, err) ||
-        !postgres_job_read(postgres, job, !beside, &place->found, err)) {
+    if (!ledger_database_load(ledger, &progress->written, staged, err) ||
+        !postgres_job_read(postgres, job, !beside, &progress->found, err)) {
         return false;
     }
-    place->verdict = rows_judge(found, &place->written, staged);
-    if (place->verdict != ROWS_AHEAD) {
+    progress->verdict = rows_judge(found, &progress->written, staged);
+    if (progress->verdict != ROWS_AHEAD) {
         return true;
     }
     if (!ledger_database_load(ledger, &later, staged, err)) {
         return false;
     }
-    if (later.batch > place->written.batch || staged[0] != '\0') {
+    if (later.batch > progress->written.batch || staged[0] != '\0') {
         enum rows_verdict now = rows_judge(found, &later, staged);
 
-        place->verdict =
-            now == ROWS_BEHIND && later.batch > place->written.batch ? ROWS_LEVEL : now;
+        progress->verdict =
+            now == ROWS_BEHIND && later.batch > progress->written.batch ? ROWS_LEVEL : now;
     }
     return true;
 }
 
 /* What writes the missing rows again, for the end of the message; the caller frees it. */
-static char *place_advise_again(const struct database_standing *place, const struct config *config,
-                                const struct ledger *ledger)
+static char *place_advise_again(const struct database_progress *progress,
+                                const struct config *config, const struct ledger *ledger)
 {
-    int64_t found = place->found.place.batch;
+    int64_t found = progress->found.written.batch;
 
-    if (!place->is_alone) {
+    if (!progress->fills_only_database) {
         return mem_text("");
     }
     /* To batch 1 the job can always go back: the ledger keeps where it began. */
@@ -64,50 +64,51 @@ static char *place_advise_again(const struct database_standing *place, const str
     return mem_print("; or write them again: oncesink-recover reconcile %s", config_path(config));
 }
 
-static bool place_refuse_behind(const struct database_standing *place, const struct config *config,
-                                struct ledger *ledger, const char *name, struct err *err)
+static bool place_refuse_behind(const struct database_progress *progress,
+                                const struct config *config, struct ledger *ledger,
+                                const char *name, struct err *err)
 {
     char *offsets;
     char *again;
 
-    if (!ledger_database_offsets(ledger, place->found.place.batch, &offsets, err)) {
+    if (!ledger_database_offsets(ledger, progress->found.written.batch, &offsets, err)) {
         return false;
     }
-    again = place_advise_again(place, config, ledger);
+    again = place_advise_again(progress, config, ledger);
     err_set(err, ERR_DECISION, 0,
             "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64 " (%s): it was "
             "restored, has failed over without its last commits, or is another one. Restore it to "
             "a later moment; or go on without them: oncesink-recover accept-loss %s%s",
-            name, place->found.place.batch + 1, place->written.batch,
+            name, progress->found.written.batch + 1, progress->written.batch,
             offsets == NULL ? "their offsets aren't kept" : offsets, config_path(config), again);
     free(again);
     free(offsets);
     return false;
 }
 
-bool database_standing_check(const struct database_standing *place, const struct config *config,
+bool database_progress_check(const struct database_progress *progress, const struct config *config,
                              struct ledger *ledger, const char *name, struct err *err)
 {
-    if (place->found.is_shared) {
+    if (progress->found.is_shared) {
         return err_set(err, ERR_DECISION, 0,
                        "several processes share the job '%s' in the database %s: set group.share = "
                        "true here, too. How one goes on alone: oncesink-sharing(7)",
                        config->job_name, name);
     }
-    switch (place->verdict) {
+    switch (progress->verdict) {
     case ROWS_LEVEL:
     case ROWS_THERE:
         break;
     case ROWS_BEHIND:
-        return place_refuse_behind(place, config, ledger, name, err);
+        return place_refuse_behind(progress, config, ledger, name, err);
     case ROWS_AHEAD:
         return err_set(err, ERR_DECISION, 0,
                        "the ledger is stale: the database %s has a batch %" PRId64 " that this "
                        "ledger hasn't written. It is an old copy, or a copy of it runs. Use the "
                        "newest ledger; without it, %s: oncesink-recover reconcile %s",
-                       name, place->found.place.batch,
-                       place->is_alone ? "go on where the database is"
-                                       : "write those batches a second time",
+                       name, progress->found.written.batch,
+                       progress->fills_only_database ? "go on where the database is"
+                                                     : "write those batches a second time",
                        config_path(config));
     case ROWS_OTHER_LEDGER:
         return err_set(
@@ -115,8 +116,9 @@ bool database_standing_check(const struct database_standing *place, const struct
             "the job '%s' has written into the database %s with another ledger (%s): use "
             "that one (ledger.path), or give this job another job.name. If that ledger "
             "is lost: oncesink-recover %s %s",
-            config->job_name, name, place->found.place.ledger,
-            place->is_alone ? "rebuild" : "restart-from-beginning", config_path(config));
+            config->job_name, name, progress->found.written.ledger,
+            progress->fills_only_database ? "rebuild" : "restart-from-beginning",
+            config_path(config));
     }
     return true;
 }

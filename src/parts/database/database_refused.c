@@ -26,7 +26,7 @@ void database_refused_in_member(struct database_refused *refused, struct ledger_
                                 size_t earlier_count)
 {
     refused->is_member = refused->knows_batch = true;
-    refused->is_retry = sql_last_run(refused->job)->is_retry;
+    refused->is_retry = stage_last_run(refused->job)->is_retry;
     refused->earlier = earlier;
     refused->earlier_count = earlier_count;
 }
@@ -146,7 +146,7 @@ static bool refused_is_record(const struct database_refused *refused,
 struct ledger_record database_refused_place(const struct database_refused *refused,
                                             const struct ledger_refused_row *row)
 {
-    const struct batch *batch = sql_last_run(refused->job)->batch;
+    const struct batch *batch = stage_last_run(refused->job)->batch;
     struct ledger_record place = {.topic = batch->definition.inputs[row->origin.input].topic,
                                   .partition = row->origin.partition,
                                   .offset = row->origin.offset};
@@ -303,7 +303,7 @@ void database_refused_take_records(struct database_refused *refused, const struc
         int64_t at = range < 0 ? -1 : records_find(records, (size_t)range, row->origin.offset);
 
         if (at >= 0) {
-            row->record = sql_ledger_record(batch, records, &records->items[at]);
+            row->record = stage_ledger_record(batch, records, &records->items[at]);
         }
     }
 }
@@ -328,7 +328,7 @@ static bool refused_read_again(const struct database_refused *refused, struct re
             needs_any = true;
         }
     }
-    ok = !needs_any || sql_read_again(refused->job, from, records, err);
+    ok = !needs_any || stage_read_again(refused->job, from, records, err);
     free(from);
     return ok;
 }
@@ -345,7 +345,7 @@ static bool refused_find_records(struct database_refused *refused, struct reload
     const struct active_batch *active = &refused->job->active;
 
     if (refused->is_retry) {
-        if (!sql_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
+        if (!stage_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
             return false;
         }
         database_refused_take_records(refused, &reloaded->from, &reloaded->records);

@@ -19,7 +19,7 @@
 #include <inttypes.h>
 
 enum {
-    LOOK_MS = 5000,
+    POLL_MS = 5000,
     COUNT_SHARE = 100, /* counting the entries gets one part of the time in so many, at most */
 };
 
@@ -85,12 +85,12 @@ static bool take_attempt(struct database *database, void *arg, struct err *err)
     if (!database_reach(database, err) || !ledger_draw_digits(owner, sizeof(owner), err)) {
         return false;
     }
-    if (take->attempts++ > 0 &&
-        !postgres_offset_end_holders(database->postgres, job_name(database), &take->wanted, err)) {
+    if (take->attempts++ > 0 && !postgres_offset_terminate_holders(
+                                    database->postgres, job_name(database), &take->wanted, err)) {
         return false;
     }
-    return postgres_offset_take(database->postgres, job_name(database), &take->wanted, owner,
-                                &take->found, err);
+    return postgres_offset_acquire(database->postgres, job_name(database), &take->wanted, owner,
+                                   &take->found, err);
 }
 
 static bool take_warn_of_restore(const struct database *database, const struct shared_offset *row,
@@ -128,8 +128,8 @@ static bool take_hold(struct database *database, const struct take *take, struct
     return true;
 }
 
-bool database_take(struct database *database, struct group_offset *items, size_t count,
-                   struct err *err)
+bool database_acquire(struct database *database, struct group_offset *items, size_t count,
+                      struct err *err)
 {
     struct patience patience = loop_patience(&database->job->runtime.loop, -1);
     struct take take = {0};
@@ -144,11 +144,11 @@ bool database_take(struct database *database, struct group_offset *items, size_t
         (void)shared_offsets_put(&take.wanted, &row);
     }
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    ok = database_persist(database, take_attempt, &take, &patience, err);
+    ok = database_keep_trying(database, take_attempt, &take, &patience, err);
     for (size_t i = 0; ok && i < count; i++) {
         ok = take_hold(database, &take, &items[i], err);
     }
-    database->look_ms = 0; /* their entries may want something */
+    database->poll_ms = 0; /* their entries may want something */
     shared_offsets_deinit(&take.wanted);
     shared_offsets_deinit(&take.found);
     return ok;
@@ -179,7 +179,7 @@ void database_plan_follow(struct database *database)
     }
     database->follows = count > 0;
     if (database->follows) {
-        sql_plan_unread(database->job, ranges, count);
+        stage_plan_unread(database->job, ranges, count);
     }
 }
 
@@ -199,11 +199,11 @@ static bool note_attempt(struct database *database, void *arg, struct err *err)
     }
     return database_reach(database, err) &&
            postgres_offset_begin(database->postgres, job_name(database), partitions, err) &&
-           postgres_aside_note_sent(database->postgres, job_name(database), partitions, err) &&
+           postgres_aside_ack_sent(database->postgres, job_name(database), partitions, err) &&
            postgres_run(database->postgres, mem_text("COMMIT"), err);
 }
 
-bool database_note_sent(struct database *database, struct err *err)
+bool database_ack_sent(struct database *database, struct err *err)
 {
     const struct topics *topics = &database->job->topics;
     struct shared_offsets *sent = &database->sent;
@@ -214,7 +214,8 @@ bool database_note_sent(struct database *database, struct err *err)
     for (size_t i = 0; is_due && i < sent->count; i++) {
         const struct shared_offset *range = &sent->items[i];
 
-        is_due = shards_state(&topics->shards, range->topic, range->partition) == SHARD_OURS &&
+        is_due = group_assignment_state(&topics->assignment, range->topic, range->partition) ==
+                     PARTITION_OWNED &&
                  group_offset_of(database, range) == range->until;
     }
     postgres_wait_with(database->postgres, loop_patience(&database->job->runtime.loop, -1),
@@ -290,7 +291,7 @@ static bool deliver_ranges(struct database *database, struct shared_offsets *ran
     if (!database_try(database, write_attempt, ranges, err)) {
         return false;
     }
-    database->doubts = 0;
+    database->failures = 0;
     for (size_t i = 0; i < ranges->count; i++) {
         const struct shared_offset *range = &ranges->items[i];
 
@@ -300,7 +301,7 @@ static bool deliver_ranges(struct database *database, struct shared_offsets *ran
     active->outbox.count = 0;
     if (active->plan.range_count == 0) {
         active->complete = true; /* a retry has nothing for Kafka */
-        database->count_ms = database->look_ms = 0;
+        database->count_ms = database->poll_ms = 0;
         return true;
     }
     return active->plan.sql.set_aside == 0 || database_try(database, send_attempt, ranges, err);
@@ -392,16 +393,16 @@ static bool look_attempt(struct database *database, void *arg, struct err *err)
            (held->count == 0 || look_at_rows(database, held, err)) && look_count(database, err);
 }
 
-bool database_look(struct database *database, struct err *err)
+bool database_poll(struct database *database, struct err *err)
 {
     struct shared_offsets held = {0};
     bool ok;
 
-    if (wait_now_ms() < database->look_ms) {
+    if (wait_now_ms() < database->poll_ms) {
         return true;
     }
-    database->look_ms = wait_now_ms() + LOOK_MS;
-    postgres_wait_with(database->postgres, sql_patience(database->job), NULL, NULL);
+    database->poll_ms = wait_now_ms() + POLL_MS;
+    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
     database_list_held(database, &held);
     ok = database_try(database, look_attempt, &held, err);
     if (!ok && held.count == 0 && err->kind == ERR_TEMPORARY) {
@@ -443,7 +444,7 @@ bool database_is_at_end(struct database *database)
     if (!database->is_shared) {
         return true;
     }
-    postgres_wait_with(database->postgres, sql_patience(database->job), NULL, NULL);
+    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
     is_at_end = database_reach(database, &met_again) &&
                 postgres_offset_read(database->postgres, job_name(database), &found, &met_again);
     if (!is_at_end) {

@@ -32,7 +32,7 @@ void members_leave(struct job *job);
 /* `err` has ended the work between two batches, or a batch of which Kafka has got nothing. True: it
  * was trouble with the database that may pass. The batch is given up, and the partitions are taken
  * over again (M6). */
-MUST_CHECK bool members_begin_again(struct job *job, struct err *err);
+MUST_CHECK bool members_reacquire(struct job *job, struct err *err);
 
 /* That keeps happening, for this reason; NULL = it doesn't. */
 const char *members_why_dropping(const struct job *job);
@@ -49,8 +49,8 @@ void members_settled(struct job *job);
 /* ERR_DECISION: a batch that a process has begun alone is in doubt. */
 MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err);
 
-/* Takes over what is SHARD_GIVEN. Our producer must be new, so that no other one with its id can
- * commit. Partitions that the group won't let us have stay SHARD_GIVEN, and a change of the group
+/* Takes over what is PARTITION_ASSIGNED. Our producer must be new, so that no other one with its id can
+ * commit. Partitions that the group won't let us have stay PARTITION_ASSIGNED, and a change of the group
  * tells more.
  *
  * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours

@@ -111,20 +111,20 @@ static void print_row(const struct look *look, size_t row, FILE *out)
 
 static bool print_database(const struct config *config, FILE *out, struct err *err)
 {
-    struct database_visit *visit =
-        database_visit_new(config, (struct patience){.timeout_ms = ASK_MS});
+    struct database_admin *admin =
+        database_admin_new(config, (struct patience){.timeout_ms = ASK_MS});
     struct database_shared state = {0};
-    bool ok = database_visit_ask_shared(visit, &state, err);
+    bool ok = database_admin_ask_shared(admin, &state, err);
 
     if (ok) {
         fprintf(out,
                 "\nset aside    %" PRId64 " wait in oncesink_set_aside of %s: %" PRId64
                 " of them for their dead letter, %" PRId64 " for a retry\n",
-                state.entries.waiting, database_visit_name(visit), state.entries.unsent,
+                state.entries.waiting, database_admin_name(admin), state.entries.unsent,
                 state.entries.wanted);
     }
     shared_offsets_deinit(&state.offsets);
-    database_visit_free(visit);
+    database_admin_free(admin);
     return ok;
 }
 

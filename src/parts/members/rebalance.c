@@ -113,7 +113,7 @@ bool members_open(struct job *job, struct err *err)
                              .fd = fd_members,
                              .arg = job};
 
-    job->topics.shards.shared = true;
+    job->topics.assignment.shared = true;
     runtime->transactional_id = runtime_member_id(runtime, runtime->identity->uuid);
     if (!membership_new(runtime->config, runtime->identity->uuid, &job->delivery.membership, err)) {
         return false;
@@ -123,11 +123,12 @@ bool members_open(struct job *job, struct err *err)
     return true;
 }
 
-static void change_shards(struct job *job, const struct membership_partition *partitions,
-                          size_t count, enum shard_state state)
+static void change_assignment(struct job *job, const struct membership_partition *partitions,
+                              size_t count, enum assignment_state state)
 {
     for (size_t i = 0; i < count; i++) {
-        shards_set(&job->topics.shards, partitions[i].topic, partitions[i].partition, state);
+        group_assignment_set(&job->topics.assignment, partitions[i].topic, partitions[i].partition,
+                             state);
     }
 }
 
@@ -150,7 +151,7 @@ static bool serve(struct job *job, struct err *err)
         log_info("the group %s %zu input partitions", CHANGE_WORDS[change], count);
         if (change == MEMBERSHIP_ASKED_BACK) {
             if (!failpoint("sharing-asked-back", err) ||
-                !shared_release(&job->recovery, partitions, count, &rejoined, err)) {
+                !takeover_member_release(&job->recovery, partitions, count, &rejoined, err)) {
                 return false;
             }
             if (rejoined) {
@@ -161,8 +162,8 @@ static bool serve(struct job *job, struct err *err)
             }
         }
         look_in(job, LOOK_SOON_MS);
-        change_shards(job, partitions, count,
-                      change == MEMBERSHIP_GIVEN ? SHARD_GIVEN : SHARD_AWAY);
+        change_assignment(job, partitions, count,
+                          change == MEMBERSHIP_GIVEN ? PARTITION_ASSIGNED : PARTITION_ELSEWHERE);
         if (!membership_accept(membership, err) || !membership_step(membership, err)) {
             return false;
         }
@@ -196,7 +197,7 @@ static bool leave_for_orphans(struct job *job, const struct shared_look *look, s
     job->leave_pause_ms = job->leave_pause_ms == 0 ? LOOK_MS : 2 * job->leave_pause_ms;
     job->leave_ms = now_ms + job->leave_pause_ms;
     members_release(job); /* else whoever has them next shuts our producer out */
-    shards_deinit(&job->topics.shards);
+    group_assignment_deinit(&job->topics.assignment);
     return membership_leave(job->delivery.membership, err);
 }
 
@@ -236,7 +237,7 @@ static bool take_given(struct job *job, struct err *err)
 {
     bool needs_producer;
 
-    if (!shared_take_given(&job->recovery, &needs_producer, err)) {
+    if (!takeover_member_take_assigned(&job->recovery, &needs_producer, err)) {
         return false;
     }
     if (!needs_producer) {
@@ -248,32 +249,32 @@ static bool take_given(struct job *job, struct err *err)
 
 bool members_step(struct job *job, bool *idle_out, struct err *err)
 {
-    struct shards *shards = &job->topics.shards;
+    struct group_assignment *assignment = &job->topics.assignment;
 
     *idle_out = false;
-    if (!shards->shared) {
+    if (!assignment->shared) {
         return true;
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
     if (!keeper_group_ready(&job->recovery, err) || !serve(job, err)) {
         return false;
     }
-    if (shards_any(shards, SHARD_GIVEN) && !take_given(job, err)) {
+    if (group_assignment_any(assignment, PARTITION_ASSIGNED) && !take_given(job, err)) {
         return false;
     }
     if (!look_at_group(job, err)) {
         return false;
     }
-    if (job->database != NULL && !database_look(job->database, err)) {
+    if (job->database != NULL && !database_poll(job->database, err)) {
         return false;
     }
-    *idle_out = !shards_any(shards, SHARD_OURS);
+    *idle_out = !group_assignment_any(assignment, PARTITION_OWNED);
     return true;
 }
 
 void members_release(struct job *job)
 {
-    const struct shards *shards = &job->topics.shards;
+    const struct group_assignment *assignment = &job->topics.assignment;
     struct membership_partition *partitions;
     struct err trouble;
     bool rejoined;
@@ -283,12 +284,13 @@ void members_release(struct job *job)
         (job->delivery.producer != NULL && producer_is_tainted(job->delivery.producer))) {
         return;
     }
-    partitions = mem_array(shards->count, sizeof(*partitions));
-    for (size_t i = 0; i < shards->count; i++) {
-        partitions[i] = (struct membership_partition){.topic = shards->items[i].topic,
-                                                      .partition = shards->items[i].partition};
+    partitions = mem_array(assignment->count, sizeof(*partitions));
+    for (size_t i = 0; i < assignment->count; i++) {
+        partitions[i] = (struct membership_partition){.topic = assignment->items[i].topic,
+                                                      .partition = assignment->items[i].partition};
     }
-    if (!shared_release(&job->recovery, partitions, shards->count, &rejoined, &trouble)) {
+    if (!takeover_member_release(&job->recovery, partitions, assignment->count, &rejoined,
+                                 &trouble)) {
         log_warning("no goodbye to the group: %s", trouble.text);
     }
     free(partitions);

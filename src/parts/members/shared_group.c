@@ -168,7 +168,8 @@ static bool is_orphan(const struct topics *topics, const bool *has, size_t index
     const struct ledger_input *input = &topics->inputs.items[index];
 
     return !has[index] && definition_find_input(&topics->definition, input->topic) >= 0 &&
-           shards_state(&topics->shards, input->topic, input->partition) == SHARD_AWAY;
+           group_assignment_state(&topics->assignment, input->topic, input->partition) ==
+               PARTITION_ELSEWHERE;
 }
 
 /* `has`: beside the topics' inputs; set for those that the member has. */

@@ -18,7 +18,7 @@ enum {
     RECORDS_UNLIMITED = 1 << 24,
 };
 
-bool members_begin_again(struct job *job, struct err *err)
+bool members_reacquire(struct job *job, struct err *err)
 {
     enum batch_phase phase = job->active.phase;
 
@@ -31,7 +31,7 @@ bool members_begin_again(struct job *job, struct err *err)
     log_warning("%s; %sthis process takes its partitions over again", err->text,
                 phase == PHASE_IDLE ? "" : "the batch is given up, and ");
     if (phase == PHASE_IDLE) {
-        shards_give_again(&job->topics.shards);
+        group_assignment_reassign(&job->topics.assignment);
     } else {
         settle_nothing(job);
     }

@@ -88,7 +88,8 @@ static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
     const struct recovery *recovery = unmarked->recovery;
     struct runtime *runtime = recovery->runtime;
     const struct config *config = runtime->config;
-    char *topic = user_sql_sends(recovery->sql) ? pipeline_default_topic(config) : NULL;
+    const struct user_sql *sql = recovery->pipeline->sql; /* the job has no database */
+    char *topic = user_sql_sends(sql) ? pipeline_default_topic(config) : NULL;
     struct config_list outputs = {0};
     bool has_input = false;
     bool has_output = false;
@@ -103,7 +104,7 @@ static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
     }
     ok = topics_ask_use(runtime, SIDE_INPUTS, &config->input_topics, &has_input, err) &&
          topics_ask_use(runtime, SIDE_OUTPUTS, &outputs, &has_output, err);
-    unmarked->is_untold = has_input && (has_output || user_sql_names_topics(recovery->sql));
+    unmarked->is_untold = has_input && (has_output || user_sql_names_topics(sql));
     config_list_deinit(&outputs);
     return ok;
 }
@@ -131,7 +132,7 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
 {
     const struct config *config = unmarked->recovery->runtime->config;
 
-    if (unmarked->recovery->sql != NULL) {
+    if (unmarked->recovery->pipeline != NULL) {
         return err_set(
             err, ERR_DECISION, 0,
             "group '%s' has no offset for '%s'[%" PRId32
@@ -210,14 +211,14 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
                          last_copied, err) &&
            unmarked_note(
                unmarked,
-               unmarked->recovery->sql != NULL
+               unmarked->recovery->pipeline != NULL
                    ? "beginning where auto.offset.reset says, as if they were new"
                    : "beginning where auto.offset.reset says, as the outputs have nothing of them",
                unmarked->forgotten ? 0 : new_count, last_new, err);
 }
 
-bool shared_begin_unmarked(struct recovery *recovery, struct group_offset *items,
-                           const size_t *inputs, size_t count, struct err *err)
+bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,
+                        size_t count, struct err *err)
 {
     struct unmarked unmarked = {
         .recovery = recovery, .items = items, .inputs = inputs, .count = count};
@@ -230,8 +231,8 @@ bool shared_begin_unmarked(struct recovery *recovery, struct group_offset *items
     if (!is_needed) {
         return true;
     }
-    ok = recovery->sql != NULL ? unmarked_ask_sql(&unmarked, err)
-                               : unmarked_ask_copies(&unmarked, err);
+    ok = recovery->pipeline != NULL ? unmarked_ask_sql(&unmarked, err)
+                                    : unmarked_ask_copies(&unmarked, err);
     ok = ok && unmarked_ask_group(&unmarked, err) && unmarked_begin(&unmarked, err);
     copied_tails_deinit(&unmarked.copied);
     return ok;

@@ -7,7 +7,7 @@
 
 /* Gives each of the items that has no offset its beginning. `inputs`: beside them, indexes into the
  * topics' inputs. ERR_DECISION: it can't be told. */
-MUST_CHECK bool shared_begin_unmarked(struct recovery *recovery, struct group_offset *items,
-                                      const size_t *inputs, size_t count, struct err *err);
+MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offset *items,
+                                   const size_t *inputs, size_t count, struct err *err);
 
 #endif

@@ -22,7 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_alone(const struct group_offset *item)
+static bool is_of_lone_process(const struct group_offset *item)
 {
     return item->offset >= 0 && item->ours && item->text.hold == MARK_ALONE &&
            item->text.delivery == DELIVERY_TRANSACTIONAL;
@@ -38,7 +38,7 @@ static bool is_own_member(const struct recovery *recovery, const struct group_of
 static bool any_alone(const struct group_offset *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (is_alone(&items[i])) {
+        if (is_of_lone_process(&items[i])) {
             return true;
         }
     }
@@ -60,7 +60,7 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
     memcpy(mark.uuid, runtime->identity->uuid, UUID_SIZE);
     memcpy(mark.incarnation, runtime->incarnation, INCARNATION_SIZE);
     for (size_t i = 0; i < count; i++) {
-        if (is_alone(&items[i])) {
+        if (is_of_lone_process(&items[i])) {
             freed[freed_count] = items[i];
             freed[freed_count++].text.records = 0;
         }
@@ -75,7 +75,7 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
 static bool check_whole(const struct recovery *recovery, const struct group_offset *items,
                         size_t count, struct err *err)
 {
-    for (size_t i = 0; recovery->sql != NULL && i < count; i++) {
+    for (size_t i = 0; recovery->pipeline != NULL && i < count; i++) {
         if (items[i].ours && verdict_mark_is_of_lone_part(&items[i].text)) {
             return err_set(
                 err, ERR_DECISION, 0,
@@ -112,11 +112,11 @@ static bool try_to_end(struct recovery *recovery, struct group_offset *items, si
     return ok;
 }
 
-bool alone_end(struct recovery *recovery, struct group_offset *items, size_t count,
-               char uuid_out[UUID_SIZE], struct err *err)
+bool takeover_lone_end(struct recovery *recovery, struct group_offset *items, size_t count,
+                       char uuid_out[UUID_SIZE], struct err *err)
 {
     for (size_t i = 0; i < count; i++) {
-        if (is_alone(&items[i])) {
+        if (is_of_lone_process(&items[i])) {
             memcpy(uuid_out, items[i].text.uuid, UUID_SIZE);
         }
     }
@@ -136,7 +136,7 @@ bool alone_end(struct recovery *recovery, struct group_offset *items, size_t cou
 }
 
 /* Until it has succeeded: whoever ends the same transaction at the same time may fence us. */
-bool alone_end_member(struct recovery *recovery, const char *uuid, struct err *err)
+bool takeover_lone_end_member(struct recovery *recovery, const char *uuid, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;
     struct patience patience = loop_patience(&runtime->loop, -1);
@@ -197,8 +197,8 @@ static bool follow(void *arg, struct err *err)
 
         if (input != NULL && input->next_offset != item->offset &&
             is_own_member(following->recovery, item)) {
-            ok = alone_follow_input(following->recovery->runtime, input, item->offset,
-                                    ALONE_NOT_NOTED, err);
+            ok = takeover_lone_follow_input(following->recovery->runtime, input, item->offset,
+                                            TAKEOVER_LONE_NOT_NOTED, err);
         }
     }
     return ok;
@@ -209,7 +209,7 @@ bool members_follow_group(struct recovery *recovery, struct group_offset *items,
 {
     struct following following = {.recovery = recovery, .items = items, .count = count};
 
-    if (!alone_end_member(recovery, recovery->runtime->identity->uuid, err) ||
+    if (!takeover_lone_end_member(recovery, recovery->runtime->identity->uuid, err) ||
         !runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) ||
         !runtime_transaction(recovery->runtime, follow, &following, err)) {
         return false;
@@ -241,8 +241,8 @@ bool members_take_batch(struct recovery *recovery, struct err *err)
     return runtime_transaction(recovery->runtime, drop_batch, recovery, err);
 }
 
-bool alone_follow_input(struct runtime *runtime, const struct ledger_input *input, int64_t offset,
-                        const char *reader, struct err *err)
+bool takeover_lone_follow_input(struct runtime *runtime, const struct ledger_input *input,
+                                int64_t offset, const char *reader, struct err *err)
 {
     struct ledger_input moved = *input;
 

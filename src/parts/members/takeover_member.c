@@ -55,7 +55,8 @@ static void list_given(struct taking *taking)
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
-        if (shards_state(&topics->shards, input->topic, input->partition) == SHARD_GIVEN &&
+        if (group_assignment_state(&topics->assignment, input->topic, input->partition) ==
+                PARTITION_ASSIGNED &&
             definition_find_input(&topics->definition, input->topic) >= 0) {
             taking->items[taking->count] =
                 (struct group_offset){.topic = input->topic, .partition = input->partition};
@@ -106,7 +107,7 @@ static bool find_owners(struct taking *taking, struct err *err)
 
         switch (next) {
         case TAKEOVER_CLAIM:
-        case TAKEOVER_END_ALONE: /* none is left: alone_end */
+        case TAKEOVER_END_ALONE: /* none is left: takeover_lone_end */
             break;
         case TAKEOVER_END_MEMBER:
             add_owner(taking, item->text.uuid);
@@ -128,7 +129,7 @@ static bool end_owners(struct taking *taking, struct err *err)
     bool ok = true;
 
     for (size_t i = 0; ok && i < taking->owner_count; i++) {
-        ok = alone_end_member(taking->recovery, taking->owners[i], err);
+        ok = takeover_lone_end_member(taking->recovery, taking->owners[i], err);
     }
     return ok;
 }
@@ -144,9 +145,9 @@ static bool find_beginnings(struct taking *taking, struct err *err)
         return false;
     }
     if (recovery->database != NULL) {
-        return database_take(recovery->database, taking->items, taking->count, err);
+        return database_acquire(recovery->database, taking->items, taking->count, err);
     }
-    return shared_begin_unmarked(recovery, taking->items, taking->inputs, taking->count, err);
+    return start_offsets_find(recovery, taking->items, taking->inputs, taking->count, err);
 }
 
 /* ---- G4: the claim ---- */
@@ -202,7 +203,7 @@ static bool commit(struct recovery *recovery, const struct group_offset *items, 
     }
     log_notice("committing a mark: %s; joining the group again, so that a late copy is refused",
                trouble.text);
-    shards_deinit(&recovery->topics->shards);
+    group_assignment_deinit(&recovery->topics->assignment);
     return membership_rejoin(membership, err);
 }
 
@@ -225,7 +226,7 @@ static const char *last_reader(const struct taking *taking, const struct group_o
     if (item->ours && strcmp(item->text.uuid, taking->recovery->runtime->identity->uuid) != 0) {
         return item->text.uuid;
     }
-    return taking->alone[0] != '\0' ? taking->alone : ALONE_NOT_NOTED;
+    return taking->alone[0] != '\0' ? taking->alone : TAKEOVER_LONE_NOT_NOTED;
 }
 
 static bool put_jumps(void *arg, struct err *err)
@@ -238,8 +239,8 @@ static bool put_jumps(void *arg, struct err *err)
         const struct ledger_input *input = input_of(taking, i);
 
         if (item->offset != input->next_offset && !is_under_way(taking->recovery, item)) {
-            ok = alone_follow_input(taking->recovery->runtime, input, item->offset,
-                                    last_reader(taking, item), err);
+            ok = takeover_lone_follow_input(taking->recovery->runtime, input, item->offset,
+                                            last_reader(taking, item), err);
         }
     }
     return ok;
@@ -260,7 +261,7 @@ static bool note(struct taking *taking, struct err *err)
             input->next_offset = taking->items[i].offset;
             input->leader_epoch = -1;
         }
-        shards_set(&topics->shards, input->topic, input->partition, SHARD_OURS);
+        group_assignment_set(&topics->assignment, input->topic, input->partition, PARTITION_OWNED);
     }
     log_info("%zu input partitions are this process' now", taking->count);
     return true;
@@ -342,7 +343,7 @@ static bool take(struct taking *taking, bool *ours_out, struct err *err)
         return false;
     }
     if (!taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
-        !alone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
+        !takeover_lone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
         !find_owners(taking, err)) {
         return false;
     }
@@ -384,7 +385,8 @@ bool members_take_over(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-bool shared_take_given(struct recovery *recovery, bool *needs_producer_out, struct err *err)
+bool takeover_member_take_assigned(struct recovery *recovery, bool *needs_producer_out,
+                                   struct err *err)
 {
     struct taking taking = {.recovery = recovery};
     bool ours = false;
@@ -398,8 +400,9 @@ bool shared_take_given(struct recovery *recovery, bool *needs_producer_out, stru
     return ok;
 }
 
-bool shared_release(struct recovery *recovery, const struct membership_partition *partitions,
-                    size_t count, bool *rejoined_out, struct err *err)
+bool takeover_member_release(struct recovery *recovery,
+                             const struct membership_partition *partitions, size_t count,
+                             bool *rejoined_out, struct err *err)
 {
     struct group_offset *items = mem_array(count, sizeof(*items));
     enum membership_answer answer = MEMBERSHIP_WRITTEN;
@@ -410,8 +413,8 @@ bool shared_release(struct recovery *recovery, const struct membership_partition
         const struct ledger_input *input =
             topics_inputs_find(recovery->topics, partitions[i].topic, partitions[i].partition);
 
-        if (input != NULL &&
-            shards_state(&recovery->topics->shards, input->topic, input->partition) == SHARD_OURS) {
+        if (input != NULL && group_assignment_state(&recovery->topics->assignment, input->topic,
+                                                    input->partition) == PARTITION_OWNED) {
             items[ours++] = (struct group_offset){
                 .topic = input->topic, .partition = input->partition, .offset = input->next_offset};
         }

@@ -39,10 +39,10 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
     }
     /* The SQL's file may have the same name and another text. Changes of a table in PostgreSQL are
      * logged elsewhere. */
-    if (job->sql != NULL && (job->database == NULL || runtime->config->output_table == NULL)) {
+    if (job->pipeline != NULL && job->pipeline->sql != NULL) {
         char hash[PROVENANCE_JOB_SIZE];
 
-        provenance_job(user_sql_source(job->sql), hash);
+        provenance_job(user_sql_source(job->pipeline->sql), hash);
         settings[count++] =
             (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
     }

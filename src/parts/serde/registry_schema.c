@@ -21,21 +21,21 @@
 #include <string.h>
 
 enum {
-    FILES_MAX = REGISTERED_REFERENCES_MAX + 1,
+    FILES_MAX = REGISTRY_SCHEMA_REFERENCES_MAX + 1,
     VERSION_LATEST = -1,
     COMPARED_VALUES_MAX =
         20000, /* yyjson_equals recurses: a larger schema must have the same text */
 };
 
-struct registered_file {
+struct registry_schema_file {
     const char *name; /* in the answer that refers to it; "" = the schema itself */
     yyjson_doc *doc;
 };
 
-struct registered {
+struct registry_schema {
     struct registry *registry;
     enum schema_kind kind;
-    struct registered_file files[FILES_MAX]; /* as they were met: the schema itself is first */
+    struct registry_schema_file files[FILES_MAX]; /* as they were met: the schema itself is first */
     size_t count;
     size_t order[FILES_MAX]; /* indexes of `files`, each after those that it refers to */
     size_t ordered;
@@ -44,24 +44,24 @@ struct registered {
     yyjson_doc *descriptor; /* stands for the first file; NULL = none */
 };
 
-void registered_free(struct registered *registered)
+void registry_schema_free(struct registry_schema *schema)
 {
-    if (registered == NULL) {
+    if (schema == NULL) {
         return;
     }
-    for (size_t i = 0; i < registered->count; i++) {
-        yyjson_doc_free(registered->files[i].doc);
+    for (size_t i = 0; i < schema->count; i++) {
+        yyjson_doc_free(schema->files[i].doc);
     }
-    yyjson_doc_free(registered->descriptor);
-    free(registered);
+    yyjson_doc_free(schema->descriptor);
+    free(schema);
 }
 
-yyjson_val *registered_answer(const struct registered *registered)
+yyjson_val *registry_schema_answer(const struct registry_schema *schema)
 {
-    return yyjson_doc_get_root(registered->files[0].doc);
+    return yyjson_doc_get_root(schema->files[0].doc);
 }
 
-char *registered_escape(const char *subject)
+char *registry_schema_escape(const char *subject)
 {
     static const char DIGITS[] = "0123456789ABCDEF";
     char *escaped = mem_array(strlen(subject) + 1, 3);
@@ -115,12 +115,12 @@ static bool answer_read_kind(yyjson_doc *answer, enum schema_kind *kind_out, str
 }
 
 /* The answer that is compiled for a file. */
-static yyjson_doc *file_answer(const struct registered *registered, size_t index)
+static yyjson_doc *file_answer(const struct registry_schema *schema, size_t index)
 {
-    if (index == 0 && registered->descriptor != NULL) {
-        return registered->descriptor;
+    if (index == 0 && schema->descriptor != NULL) {
+        return schema->descriptor;
     }
-    return registered->files[index].doc;
+    return schema->files[index].doc;
 }
 
 /* The files as a compiler takes them. They borrow from the answers. */
@@ -130,24 +130,23 @@ struct sources {
     size_t count;
 };
 
-static struct sources sources_make(const struct registered *registered)
+static struct sources sources_make(const struct registry_schema *schema)
 {
-    struct sources sources = {.files = mem_array(registered->count, sizeof(*sources.files)),
-                              .descriptors =
-                                  mem_array(registered->count, sizeof(*sources.descriptors)),
-                              .count = registered->count};
+    struct sources sources = {.files = mem_array(schema->count, sizeof(*sources.files)),
+                              .descriptors = mem_array(schema->count, sizeof(*sources.descriptors)),
+                              .count = schema->count};
 
     for (size_t i = 0; i < sources.count; i++) {
-        size_t index = registered->order[i];
-        yyjson_doc *answer = file_answer(registered, index);
+        size_t index = schema->order[i];
+        yyjson_doc *answer = file_answer(schema, index);
         struct buffer *descriptor = &sources.descriptors[i];
         struct bytes bytes = answer_text(answer);
 
-        if (registered->kind == SCHEMA_PROTOBUF && answer_read_descriptor(answer, descriptor)) {
+        if (schema->kind == SCHEMA_PROTOBUF && answer_read_descriptor(answer, descriptor)) {
             bytes = (struct bytes){.at = descriptor->at, .size = (int64_t)descriptor->size};
         }
         sources.files[i] = (struct schema_file){
-            .name = registered->files[index].name, .at = bytes.at, .size = (size_t)bytes.size};
+            .name = schema->files[index].name, .at = bytes.at, .size = (size_t)bytes.size};
     }
     return sources;
 }
@@ -165,7 +164,7 @@ static void sources_deinit(struct sources *sources)
 
 /* Where the answers come from. */
 struct gathering {
-    struct registered *registered;
+    struct registry_schema *schema;
     const struct patience *patience; /* NULL = from the ledger, */
     const char *key;                 /* with this key */
 };
@@ -194,7 +193,7 @@ static char *reference_path(const struct reference *reference, struct bytes cont
                             const char *query)
 {
     char *subject = mem_print("%.*s%s", (int)context.size, context.at, reference->subject);
-    char *escaped = registered_escape(subject);
+    char *escaped = registry_schema_escape(subject);
     char *path =
         mem_print("subjects/%s/versions/%" PRId64 "%s", escaped, reference->version, query);
 
@@ -212,7 +211,7 @@ static char *reference_key(const char *key, const char *name)
 static bool reference_get(const struct gathering *gathering, const struct reference *reference,
                           struct bytes context, yyjson_doc **answer_out, struct err *err)
 {
-    struct registry *registry = gathering->registered->registry;
+    struct registry *registry = gathering->schema->registry;
     char *path;
     bool ok;
 
@@ -234,38 +233,38 @@ static bool reference_get(const struct gathering *gathering, const struct refere
     return ok && (*answer_out != NULL || err_set(err, ERR_CONTENT, 0, "a reference wasn't kept"));
 }
 
-static bool gather_file(const struct gathering *gathering, struct registered_file file,
+static bool gather_file(const struct gathering *gathering, struct registry_schema_file file,
                         struct bytes context, unsigned depth, struct err *err);
 
 /* `context` and `depth` are those of the schema that has the reference. */
 static bool gather_reference(const struct gathering *gathering, yyjson_val *item,
                              struct bytes context, unsigned depth, struct err *err)
 {
-    struct registered *registered = gathering->registered;
+    struct registry_schema *schema = gathering->schema;
     yyjson_val *version = yyjson_obj_get(item, "version");
     struct reference reference = {.name = yyjson_get_str(yyjson_obj_get(item, "name")),
                                   .subject = yyjson_get_str(yyjson_obj_get(item, "subject")),
                                   .version = yyjson_get_sint(version)};
-    struct registered_file file = {.name = reference.name};
+    struct registry_schema_file file = {.name = reference.name};
     struct bytes own = subject_context(reference.subject);
 
     if (reference.name == NULL || reference.subject == NULL || !yyjson_is_int(version)) {
         return err_set(err, ERR_CONTENT, 0, "has a reference without name, subject or version");
     }
-    for (size_t i = 1; i < registered->count; i++) {
-        if (strcmp(registered->files[i].name, reference.name) == 0) {
+    for (size_t i = 1; i < schema->count; i++) {
+        if (strcmp(schema->files[i].name, reference.name) == 0) {
             return true;
         }
     }
-    if (registered->count == FILES_MAX) {
+    if (schema->count == FILES_MAX) {
         return err_set(err, ERR_CONTENT, 0, "refers to more than %d other schemas",
-                       REGISTERED_REFERENCES_MAX);
+                       REGISTRY_SCHEMA_REFERENCES_MAX);
     }
-    if (depth == REGISTERED_DEPTH_MAX) {
+    if (depth == REGISTRY_SCHEMA_DEPTH_MAX) {
         return err_set(err, ERR_CONTENT, 0, "has references that are more than %d deep",
-                       REGISTERED_DEPTH_MAX);
+                       REGISTRY_SCHEMA_DEPTH_MAX);
     }
-    registered->has_latest |= reference.version == VERSION_LATEST;
+    schema->has_latest |= reference.version == VERSION_LATEST;
     if (own.size > 0) {
         context = (struct bytes){.at = ""};
     }
@@ -274,19 +273,19 @@ static bool gather_reference(const struct gathering *gathering, yyjson_val *item
 }
 
 /* Takes the file's answer, also when it fails. */
-static bool gather_file(const struct gathering *gathering, struct registered_file file,
+static bool gather_file(const struct gathering *gathering, struct registry_schema_file file,
                         struct bytes context, unsigned depth, struct err *err)
 {
-    struct registered *registered = gathering->registered;
+    struct registry_schema *schema = gathering->schema;
     yyjson_val *references = yyjson_obj_get(yyjson_doc_get_root(file.doc), "references");
     yyjson_arr_iter items = yyjson_arr_iter_with(references);
-    size_t index = registered->count++;
+    size_t index = schema->count++;
 
-    registered->files[index] = file;
-    registered->bytes += yyjson_doc_get_read_size(file.doc);
-    if (registered->bytes > (size_t)REGISTERED_MIB_MAX << 20) {
+    schema->files[index] = file;
+    schema->bytes += yyjson_doc_get_read_size(file.doc);
+    if (schema->bytes > (size_t)REGISTRY_SCHEMA_MIB_MAX << 20) {
         return err_set(err, ERR_CONTENT, 0, "is larger than %d MiB with its references",
-                       REGISTERED_MIB_MAX);
+                       REGISTRY_SCHEMA_MIB_MAX);
     }
     if (references != NULL && !yyjson_is_null(references) && !yyjson_is_arr(references)) {
         return err_set(err, ERR_CONTENT, 0, "has references that are no list");
@@ -296,33 +295,33 @@ static bool gather_file(const struct gathering *gathering, struct registered_fil
             return false;
         }
     }
-    registered->order[registered->ordered++] = index;
+    schema->order[schema->ordered++] = index;
     return true;
 }
 
 /* Takes the answer for the schema itself, also when it fails. */
-static struct registered *gather_all(struct registry *registry, struct gathering gathering,
-                                     yyjson_doc *answer, struct err *err)
+static struct registry_schema *gather_all(struct registry *registry, struct gathering gathering,
+                                          yyjson_doc *answer, struct err *err)
 {
     const char *subject = yyjson_get_str(yyjson_obj_get(yyjson_doc_get_root(answer), "subject"));
-    struct registered_file file = {.name = "", .doc = answer};
+    struct registry_schema_file file = {.name = "", .doc = answer};
 
-    gathering.registered = mem_zero(sizeof(*gathering.registered));
-    gathering.registered->registry = registry;
+    gathering.schema = mem_zero(sizeof(*gathering.schema));
+    gathering.schema->registry = registry;
     if (!gather_file(&gathering, file, subject_context(subject), 0, err) ||
-        !answer_read_kind(answer, &gathering.registered->kind, err)) {
-        registered_free(gathering.registered);
+        !answer_read_kind(answer, &gathering.schema->kind, err)) {
+        registry_schema_free(gathering.schema);
         err->cause = 0;
         return NULL;
     }
-    return gathering.registered;
+    return gathering.schema;
 }
 
 /* ---- from the registry ---- */
 
-struct registered *registered_ask(struct registry *registry, const char *path,
-                                  enum registry_question question, const struct patience *patience,
-                                  struct err *err)
+struct registry_schema *registry_schema_ask(struct registry *registry, const char *path,
+                                            enum registry_question question,
+                                            const struct patience *patience, struct err *err)
 {
     yyjson_doc *answer;
 
@@ -333,9 +332,9 @@ struct registered *registered_ask(struct registry *registry, const char *path,
     return gather_all(registry, (struct gathering){.patience = patience}, answer, err);
 }
 
-static bool registered_needs_descriptor(const struct registered *registered)
+static bool registry_schema_needs_descriptor(const struct registry_schema *schema)
 {
-    struct sources sources = sources_make(registered);
+    struct sources sources = sources_make(schema);
     struct err told_by_compile;
     struct proto *proto = proto_new(sources.files, sources.count, &told_by_compile);
     bool needs = proto != NULL && proto_index_is_unsure(proto);
@@ -345,22 +344,22 @@ static bool registered_needs_descriptor(const struct registered *registered)
     return needs;
 }
 
-bool registered_ask_descriptor(struct registered *registered, const char *path,
-                               const struct patience *patience, struct err *err)
+bool registry_schema_ask_descriptor(struct registry_schema *schema, const char *path,
+                                    const struct patience *patience, struct err *err)
 {
     struct buffer bytes = {0};
     yyjson_doc *answer = NULL;
     char *question;
     bool ok;
 
-    if (registered->kind != SCHEMA_PROTOBUF || !registered_needs_descriptor(registered)) {
+    if (schema->kind != SCHEMA_PROTOBUF || !registry_schema_needs_descriptor(schema)) {
         return true;
     }
     question = mem_print("%s%cformat=serialized", path, strchr(path, '?') == NULL ? '?' : '&');
-    ok = registry_ask(registered->registry, question, REGISTRY_OPTIONAL, patience, &answer, err) ||
+    ok = registry_ask(schema->registry, question, REGISTRY_OPTIONAL, patience, &answer, err) ||
          err->kind == ERR_CONTENT;
     if (answer != NULL && answer_read_descriptor(answer, &bytes)) {
-        registered->descriptor = answer;
+        schema->descriptor = answer;
     } else if (ok) {
         yyjson_doc_free(answer);
         log_warning("the schema registry has no descriptor for %s, and its text has a map before "
@@ -376,23 +375,23 @@ bool registered_ask_descriptor(struct registered *registered, const char *path,
 
 /* ---- in the ledger ---- */
 
-bool registered_keep(const struct registered *registered, const char *key, struct err *err)
+bool registry_schema_keep(const struct registry_schema *schema, const char *key, struct err *err)
 {
-    struct registry_answer *answers = mem_array(registered->count + 1, sizeof(*answers));
+    struct registry_answer *answers = mem_array(schema->count + 1, sizeof(*answers));
     size_t count = 0;
     bool ok;
 
-    for (; count < registered->count; count++) {
-        const struct registered_file *file = &registered->files[count];
+    for (; count < schema->count; count++) {
+        const struct registry_schema_file *file = &schema->files[count];
 
         answers[count].key = count == 0 ? mem_text(key) : reference_key(key, file->name);
         answers[count].doc = file->doc;
     }
-    if (registered->descriptor != NULL) {
+    if (schema->descriptor != NULL) {
         answers[count++] = (struct registry_answer){.key = mem_print("%s descriptor", key),
-                                                    .doc = registered->descriptor};
+                                                    .doc = schema->descriptor};
     }
-    ok = registry_keep(registered->registry, answers, count, err);
+    ok = registry_keep(schema->registry, answers, count, err);
     for (size_t i = 0; i < count; i++) {
         free(answers[i].key);
     }
@@ -400,56 +399,56 @@ bool registered_keep(const struct registered *registered, const char *key, struc
     return ok;
 }
 
-bool registered_recall(struct registry *registry, const char *key,
-                       struct registered **registered_out, struct err *err)
+bool registry_schema_recall(struct registry *registry, const char *key,
+                            struct registry_schema **schema_out, struct err *err)
 {
-    struct registered *registered;
+    struct registry_schema *schema;
     yyjson_doc *answer;
     char *descriptor_key;
     bool ok;
 
-    *registered_out = NULL;
+    *schema_out = NULL;
     if (!registry_recall(registry, key, &answer, err)) {
         return false;
     }
     if (answer == NULL) {
         return true;
     }
-    registered = gather_all(registry, (struct gathering){.key = key}, answer, err);
-    if (registered == NULL) {
+    schema = gather_all(registry, (struct gathering){.key = key}, answer, err);
+    if (schema == NULL) {
         return err->kind == ERR_CONTENT;
     }
     descriptor_key = mem_print("%s descriptor", key);
-    ok = registry_recall(registry, descriptor_key, &registered->descriptor, err);
+    ok = registry_recall(registry, descriptor_key, &schema->descriptor, err);
     free(descriptor_key);
     if (!ok) {
-        registered_free(registered);
+        registry_schema_free(schema);
         return false;
     }
-    *registered_out = registered;
+    *schema_out = schema;
     return true;
 }
 
 /* ---- using it ---- */
 
-struct schema *registered_compile(const struct registered *registered, struct err *err)
+struct schema *registry_schema_compile(const struct registry_schema *schema, struct err *err)
 {
-    struct sources sources = sources_make(registered);
-    struct schema *schema = schema_new(registered->kind, sources.files, sources.count, NULL, err);
+    struct sources sources = sources_make(schema);
+    struct schema *compiled = schema_new(schema->kind, sources.files, sources.count, NULL, err);
 
-    if (schema == NULL) {
+    if (compiled == NULL) {
         err->kind = ERR_CONTENT;
     }
     sources_deinit(&sources);
-    return schema;
+    return compiled;
 }
 
-void registered_put_content(const struct registered *registered, struct buffer *content)
+void registry_schema_put_content(const struct registry_schema *schema, struct buffer *content)
 {
-    json_put_int(content, registered->kind);
-    for (size_t i = 0; i < registered->count; i++) {
-        const char *name = registered->files[registered->order[i]].name;
-        struct bytes text = answer_text(file_answer(registered, registered->order[i]));
+    json_put_int(content, schema->kind);
+    for (size_t i = 0; i < schema->count; i++) {
+        const char *name = schema->files[schema->order[i]].name;
+        struct bytes text = answer_text(file_answer(schema, schema->order[i]));
 
         json_put_string(content, name, strlen(name));
         json_put_string(content, text.at, (size_t)text.size);
@@ -493,7 +492,7 @@ static bool answer_is_same(enum schema_kind kind, yyjson_doc *a, yyjson_doc *b)
     return is_same;
 }
 
-bool registered_is_same(const struct registered *a, const struct registered *b)
+bool registry_schema_is_same(const struct registry_schema *a, const struct registry_schema *b)
 {
     bool is_same = a->kind == b->kind && answer_is_same(a->kind, a->files[0].doc, b->files[0].doc);
 

@@ -60,11 +60,12 @@ void schema_cache_deinit(struct schema_cache *schemas)
 
 /* `schemas` owns the result. NULL: ERR_CONTENT. */
 static struct schema *schema_cache_compile(struct schema_cache *schemas,
-                                           const struct registered *registered, struct err *err)
+                                           const struct registry_schema *registered,
+                                           struct err *err)
 {
     struct compiled_schema made = {.next = schemas->compiled};
 
-    registered_put_content(registered, &made.content);
+    registry_schema_put_content(registered, &made.content);
     for (const struct compiled_schema *item = made.next; item != NULL; item = item->next) {
         if (item->content.size == made.content.size &&
             memcmp(item->content.at, made.content.at, made.content.size) == 0) {
@@ -72,7 +73,7 @@ static struct schema *schema_cache_compile(struct schema_cache *schemas,
             return item->schema;
         }
     }
-    made.schema = registered_compile(registered, err);
+    made.schema = registry_schema_compile(registered, err);
     if (made.schema == NULL) {
         buffer_deinit(&made.content);
         return NULL;
@@ -94,9 +95,9 @@ struct rule_wanted {
 };
 
 /* The name of the first such rule that is in force; NULL = there is none. */
-static const char *rule_find(const struct registered *registered, struct rule_wanted wanted)
+static const char *rule_find(const struct registry_schema *registered, struct rule_wanted wanted)
 {
-    yyjson_val *set = yyjson_obj_get(registered_answer(registered), "ruleSet");
+    yyjson_val *set = yyjson_obj_get(registry_schema_answer(registered), "ruleSet");
     yyjson_arr_iter rules = yyjson_arr_iter_with(yyjson_obj_get(set, wanted.list));
 
     for (yyjson_val *rule; (rule = yyjson_arr_iter_next(&rules)) != NULL;) {
@@ -115,7 +116,7 @@ static const char *rule_find(const struct registered *registered, struct rule_wa
     return NULL;
 }
 
-static bool rules_allow_reading(const struct registered *registered, struct err *err)
+static bool rules_allow_reading(const struct registry_schema *registered, struct err *err)
 {
     const char *rule = rule_find(registered, (struct rule_wanted){"encodingRules", "READ", true});
 
@@ -124,7 +125,7 @@ static bool rules_allow_reading(const struct registered *registered, struct err 
                    "its rule '%s' encodes whole records, and Oncesink carries out no rules", rule);
 }
 
-static bool rules_allow_writing(const struct registered *registered, const char *subject,
+static bool rules_allow_writing(const struct registry_schema *registered, const char *subject,
                                 struct err *err)
 {
     const char *rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", true});
@@ -157,9 +158,9 @@ struct lookup {
     char *bare; /* the question without the subject */
     char *key;  /* the usual question; a GUID needs no subject */
     struct patience patience;
-    struct registered *kept; /* NULL = none that compiles */
-    bool is_kept_bare;       /* by an earlier version, which named no subject */
-    struct registered *told; /* by the registry now */
+    struct registry_schema *kept; /* NULL = none that compiles */
+    bool is_kept_bare;            /* by an earlier version, which named no subject */
+    struct registry_schema *told; /* by the registry now */
 };
 
 static bool lookup_recall(struct lookup *lookup, struct err *err)
@@ -167,19 +168,19 @@ static bool lookup_recall(struct lookup *lookup, struct err *err)
     struct registry *registry = lookup->schemas->registry;
     struct err unusable;
 
-    if (!registered_recall(registry, lookup->key, &lookup->kept, err)) {
+    if (!registry_schema_recall(registry, lookup->key, &lookup->kept, err)) {
         return false;
     }
     if (lookup->kept == NULL && !lookup->is_guid) {
         lookup->is_kept_bare = true;
-        if (!registered_recall(registry, lookup->bare, &lookup->kept, err)) {
+        if (!registry_schema_recall(registry, lookup->bare, &lookup->kept, err)) {
             return false;
         }
     }
     /* Earlier versions kept whatever came. */
     if (lookup->kept != NULL &&
         schema_cache_compile(lookup->schemas, lookup->kept, &unusable) == NULL) {
-        registered_free(lookup->kept);
+        registry_schema_free(lookup->kept);
         lookup->kept = NULL;
     }
     return true;
@@ -190,7 +191,7 @@ static bool lookup_ask(struct lookup *lookup, struct err *err)
     struct registry *registry = lookup->schemas->registry;
     const char *path = lookup->key;
 
-    lookup->told = registered_ask(registry, path, REGISTRY_OPTIONAL, &lookup->patience, err);
+    lookup->told = registry_schema_ask(registry, path, REGISTRY_OPTIONAL, &lookup->patience, err);
 
     if (lookup->told == NULL && (err->kind != ERR_CONTENT || err->cause == 0)) {
         return false;
@@ -209,10 +210,10 @@ static bool lookup_ask(struct lookup *lookup, struct err *err)
      * records. */
     if (lookup->told == NULL) {
         path = lookup->bare;
-        lookup->told = registered_ask(registry, path, REGISTRY_USUAL, &lookup->patience, err);
+        lookup->told = registry_schema_ask(registry, path, REGISTRY_USUAL, &lookup->patience, err);
     }
     return lookup->told != NULL &&
-           registered_ask_descriptor(lookup->told, path, &lookup->patience, err);
+           registry_schema_ask_descriptor(lookup->told, path, &lookup->patience, err);
 }
 
 /* ERR_DECISION: the registry has given the id to another schema. */
@@ -221,18 +222,18 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
     struct registry *registry = lookup->schemas->registry;
     char *command;
 
-    if (lookup->kept == NULL || registered_is_same(lookup->kept, lookup->told)) {
+    if (lookup->kept == NULL || registry_schema_is_same(lookup->kept, lookup->told)) {
         return true;
     }
     if (lookup->is_kept_bare) {
-        struct registered *bare =
-            registered_ask(registry, lookup->bare, REGISTRY_USUAL, &lookup->patience, err);
-        bool is_same = bare != NULL && registered_is_same(lookup->kept, bare);
+        struct registry_schema *bare =
+            registry_schema_ask(registry, lookup->bare, REGISTRY_USUAL, &lookup->patience, err);
+        bool is_same = bare != NULL && registry_schema_is_same(lookup->kept, bare);
 
         if (bare == NULL && err->kind != ERR_CONTENT) {
             return false;
         }
-        registered_free(bare);
+        registry_schema_free(bare);
         if (is_same) {
             log_warning("%s is another schema than %s. An earlier version has read records with "
                         "the second; from now on they are read with the first",
@@ -253,8 +254,8 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
 }
 
 /* The schema to read with, which the lookup owns. Sets named->is_final. */
-static const struct registered *lookup_decide(struct lookup *lookup, struct named_schema *named,
-                                              struct err *err)
+static const struct registry_schema *lookup_decide(struct lookup *lookup,
+                                                   struct named_schema *named, struct err *err)
 {
     struct schema_cache *schemas = lookup->schemas;
 
@@ -291,7 +292,7 @@ static const struct registered *lookup_decide(struct lookup *lookup, struct name
 
 static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct err *err)
 {
-    const struct registered *found;
+    const struct registry_schema *found;
     struct schema *schema;
     const char *rule;
 
@@ -304,7 +305,8 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
         return false;
     }
     schema = schema_cache_compile(lookup->schemas, found, err);
-    if (schema == NULL || (found == lookup->told && !registered_keep(found, lookup->key, err))) {
+    if (schema == NULL ||
+        (found == lookup->told && !registry_schema_keep(found, lookup->key, err))) {
         return false;
     }
     rule = rule_find(found, (struct rule_wanted){"domainRules", "READ", true});
@@ -323,7 +325,7 @@ static bool named_learn(struct schema_cache *schemas, struct named_schema *named
 {
     struct lookup lookup = {
         .schemas = schemas, .is_guid = named->framing.is_guid, .patience = *patience};
-    char *topic = registered_escape(named->topic);
+    char *topic = registry_schema_escape(named->topic);
     bool ok;
 
     framing_name(&named->framing, lookup.name);
@@ -346,8 +348,8 @@ static bool named_learn(struct schema_cache *schemas, struct named_schema *named
     if (ok) {
         named->asked_ms = wait_now_ms();
     }
-    registered_free(lookup.kept);
-    registered_free(lookup.told);
+    registry_schema_free(lookup.kept);
+    registry_schema_free(lookup.told);
     free(lookup.key);
     free(lookup.bare);
     free(topic);
@@ -404,17 +406,17 @@ bool schema_cache_named(struct schema_cache *schemas, const struct framing *fram
 
 /* ---- the latest of a subject ---- */
 
-static struct schema *latest_compile(const struct registered *registered, const char *subject,
+static struct schema *latest_compile(const struct registry_schema *registered, const char *subject,
                                      uint32_t *id_out, struct err *err)
 {
-    yyjson_val *id = yyjson_obj_get(registered_answer(registered), "id");
+    yyjson_val *id = yyjson_obj_get(registry_schema_answer(registered), "id");
 
     if (!yyjson_is_uint(id) || yyjson_get_uint(id) > INT32_MAX) {
         err_set(err, ERR_CONTENT, 0, "the schema registry tells no id for the latest one");
         return NULL;
     }
     *id_out = (uint32_t)yyjson_get_uint(id);
-    return rules_allow_writing(registered, subject, err) ? registered_compile(registered, err)
+    return rules_allow_writing(registered, subject, err) ? registry_schema_compile(registered, err)
                                                          : NULL;
 }
 
@@ -422,27 +424,27 @@ bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
                          const struct patience *patience, struct schema **schema_out,
                          uint32_t *id_out, struct err *err)
 {
-    char *escaped = registered_escape(subject);
+    char *escaped = registry_schema_escape(subject);
     char *path = mem_print("subjects/%s/versions/latest", escaped);
     struct patience asking = *patience;
-    struct registered *kept = NULL;
-    struct registered *told = NULL;
+    struct registry_schema *kept = NULL;
+    struct registry_schema *told = NULL;
     struct schema *schema = NULL;
 
-    if (!registered_recall(schemas->registry, path, &kept, err)) {
+    if (!registry_schema_recall(schemas->registry, path, &kept, err)) {
         goto out;
     }
     if (kept != NULL) {
         asking.timeout_ms = KEPT_MS;
     }
-    told = registered_ask(schemas->registry, path, REGISTRY_USUAL, &asking, err);
+    told = registry_schema_ask(schemas->registry, path, REGISTRY_USUAL, &asking, err);
     if (told != NULL) {
         schema = latest_compile(told, subject, id_out, err);
     } else if (kept != NULL && err->kind == ERR_TEMPORARY) {
         log_notice("%s; going on with its answer of an earlier time to %s", err->text, path);
         schema = latest_compile(kept, subject, id_out, err);
     }
-    if (told != NULL && schema != NULL && !registered_keep(told, path, err)) {
+    if (told != NULL && schema != NULL && !registry_schema_keep(told, path, err)) {
         schema_free(schema);
         schema = NULL;
     }
@@ -456,8 +458,8 @@ bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
                 subject, why);
     }
 out:
-    registered_free(told);
-    registered_free(kept);
+    registry_schema_free(told);
+    registry_schema_free(kept);
     free(path);
     free(escaped);
     *schema_out = schema;

@@ -33,7 +33,7 @@ struct subject {
     bool is_wanted;
 };
 
-struct translator {
+struct serde {
     bool is_trial;
     struct registry *registry; /* NULL = no format needs one */
     struct schema_cache schemas;
@@ -41,8 +41,8 @@ struct translator {
     enum config_output_format out[PARTS];
     struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
     struct buffer rooms[PARTS];
-    struct avro_choices *noted; /* of the records that are being read; NULL = no row is encoded */
-    const struct user_sql_run *run; /* that was joined last */
+    struct avro_choices *noted;  /* of the records that are being read; NULL = no row is encoded */
+    const struct batch_run *run; /* that was joined last */
     struct subject *subjects;
     size_t subject_count;
 };
@@ -50,13 +50,13 @@ struct translator {
 /* ---- opening ---- */
 
 /* A registry that is away is waited for when it is needed. */
-static bool check_registry(const struct translator *translator, const struct patience *patience,
+static bool check_registry(const struct serde *serde, const struct patience *patience,
                            struct err *err)
 {
     struct patience short_one = *patience;
 
     short_one.timeout_ms = CHECK_MS;
-    if (registry_check(translator->registry, &short_one, err)) {
+    if (registry_check(serde->registry, &short_one, err)) {
         return true;
     }
     if (err->kind == ERR_TEMPORARY) {
@@ -65,59 +65,57 @@ static bool check_registry(const struct translator *translator, const struct pat
     return err->kind == ERR_TEMPORARY;
 }
 
-bool translator_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
-                     const struct patience *patience, struct translator **translator_out,
-                     struct err *err)
+bool serde_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
+                const struct patience *patience, struct serde **serde_out, struct err *err)
 {
     static const char *const SETTINGS[] = {[KEY] = "key.format", [VALUE] = "value.format"};
-    struct translator *translator = mem_zero(sizeof(*translator));
-    bool ok = config_format_read(config->key_format, &translator->in[KEY]) &&
-              config_format_read(config->value_format, &translator->in[VALUE]);
+    struct serde *serde = mem_zero(sizeof(*serde));
+    bool ok = config_format_read(config->key_format, &serde->in[KEY]) &&
+              config_format_read(config->value_format, &serde->in[VALUE]);
     bool is_plain = true;
 
-    translator->is_trial = runtime == NULL;
-    translator->out[KEY] = config->output_key_format;
-    translator->out[VALUE] = config->output_value_format;
+    serde->is_trial = runtime == NULL;
+    serde->out[KEY] = config->output_key_format;
+    serde->out[VALUE] = config->output_value_format;
     for (enum part part = KEY; ok && part < PARTS; part++) {
-        is_plain &=
-            translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN;
-        if (translator->in[part].kind == FORMAT_NUMBER) {
-            translator->fixed[part] = schema_new_number(translator->in[part].number);
-        } else if (translator->in[part].file != NULL) {
-            translator->fixed[part] = schema_load(&translator->in[part], err);
-            ok = translator->fixed[part] != NULL || err_wrap(err, "%s", SETTINGS[part]);
+        is_plain &= serde->in[part].kind == FORMAT_PLAIN && serde->out[part] == OUTPUT_PLAIN;
+        if (serde->in[part].kind == FORMAT_NUMBER) {
+            serde->fixed[part] = schema_new_number(serde->in[part].number);
+        } else if (serde->in[part].file != NULL) {
+            serde->fixed[part] = schema_load(&serde->in[part], err);
+            ok = serde->fixed[part] != NULL || err_wrap(err, "%s", SETTINGS[part]);
         }
     }
     if (ok && config_format_asks_registry(config)) {
-        translator->registry = registry_new(config, ledger, runtime);
-        translator->schemas.registry = translator->registry;
-        ok = patience == NULL || check_registry(translator, patience, err);
+        serde->registry = registry_new(config, ledger, runtime);
+        serde->schemas.registry = serde->registry;
+        ok = patience == NULL || check_registry(serde, patience, err);
     }
     if (!ok || is_plain) {
-        translator_close(translator);
-        translator = NULL;
+        serde_close(serde);
+        serde = NULL;
     }
-    *translator_out = translator;
+    *serde_out = serde;
     return ok;
 }
 
-void translator_close(struct translator *translator)
+void serde_close(struct serde *serde)
 {
-    if (translator == NULL) {
+    if (serde == NULL) {
         return;
     }
-    for (size_t i = 0; i < translator->subject_count; i++) {
-        schema_free(translator->subjects[i].schema);
-        free(translator->subjects[i].topic);
+    for (size_t i = 0; i < serde->subject_count; i++) {
+        schema_free(serde->subjects[i].schema);
+        free(serde->subjects[i].topic);
     }
     for (enum part part = KEY; part < PARTS; part++) {
-        schema_free(translator->fixed[part]);
-        buffer_deinit(&translator->rooms[part]);
+        schema_free(serde->fixed[part]);
+        buffer_deinit(&serde->rooms[part]);
     }
-    free(translator->subjects);
-    schema_cache_deinit(&translator->schemas);
-    registry_free(translator->registry);
-    free(translator);
+    free(serde->subjects);
+    schema_cache_deinit(&serde->schemas);
+    registry_free(serde->registry);
+    free(serde);
 }
 
 /* ---- input ---- */
@@ -140,10 +138,9 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
 }
 
 /* Its schema is named by a header, or in front of it. */
-static bool read_framed(struct translator *translator, const struct input_record *record,
-                        const char *topic, enum part part, struct bytes own,
-                        const struct patience *patience, struct translated *made_out,
-                        struct err *err)
+static bool read_framed(struct serde *serde, const struct input_record *record, const char *topic,
+                        enum part part, struct bytes own, const struct patience *patience,
+                        struct translated *made_out, struct err *err)
 {
     struct schema *schema;
     struct framing framing;
@@ -157,7 +154,7 @@ static bool read_framed(struct translator *translator, const struct input_record
         return err_set(err, ERR_CONTENT, 0,
                        "doesn't begin with the id of a schema, as records of a schema registry do");
     }
-    if (!schema_cache_named(&translator->schemas, &framing, topic, part == KEY, patience, &schema,
+    if (!schema_cache_named(&serde->schemas, &framing, topic, part == KEY, patience, &schema,
                             err)) {
         return false;
     }
@@ -167,8 +164,8 @@ static bool read_framed(struct translator *translator, const struct input_record
     } else {
         own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
     }
-    return schema_decode(schema, own, has_header ? &index : NULL, translator->noted,
-                         &translator->rooms[part], made_out, err);
+    return schema_decode(schema, own, has_header ? &index : NULL, serde->noted, &serde->rooms[part],
+                         made_out, err);
 }
 
 static bool begins_with(struct bytes bytes, const char *head)
@@ -197,46 +194,46 @@ static void add_guess(bool is_avro, enum part part, struct bytes own, struct err
     }
 }
 
-static bool read_part(struct translator *translator, const struct input_record *record,
-                      const char *topic, enum part part, const struct patience *patience,
-                      struct translated *made_out, struct err *err)
+static bool read_part(struct serde *serde, const struct input_record *record, const char *topic,
+                      enum part part, const struct patience *patience, struct translated *made_out,
+                      struct err *err)
 {
     struct bytes own = part == KEY ? record->key : record->value;
 
     *made_out = (struct translated){.text = own};
-    if (own.size < 0 || translator->in[part].kind == FORMAT_PLAIN) {
+    if (own.size < 0 || serde->in[part].kind == FORMAT_PLAIN) {
         return true;
     }
-    if (translator->fixed[part] == NULL) {
-        return read_framed(translator, record, topic, part, own, patience, made_out, err);
+    if (serde->fixed[part] == NULL) {
+        return read_framed(serde, record, topic, part, own, patience, made_out, err);
     }
-    if (schema_decode(translator->fixed[part], own, NULL, translator->noted,
-                      &translator->rooms[part], made_out, err)) {
+    if (schema_decode(serde->fixed[part], own, NULL, serde->noted, &serde->rooms[part], made_out,
+                      err)) {
         return true;
     }
     /* A small number begins with zeros, as the id of a schema does. */
-    if (translator->in[part].kind != FORMAT_NUMBER) {
-        add_guess(translator->in[part].kind == FORMAT_AVRO, part, own, err);
+    if (serde->in[part].kind != FORMAT_NUMBER) {
+        add_guess(serde->in[part].kind == FORMAT_AVRO, part, own, err);
     }
     return false;
 }
 
-bool translator_read(struct translator *translator, struct records *records, size_t index,
-                     const char *topic, const struct patience *patience, struct err *err)
+bool serde_read(struct serde *serde, struct records *records, size_t index, const char *topic,
+                const struct patience *patience, struct err *err)
 {
     const struct input_record *record;
     struct translated made[PARTS];
 
-    if (translator == NULL ||
-        (translator->in[KEY].kind == FORMAT_PLAIN && translator->in[VALUE].kind == FORMAT_PLAIN)) {
+    if (serde == NULL ||
+        (serde->in[KEY].kind == FORMAT_PLAIN && serde->in[VALUE].kind == FORMAT_PLAIN)) {
         return true;
     }
     record = &records->items[index];
-    if (translator->out[KEY] == OUTPUT_REGISTRY || translator->out[VALUE] == OUTPUT_REGISTRY) {
-        translator->noted = &records->choices;
+    if (serde->out[KEY] == OUTPUT_REGISTRY || serde->out[VALUE] == OUTPUT_REGISTRY) {
+        serde->noted = &records->choices;
     }
     for (enum part part = KEY; part < PARTS; part++) {
-        if (!read_part(translator, record, topic, part, patience, &made[part], err)) {
+        if (!read_part(serde, record, topic, part, patience, &made[part], err)) {
             if (err->kind != ERR_CONTENT) {
                 return false;
             }
@@ -251,16 +248,16 @@ bool translator_read(struct translator *translator, struct records *records, siz
     return true;
 }
 
-void translator_give_types(struct translator *translator, struct records *records, size_t index)
+void serde_give_types(struct serde *serde, struct records *records, size_t index)
 {
     struct translated made[PARTS] = {
         [KEY] = {.text = records->items[index].key},
         [VALUE] = {.text = records->items[index].value},
     };
 
-    for (enum part part = KEY; translator != NULL && part < PARTS; part++) {
-        if (translator->fixed[part] != NULL && made[part].text.size >= 0) {
-            made[part] = schema_describe(translator->fixed[part], made[part].text);
+    for (enum part part = KEY; serde != NULL && part < PARTS; part++) {
+        if (serde->fixed[part] != NULL && made[part].text.size >= 0) {
+            made[part] = schema_describe(serde->fixed[part], made[part].text);
         }
     }
     if (made[KEY].type != NULL || made[VALUE].type != NULL) {
@@ -270,28 +267,26 @@ void translator_give_types(struct translator *translator, struct records *record
 
 /* ---- output ---- */
 
-static struct subject *subject_of(struct translator *translator, const char *topic, enum part part)
+static struct subject *subject_of(struct serde *serde, const char *topic, enum part part)
 {
     struct subject *added;
 
-    for (size_t i = 0; i < translator->subject_count; i++) {
-        if (translator->subjects[i].part == part &&
-            strcmp(translator->subjects[i].topic, topic) == 0) {
-            return &translator->subjects[i];
+    for (size_t i = 0; i < serde->subject_count; i++) {
+        if (serde->subjects[i].part == part && strcmp(serde->subjects[i].topic, topic) == 0) {
+            return &serde->subjects[i];
         }
     }
-    translator->subjects = mem_grow(translator->subjects, translator->subject_count + 1,
-                                    sizeof(*translator->subjects));
-    added = &translator->subjects[translator->subject_count++];
+    serde->subjects = mem_grow(serde->subjects, serde->subject_count + 1, sizeof(*serde->subjects));
+    added = &serde->subjects[serde->subject_count++];
     *added = (struct subject){.topic = mem_text(topic), .part = part, .is_wanted = true};
     return added;
 }
 
-static bool encode_part(struct translator *translator, const struct subject *subject,
+static bool encode_part(struct serde *serde, const struct subject *subject,
                         const struct bytes *text, const struct avro_choices *choices,
                         struct err *err)
 {
-    struct buffer *room = &translator->rooms[subject->part];
+    struct buffer *room = &serde->rooms[subject->part];
     uint8_t framing[FRAMING_ID_SIZE];
 
     buffer_reset(room);
@@ -301,46 +296,46 @@ static bool encode_part(struct translator *translator, const struct subject *sub
 }
 
 /* The batch may have the same JSON with two types of a union. Then the row's own record tells. */
-static bool encode_as_input(struct translator *translator, const struct subject *subject,
+static bool encode_as_input(struct serde *serde, const struct subject *subject,
                             const struct bytes *text, const struct input_record *input,
                             struct err *err)
 {
-    const struct batch *batch = translator->run->batch;
+    const struct batch *batch = serde->run->batch;
     const char *topic = batch->definition.inputs[batch->ranges[input->range].input].topic;
-    const struct own_bytes own = records_own(translator->run->records, input);
+    const struct raw_bytes own = records_raw(serde->run->records, input);
     const struct input_record raw = {.key = own.key, .value = own.value, .headers = input->headers};
     struct avro_choices choices = {0};
     struct translated made;
     struct err unread;
     bool ok;
 
-    translator->noted = &choices;
-    ok = read_part(translator, &raw, topic, subject->part, NULL, &made, &unread) &&
-         choices.count > 0 && encode_part(translator, subject, text, &choices, err);
-    translator->noted = NULL;
+    serde->noted = &choices;
+    ok = read_part(serde, &raw, topic, subject->part, NULL, &made, &unread) && choices.count > 0 &&
+         encode_part(serde, subject, text, &choices, err);
+    serde->noted = NULL;
     avro_choices_deinit(&choices);
     return ok;
 }
 
 /* Without its schema the row stays as it is: this run won't count. */
-static bool write_part(struct translator *translator, const char *topic, enum part part,
+static bool write_part(struct serde *serde, const char *topic, enum part part,
                        const struct input_record *input, struct bytes *bytes, struct err *err)
 {
-    struct subject *subject = subject_of(translator, topic, part);
-    const struct buffer *room = &translator->rooms[part];
-    const struct user_sql_run *run = translator->run;
+    struct subject *subject = subject_of(serde, topic, part);
+    const struct buffer *room = &serde->rooms[part];
+    const struct batch_run *run = serde->run;
     bool fits;
 
     if (subject->schema == NULL) {
         subject->is_wanted = true;
         return true;
     }
-    fits = encode_part(translator, subject, bytes, &run->records->choices, err);
+    fits = encode_part(serde, subject, bytes, &run->records->choices, err);
     if (!fits && run->records->scan.is_straight) {
-        fits = encode_as_input(translator, subject, bytes, input, err);
+        fits = encode_as_input(serde, subject, bytes, input, err);
     }
     if (fits) {
-        if (!translator->is_trial) {
+        if (!serde->is_trial) {
             *bytes = (struct bytes){.at = room->at, .size = (int64_t)room->size};
         }
         return true;
@@ -354,12 +349,12 @@ static bool write_part(struct translator *translator, const char *topic, enum pa
 }
 
 /* True: an unchanged key or value leaves with the input's own bytes. */
-static bool keeps_own(const struct translator *translator, enum part part,
-                      const struct input_record *input, const struct outbox_record *record)
+static bool keeps_own(const struct serde *serde, enum part part, const struct input_record *input,
+                      const struct outbox_record *record)
 {
     struct bytes header;
 
-    if (translator->in[part].kind != FORMAT_REGISTRY || translator->out[part] != OUTPUT_REGISTRY) {
+    if (serde->in[part].kind != FORMAT_REGISTRY || serde->out[part] != OUTPUT_REGISTRY) {
         return false;
     }
     if ((record->same & OUTBOX_HEADERS) != 0) {
@@ -390,22 +385,22 @@ static void drop_header(struct outbox_record *record, const char *name, char **m
 }
 
 static bool write_row(void *arg, const char *topic, const struct input_record *input,
-                      const struct own_bytes *own, struct outbox_record *record, char **made,
+                      const struct raw_bytes *own, struct outbox_record *record, char **made,
                       struct err *err)
 {
     static const unsigned SAME[] = {[KEY] = OUTBOX_KEY, [VALUE] = OUTBOX_VALUE};
-    struct translator *translator = arg;
+    struct serde *serde = arg;
 
     for (enum part part = KEY; part < PARTS; part++) {
         struct bytes *bytes = part == KEY ? &record->key : &record->value;
         bool is_same = (record->same & SAME[part]) != 0;
         struct bytes header;
 
-        if (translator->in[part].kind == FORMAT_PLAIN && translator->out[part] == OUTPUT_PLAIN) {
+        if (serde->in[part].kind == FORMAT_PLAIN && serde->out[part] == OUTPUT_PLAIN) {
             continue;
         }
-        if (is_same && keeps_own(translator, part, input, record)) {
-            if (!translator->is_trial) {
+        if (is_same && keeps_own(serde, part, input, record)) {
+            if (!serde->is_trial) {
                 *bytes = part == KEY ? own->key : own->value;
             }
             continue;
@@ -417,41 +412,40 @@ static bool write_row(void *arg, const char *topic, const struct input_record *i
         if (record->headers.size > 0 && find_header(record->headers, ID_HEADERS[part], &header)) {
             drop_header(record, ID_HEADERS[part], made);
         }
-        if (translator->out[part] == OUTPUT_REGISTRY &&
-            !write_part(translator, topic, part, input, bytes, err)) {
+        if (serde->out[part] == OUTPUT_REGISTRY &&
+            !write_part(serde, topic, part, input, bytes, err)) {
             return false;
         }
     }
     return true;
 }
 
-void translator_join(struct translator *translator, struct user_sql_run *run)
+void serde_join(struct serde *serde, struct batch_run *run)
 {
-    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
-        translator->subjects[i].is_newest = false;
+    for (size_t i = 0; serde != NULL && i < serde->subject_count; i++) {
+        serde->subjects[i].is_newest = false;
     }
-    if (translator != NULL) {
-        translator->run = run;
+    if (serde != NULL) {
+        serde->run = run;
         run->write_row = write_row;
-        run->write_arg = translator;
+        run->write_arg = serde;
     }
 }
 
-bool translator_lacks(const struct translator *translator)
+bool serde_needs_schemas(const struct serde *serde)
 {
-    for (size_t i = 0; translator != NULL && i < translator->subject_count; i++) {
-        if (translator->subjects[i].is_wanted) {
+    for (size_t i = 0; serde != NULL && i < serde->subject_count; i++) {
+        if (serde->subjects[i].is_wanted) {
             return true;
         }
     }
     return false;
 }
 
-bool translator_learn(struct translator *translator, const struct patience *patience,
-                      struct err *err)
+bool serde_learn(struct serde *serde, const struct patience *patience, struct err *err)
 {
-    for (size_t i = 0; i < translator->subject_count; i++) {
-        struct subject *subject = &translator->subjects[i];
+    for (size_t i = 0; i < serde->subject_count; i++) {
+        struct subject *subject = &serde->subjects[i];
         struct schema *schema;
         char *name;
         bool ok;
@@ -460,7 +454,7 @@ bool translator_learn(struct translator *translator, const struct patience *pati
             continue;
         }
         name = mem_print("%s-%s", subject->topic, PART_NAMES[subject->part]);
-        ok = schema_cache_latest(&translator->schemas, name, patience, &schema, &subject->id, err);
+        ok = schema_cache_latest(&serde->schemas, name, patience, &schema, &subject->id, err);
         free(name);
         if (!ok) {
             return false;

@@ -10,38 +10,37 @@
 #ifndef SERDE_H
 #define SERDE_H
 
-#include "sql/user_sql.h"
+#include "ledger/ledger.h"
+#include "protocol/batch_run.h"
 #include "runtime/runtime.h"
 
-struct translator;
+struct serde;
 
 /* `runtime`: NULL = there is no job, and rows of `output` keep their text, which must fit all the
- * same. All are borrowed. *translator_out is NULL if all formats are plain. With `patience`, a
+ * same. All are borrowed. *serde_out is NULL if all formats are plain. With `patience`, a
  * registry that is there is asked whether it takes the log-in. ERR_SETTINGS: it doesn't, or a
  * schema's file can't be used. */
-MUST_CHECK bool translator_open(const struct config *config, struct ledger *ledger,
-                                struct runtime *runtime, const struct patience *patience,
-                                struct translator **translator_out, struct err *err);
-void translator_close(struct translator *translator); /* accepts NULL */
+MUST_CHECK bool serde_open(const struct config *config, struct ledger *ledger,
+                           struct runtime *runtime, const struct patience *patience,
+                           struct serde **serde_out, struct err *err);
+void serde_close(struct serde *serde); /* accepts NULL */
 
 /* SQL shall see the record at `index`, which is of `topic`. One that can't be read gets a fault
  * (records_translate). `patience` NULL: nobody is asked; ERR_TEMPORARY: the record stays as it is,
  * since the registry must be asked. Accepts NULL as translator. */
-MUST_CHECK bool translator_read(struct translator *translator, struct records *records,
-                                size_t index, const char *topic, const struct patience *patience,
-                                struct err *err);
+MUST_CHECK bool serde_read(struct serde *serde, struct records *records, size_t index,
+                           const char *topic, const struct patience *patience, struct err *err);
 
-/* In place of translator_read, for a record that is JSON already, as a sample's may be. It gets the
+/* In place of serde_read, for a record that is JSON already, as a sample's may be. It gets the
  * types of a format that is the same for all records; a registry's tells none. Accepts NULL. */
-void translator_give_types(struct translator *translator, struct records *records, size_t index);
+void serde_give_types(struct serde *serde, struct records *records, size_t index);
 
 /* Lets the rows of `output` become bytes in that run; once for a batch. Accepts NULL. */
-void translator_join(struct translator *translator, struct user_sql_run *run);
+void serde_join(struct serde *serde, struct batch_run *run);
 
-/* The run before needs schemas that nobody has asked for yet: undo it, call translator_learn, and
+/* The run before needs schemas that nobody has asked for yet: undo it, call serde_learn, and
  * run the SQL again. Accepts NULL. */
-bool translator_lacks(const struct translator *translator);
-MUST_CHECK bool translator_learn(struct translator *translator, const struct patience *patience,
-                                 struct err *err);
+bool serde_needs_schemas(const struct serde *serde);
+MUST_CHECK bool serde_learn(struct serde *serde, const struct patience *patience, struct err *err);
 
 #endif

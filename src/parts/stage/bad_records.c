@@ -27,8 +27,8 @@ enum {
 
 struct search {
     struct ledger *ledger;
-    struct user_sql *sql;
-    struct user_sql_run *run;
+    struct pipeline *pipeline;
+    struct batch_run *run;
     size_t from;    /* where the part begins */
     bool fails;     /* the last run */
     struct err why; /* … of the last one that failed */
@@ -46,7 +46,7 @@ static bool try_until(struct search *search, size_t until, struct err *err)
     }
     search->run->first = search->from;
     search->run->limit = until;
-    search->fails = !user_sql_run(search->sql, search->run, &why);
+    search->fails = !pipeline_process(search->pipeline, search->run, &why);
     if (search->fails && why.kind != ERR_CONTENT) {
         *err = why;
         return false;
@@ -110,7 +110,7 @@ static bool find_part(struct search *search, size_t size, size_t *until_out, str
     return true;
 }
 
-char *bad_records_name(const struct user_sql_run *run, size_t record)
+char *bad_records_name(const struct batch_run *run, size_t record)
 {
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
@@ -121,7 +121,7 @@ char *bad_records_name(const struct user_sql_run *run, size_t record)
                                           (int)range->partition, input->offset);
 }
 
-char *bad_records_advice(const struct config *config, const struct user_sql_run *run, size_t record)
+char *bad_records_advice(const struct config *config, const struct batch_run *run, size_t record)
 {
     static const char SET_ASIDE[] = "or set on.bad.record=set-aside";
     const struct input_record *input = &run->records->items[record];
@@ -135,8 +135,8 @@ char *bad_records_advice(const struct config *config, const struct user_sql_run 
 }
 
 /* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
-static bool look_whether_allowed(struct ledger *ledger, const struct user_sql_run *run,
-                                 size_t record, bool *allowed_out, struct err *err)
+static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *run, size_t record,
+                                 bool *allowed_out, struct err *err)
 {
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
@@ -149,8 +149,7 @@ static bool look_whether_allowed(struct ledger *ledger, const struct user_sql_ru
 }
 
 /* The log names only the first ones. */
-static void tell_of_more(const struct config *config, const struct user_sql_run *run,
-                         uint32_t count)
+static void tell_of_more(const struct config *config, const struct batch_run *run, uint32_t count)
 {
     if (run->lines == NULL && count > TOLD_MAX) {
         log_warning("%" PRIu32
@@ -162,16 +161,16 @@ static void tell_of_more(const struct config *config, const struct user_sql_run 
 }
 
 bool bad_records_leave_unreadable(const struct config *config, struct ledger *ledger,
-                                  struct user_sql_run *run, struct err *err)
+                                  struct batch_run *run, struct err *err)
 {
     uint32_t count = 0;
 
     for (size_t i = 0; run->records->faults > 0 && i < run->records->count; i++) {
-        const char *fault = records_own(run->records, &run->records->items[i]).fault;
+        const char *fault = records_raw(run->records, &run->records->items[i]).fault;
         bool allowed;
         char *name;
 
-        if (fault == NULL || run->records->items[i].place == RECORD_GIVEN_UP) {
+        if (fault == NULL || run->records->items[i].fate == RECORD_GIVEN_UP) {
             continue;
         }
         if (!look_whether_allowed(ledger, run, i, &allowed, err)) {
@@ -192,7 +191,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
         if (!allowed) {
             return false;
         }
-        user_sql_force_aside(run, i, fault);
+        batch_run_force_aside(run, i, fault);
     }
     tell_of_more(config, run, count);
     return true;
@@ -202,7 +201,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
 static bool set_aside(const struct config *config, struct search *search, size_t bad,
                       struct err *err)
 {
-    const struct user_sql_run *run = search->run;
+    const struct batch_run *run = search->run;
     bool allowed;
     char *name;
     char *advice;
@@ -217,7 +216,7 @@ static bool set_aside(const struct config *config, struct search *search, size_t
             log_warning("%s; set aside: %s", search->why.text, name);
         }
         search->aside_count++;
-        user_sql_force_aside(search->run, bad, search->why.text);
+        batch_run_force_aside(search->run, bad, search->why.text);
     } else {
         err_set(err, ERR_DECISION, search->why.cause,
                 "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,
@@ -240,7 +239,7 @@ static bool search_all(const struct config *config, struct search *search, struc
         if (!find_bad(search, until, &bad, err)) {
             return false;
         }
-        is_there = !search->fails && bad < until && records->items[bad].place != RECORD_GIVEN_UP;
+        is_there = !search->fails && bad < until && records->items[bad].fate != RECORD_GIVEN_UP;
         if (!is_there && search->from == 0) {
             return err_set(err, ERR_DECISION, search->why.cause,
                            "%s; it fails without any record, too: fix the SQL, then start again",
@@ -261,10 +260,11 @@ static bool search_all(const struct config *config, struct search *search, struc
     return true;
 }
 
-bool bad_records_set_aside(const struct config *config, struct ledger *ledger, struct user_sql *sql,
-                           struct user_sql_run *run, struct err *err)
+bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
+                           struct pipeline *pipeline, struct batch_run *run, struct err *err)
 {
-    struct search search = {.ledger = ledger, .sql = sql, .run = run, .fails = true, .why = *err};
+    struct search search = {
+        .ledger = ledger, .pipeline = pipeline, .run = run, .fails = true, .why = *err};
     int64_t time_ms = run->time_ms;
     bool ok = ledger_begin(ledger, err) && ledger_savepoint(ledger, err) &&
               search_all(config, &search, err);

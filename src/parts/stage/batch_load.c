@@ -44,13 +44,13 @@ bool batch_load_message(const struct batch_loader *loader, size_t range,
                         const rd_kafka_message_t *message, struct err *err)
 {
     add_message(loader->records, range, message);
-    return translator_read(loader->translator, loader->records, loader->records->count - 1,
-                           rd_kafka_topic_name(message->rkt), loader->patience, err);
+    return serde_read(loader->serde, loader->records, loader->records->count - 1,
+                      rd_kafka_topic_name(message->rkt), loader->patience, err);
 }
 
 bool batch_load_is_overfull(const struct batch_loader *loader)
 {
-    return loader->translator != NULL && loader->bytes_max > 0 &&
+    return loader->serde != NULL && loader->bytes_max > 0 &&
            records_size(loader->records) > loader->bytes_max + decoded_bytes_max(0);
 }
 

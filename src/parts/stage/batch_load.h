@@ -10,8 +10,8 @@
 struct batch_loader {
     struct records *records;
     size_t bytes_max;                /* of `records`: then they are full; 0 = never */
-    struct translator *translator;   /* makes what SQL sees; NULL = records stay as they are */
-    const struct patience *patience; /* as for translator_read */
+    struct serde *serde;             /* makes what SQL sees; NULL = records stay as they are */
+    const struct patience *patience; /* as for serde_read */
 };
 
 /* Reads each range of the batch under way from from[range] on, until all is read or the records are
@@ -23,7 +23,7 @@ MUST_CHECK bool batch_load(const struct batch_loader *loader, struct reader *rea
                            const int64_t *from, int64_t *until_out, int32_t *epochs,
                            struct err *err);
 
-/* Adds a copy of the message to the records of that range. Errors are translator_read's. */
+/* Adds a copy of the message to the records of that range. Errors are serde_read's. */
 MUST_CHECK bool batch_load_message(const struct batch_loader *loader, size_t range,
                                    const rd_kafka_message_t *message, struct err *err);
 

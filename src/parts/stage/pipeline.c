@@ -68,16 +68,16 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
         .file = config->pipeline_sql != NULL ? config->pipeline_sql : "output.table",
         .text = text,
         .settings = config_path(config),
-        .fills = config->output_table != NULL ? config : NULL,
+        .only_creates = config->output_table != NULL,
         .is_shared = config->group_share,
     };
     return text;
 }
 
 static bool pipeline_check_database(const struct config *config, const char *file,
-                                    const struct user_sql *sql, struct err *err)
+                                    const struct pipeline *pipeline, struct err *err)
 {
-    const struct rows *shape = user_sql_shape(sql);
+    const struct rows *shape = pipeline_shape(pipeline);
 
     if (shape->table_count > 0 && config->database == NULL) {
         return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
@@ -92,8 +92,29 @@ static bool pipeline_check_database(const struct config *config, const char *fil
     return true;
 }
 
+bool pipeline_compile(const struct config *config, const struct user_sql_text *source,
+                      struct ledger *ledger, int64_t wall_ms, struct pipeline **pipeline_out,
+                      struct err *err)
+{
+    struct pipeline *pipeline = mem_zero(sizeof(*pipeline));
+    bool ok;
+
+    if (config->output_table == NULL) {
+        ok = user_sql_open(ledger, source, wall_ms, &pipeline->sql, err);
+    } else {
+        ok = (config->database != NULL || user_sql_new(ledger, source, &pipeline->sql, err)) &&
+             output_table_open(config, ledger, pipeline->sql, wall_ms, &pipeline->table, err);
+    }
+    if (!ok) {
+        pipeline_close(pipeline);
+        return false;
+    }
+    *pipeline_out = pipeline;
+    return true;
+}
+
 bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
-                   struct user_sql **sql_out, struct err *err)
+                   struct pipeline **pipeline_out, struct err *err)
 {
     struct user_sql_text source;
     char *text = pipeline_text(config, &source, err);
@@ -105,14 +126,43 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
                      "output what is to be sent",
                      source.file);
     }
-    ok = ok && user_sql_open(ledger, &source, wall_ms, sql_out, err);
-    if (ok && !pipeline_check_database(config, source.file, *sql_out, err)) {
-        user_sql_close(*sql_out);
-        *sql_out = NULL;
+    ok = ok && pipeline_compile(config, &source, ledger, wall_ms, pipeline_out, err);
+    if (ok && !pipeline_check_database(config, source.file, *pipeline_out, err)) {
+        pipeline_close(*pipeline_out);
+        *pipeline_out = NULL;
         ok = false;
     }
     free(text);
     return ok;
+}
+
+void pipeline_close(struct pipeline *pipeline)
+{
+    if (pipeline == NULL) {
+        return;
+    }
+    output_table_close(pipeline->table);
+    user_sql_close(pipeline->sql);
+    free(pipeline);
+}
+
+/* ---- what it writes to ---- */
+
+bool pipeline_is_for_database(const struct pipeline *pipeline)
+{
+    return pipeline->sql == NULL || user_sql_fills_only_database(pipeline->sql);
+}
+
+bool pipeline_sends(const struct pipeline *pipeline)
+{
+    return pipeline->sql != NULL && user_sql_sends(pipeline->sql);
+}
+
+const struct rows *pipeline_shape(const struct pipeline *pipeline)
+{
+    static const struct rows NONE = {0};
+
+    return pipeline->sql != NULL ? user_sql_shape(pipeline->sql) : &NONE;
 }
 
 /* ---- a batch ---- */
@@ -147,7 +197,7 @@ struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_
 
 /* A record that is set aside goes to its error topic as it is, with the reason. A sample's shows
  * what the SQL saw. */
-static void add_error_records(const struct user_sql_run *run)
+static void add_error_records(const struct batch_run *run)
 {
     const struct batch *batch = run->batch;
 
@@ -155,7 +205,7 @@ static void add_error_records(const struct user_sql_run *run)
         const struct input_record *input = &run->records->items[run->asides[i].record];
         const struct range *range = &batch->ranges[input->range];
         const struct definition_input *from = &batch->definition.inputs[range->input];
-        const struct own_bytes own = records_own(run->records, input);
+        const struct raw_bytes own = records_raw(run->records, input);
         struct outbox_record record = {
             .key = run->lines != NULL ? input->key : own.key,
             .value = run->lines != NULL ? input->value : own.value,
@@ -176,7 +226,7 @@ static void add_error_records(const struct user_sql_run *run)
 }
 
 /* Checks in the SQL set such records aside as "not JSON", which doesn't tell the cause. */
-static void warn_of_framing(const struct user_sql_run *run)
+static void warn_of_framing(const struct batch_run *run)
 {
     static bool is_said;
 
@@ -196,11 +246,18 @@ static void warn_of_framing(const struct user_sql_run *run)
     }
 }
 
-bool pipeline_run(const struct config *config, struct ledger *ledger, struct user_sql *sql,
-                  struct user_sql_run *run, struct err *err)
+bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct err *err)
 {
-    if (!bad_records_leave_unreadable(config, ledger, run, err) || !user_sql_run(sql, run, err) ||
-        !output_table_check(config, ledger, sql, run, err)) {
+    return pipeline->table != NULL ? output_table_run(pipeline->table, run, err)
+                                   : user_sql_run(pipeline->sql, run, err);
+}
+
+bool pipeline_run(const struct config *config, struct ledger *ledger, struct pipeline *pipeline,
+                  struct batch_run *run, struct err *err)
+{
+    if (!bad_records_leave_unreadable(config, ledger, run, err) ||
+        !pipeline_process(pipeline, run, err) ||
+        !table_check_run(config, ledger, pipeline->table, run, err)) {
         return false;
     }
     warn_of_framing(run);

@@ -1,26 +1,53 @@
-/* The job's SQL pipeline, from its settings to what it leaves of a batch. A running job and a trial
+/* What a job runs over each batch: the user's SQL, or output.table. A running job and a trial
  * (check/trial.h) share this. Main thread. */
 #ifndef PIPELINE_H
 #define PIPELINE_H
 
 #include "config/config.h"
+#include "output_table/output_table.h"
 #include "sql/user_sql.h"
+
+/* A table of the ledger has both: its definition and its triggers are the user's SQL. */
+struct pipeline {
+    struct user_sql *sql;       /* NULL = output.table fills PostgreSQL */
+    struct output_table *table; /* NULL = the SQL's statements run */
+};
 
 /* The text of pipeline.sql, or "". *source_out refers to the text, which the caller frees, and to
  * the settings. NULL: ERR_SETTINGS. */
 char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err);
 
-/* Compiles it (user_sql_open). */
+/* Compiles that text, and opens output.table. Errors are those of user_sql_open. */
+MUST_CHECK bool pipeline_compile(const struct config *config, const struct user_sql_text *source,
+                                 struct ledger *ledger, int64_t wall_ms,
+                                 struct pipeline **pipeline_out, struct err *err);
+
+/* Both steps. ERR_SETTINGS also if the text doesn't go with the settings. */
 MUST_CHECK bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
-                              struct user_sql **sql_out, struct err *err);
+                              struct pipeline **pipeline_out, struct err *err);
+
+/* Before ledger_close. Accepts NULL. */
+void pipeline_close(struct pipeline *pipeline);
+
+/* The job writes only to tables of the database, and to dead-letter topics. */
+bool pipeline_is_for_database(const struct pipeline *pipeline);
+
+/* Its SQL inserts into `output`. */
+bool pipeline_sends(const struct pipeline *pipeline);
+
+/* The database's tables that its SQL inserts into, without rows. */
+const struct rows *pipeline_shape(const struct pipeline *pipeline);
 
 /* Where a row goes that names no topic; the caller frees it. NULL: each row must name one. */
 char *pipeline_default_topic(const struct config *config);
 
-/* [txn] Runs the SQL (user_sql_run). The outbox gets its output records, then the records that were
- * set aside, for their error topics. ERR_CONTENT: roll back, and see parts/stage/bad_records.h. */
+/* [txn] Runs the SQL or output.table. The outbox gets the output records and rows, then the dead
+ * letters. ERR_CONTENT: roll back, and see parts/stage/bad_records.h. */
 MUST_CHECK bool pipeline_run(const struct config *config, struct ledger *ledger,
-                             struct user_sql *sql, struct user_sql_run *run, struct err *err);
+                             struct pipeline *pipeline, struct batch_run *run, struct err *err);
+
+/* [txn] Only the first step of pipeline_run: output_table_run, or else user_sql_run. */
+MUST_CHECK bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct err *err);
 
 /* The headers of a record's dead letter: its own, and one that says which record it is. So it can
  * go through the SQL again when only the error topic still has it. The caller frees them. */

@@ -16,14 +16,14 @@ void read_ahead_drop(struct read_ahead *ahead)
     *ahead = (struct read_ahead){0};
 }
 
-void read_ahead_begin(struct read_ahead *ahead, struct source *source,
-                      struct translator *translator, const struct batch *batch, size_t bytes_max)
+void read_ahead_begin(struct read_ahead *ahead, struct source *source, struct serde *serde,
+                      const struct batch *batch, size_t bytes_max)
 {
     struct read_ahead before = *ahead;
     struct err met_again;
 
     *ahead = (struct read_ahead){
-        .translator = translator,
+        .serde = serde,
         .bytes_max = bytes_max,
         .readings = mem_array(batch->range_count, sizeof(*ahead->readings)),
         .count = batch->range_count,
@@ -45,7 +45,7 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
     const struct batch_loader loader = {
         .records = &ahead->records,
         .bytes_max = ahead->bytes_max,
-        .translator = ahead->translator,
+        .serde = ahead->serde,
     };
     int32_t epoch = reading->epoch;
     rd_kafka_message_t *messages[SOURCE_TAKE_MAX];

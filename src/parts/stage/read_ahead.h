@@ -13,8 +13,8 @@
 
 /* Zero at first. */
 struct read_ahead {
-    struct source *source;         /* NULL = it doesn't read */
-    struct translator *translator; /* NULL = records stay as they are */
+    struct source *source; /* NULL = it doesn't read */
+    struct serde *serde;   /* NULL = records stay as they are */
     size_t bytes_max;
     bool lacks_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
     struct source_reading *readings; /* of the batch's ranges */
@@ -25,8 +25,8 @@ struct read_ahead {
 };
 
 /* The source is free. At most bytes_max are read. */
-void read_ahead_begin(struct read_ahead *ahead, struct source *source,
-                      struct translator *translator, const struct batch *batch, size_t bytes_max);
+void read_ahead_begin(struct read_ahead *ahead, struct source *source, struct serde *serde,
+                      const struct batch *batch, size_t bytes_max);
 
 /* Takes some records that are there, without waiting. False: there are none now, or enough. */
 bool read_ahead_step(struct read_ahead *ahead);

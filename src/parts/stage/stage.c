@@ -42,24 +42,23 @@ static bool is_stopped(void *arg)
     return stop_requested(&loop->stop);
 }
 
-struct patience sql_patience(struct job *job)
+struct patience stage_patience(struct job *job)
 {
     return (struct patience){.timeout_ms = -1, .stopped = is_stopped, .arg = &job->runtime.loop};
 }
 
-bool sql_open(struct job *job, struct err *err)
+bool stage_open(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
-    struct patience patience = sql_patience(job);
+    struct patience patience = stage_patience(job);
     bool ran_idle = false;
 
     if (!config_kind(runtime->config)->stages_batches) {
         return true;
     }
-    if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock), &job->sql,
-                       err) ||
-        !translator_open(runtime->config, runtime->ledger, runtime, &patience, &job->translator,
-                         err) ||
+    if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock),
+                       &job->pipeline, err) ||
+        !serde_open(runtime->config, runtime->ledger, runtime, &patience, &job->serde, err) ||
         !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
         return false;
     }
@@ -135,11 +134,11 @@ static bool load(struct staging *staging, struct err *err)
     const struct batch *batch = &job->active.plan;
     int64_t *from = mem_array(batch->range_count, sizeof(*from));
     int64_t *until = mem_array(batch->range_count, sizeof(*until));
-    struct patience patience = sql_patience(job);
+    struct patience patience = stage_patience(job);
     const struct batch_loader loader = {
         .records = &job->active.records,
         .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
-        .translator = job->translator,
+        .serde = job->serde,
         .patience = &patience,
     };
     bool ok;
@@ -166,11 +165,11 @@ static bool load(struct staging *staging, struct err *err)
 
 /* ---- the transaction ---- */
 
-struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
-                                       const struct input_record *input)
+struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,
+                                         const struct input_record *input)
 {
     const struct range *range = &batch->ranges[input->range];
-    const struct own_bytes own = records_own(records, input);
+    const struct raw_bytes own = records_raw(records, input);
 
     return (struct ledger_record){
         .topic = batch->definition.inputs[range->input].topic,
@@ -189,14 +188,14 @@ struct ledger_record sql_ledger_record(const struct batch *batch, const struct r
 static bool store_set_aside(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
-    const struct user_sql_run *run = &staging->run;
+    const struct batch_run *run = &staging->run;
     size_t first = run->outbox->count - run->aside_count; /* the error records come last */
     int64_t wall_ms = clock_wall_ms(&job->runtime.clock);
     bool ok = true;
 
     for (size_t i = 0; ok && i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
-        const struct ledger_record record = sql_ledger_record(run->batch, run->records, input);
+        const struct ledger_record record = stage_ledger_record(run->batch, run->records, input);
         const struct outbox_record *error = &run->outbox->items[first + i];
 
         ok = ledger_set_aside(job->runtime.ledger, job->active.plan.number, &record,
@@ -299,11 +298,11 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.is_retry = staging->retry != NULL;
     staging_count_partitions(staging);
     staging->has_sql = staging->is_idle || staging->run.limit > 0;
-    if (staging->has_sql &&
-        !pipeline_run(job->runtime.config, job->runtime.ledger, job->sql, &staging->run, err)) {
+    if (staging->has_sql && !pipeline_run(job->runtime.config, job->runtime.ledger, job->pipeline,
+                                          &staging->run, err)) {
         return false;
     }
-    if (translator_lacks(job->translator)) {
+    if (serde_needs_schemas(job->serde)) {
         return err_set(err, ERR_TEMPORARY, 0, "the SQL sends records whose schema isn't known yet");
     }
     sql->run_ms = wait_now_ms() - began_ms;
@@ -343,7 +342,7 @@ struct staging *staging_new(struct job *job)
     staging->is_idle = active->plan.range_count == 0;
     staging->turn = (uint32_t)active->plan.number;
     staging->default_topic = pipeline_default_topic(job->runtime.config);
-    staging->run = (struct user_sql_run){
+    staging->run = (struct batch_run){
         .default_topic = staging->default_topic,
         .two_clusters = job->runtime.config->two_clusters,
         .time_ms = clock_wall_ms(&job->runtime.clock),
@@ -351,7 +350,7 @@ struct staging *staging_new(struct job *job)
         .stopped = is_stopped,
         .stopped_arg = &job->runtime.loop,
     };
-    translator_join(job->translator, &staging->run);
+    serde_join(job->serde, &staging->run);
     return staging;
 }
 
@@ -376,7 +375,7 @@ static void staging_free(struct staging *staging)
     if (staging == NULL) {
         return;
     }
-    user_sql_drop_asides(&staging->run);
+    batch_run_drop_asides(&staging->run);
     retry_free(staging->retry);
     config_list_deinit(&staging->unknown);
     free(staging->default_topic);
@@ -390,31 +389,31 @@ static void staging_free(struct staging *staging)
 }
 
 /* The transaction was rolled back. True: its cause is gone, so run it again. */
-static bool staging_mend(struct staging *staging, sql_table_creator *create, struct err *err)
+static bool staging_mend(struct staging *staging, stage_table_creator *create, struct err *err)
 {
     struct job *job = staging->job;
-    struct patience patience = sql_patience(job);
+    struct patience patience = stage_patience(job);
 
     if (staging->unknown.count > 0) {
         return staging_learn_topics(staging, err);
     }
-    if (translator_lacks(job->translator)) {
-        return translator_learn(job->translator, &patience, err);
+    if (serde_needs_schemas(job->serde)) {
+        return serde_learn(job->serde, &patience, err);
     }
     if (err->kind == ERR_CONTENT && bad_records_set_aside(job->runtime.config, job->runtime.ledger,
-                                                          job->sql, &staging->run, err)) {
+                                                          job->pipeline, &staging->run, err)) {
         return true;
     }
-    if (!user_sql_lacks(job->sql)) {
+    if (!output_table_needs_ddl(job->pipeline->table)) {
         return false;
     }
     if (create != NULL) {
         return create(job, err);
     }
-    return user_sql_create_lacking(job->sql, clock_wall_ms(&job->runtime.clock), err);
+    return output_table_run_ddl(job->pipeline->table, clock_wall_ms(&job->runtime.clock), err);
 }
 
-static bool staging_commit(struct staging *staging, sql_table_creator *create, struct err *err)
+static bool staging_commit(struct staging *staging, stage_table_creator *create, struct err *err)
 {
     struct job *job = staging->job;
     /* The disk may still be writing when this returns, if the producer can hold records back. */
@@ -436,7 +435,7 @@ static bool staging_commit(struct staging *staging, sql_table_creator *create, s
     return failpoint("stage-after-commit", err);
 }
 
-void sql_stored(struct job *job)
+void stage_stored(struct job *job)
 {
     plan_stored(&job->planner);
     topics_settled(&job->topics, &job->active.plan, job->staging->inputs);
@@ -453,12 +452,12 @@ static void staging_finish(struct staging *staging)
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }
     if (!is_in_memory(staging)) {
-        sql_stored(job);
+        stage_stored(job);
     }
     active_batch_stage(&job->active, job->topics.outputs.count);
 }
 
-bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
+bool stage_batch(struct job *job, stage_table_creator *create, struct err *err)
 {
     if (job->staging == NULL) {
         job->staging = staging_new(job);
@@ -476,7 +475,7 @@ bool sql_stage(struct job *job, sql_table_creator *create, struct err *err)
 
 /* ---- a member's batch ---- */
 
-void sql_plan_unread(struct job *job, struct range *ranges, size_t count)
+void stage_plan_unread(struct job *job, struct range *ranges, size_t count)
 {
     staging_plan(job, &(struct batch){.ranges = ranges, .range_count = count});
     job->staging->epochs = mem_array(count, sizeof(*job->staging->epochs));
@@ -486,12 +485,12 @@ void sql_plan_unread(struct job *job, struct range *ranges, size_t count)
     count_records(job->staging);
 }
 
-const struct user_sql_run *sql_last_run(const struct job *job)
+const struct batch_run *stage_last_run(const struct job *job)
 {
     return &job->staging->run;
 }
 
-bool sql_store(struct job *job, struct err *err)
+bool stage_store(struct job *job, struct err *err)
 {
     struct staging *staging = job->staging;
     struct batch *batch = &job->active.plan;
@@ -510,18 +509,18 @@ bool sql_store(struct job *job, struct err *err)
     return ledger_stage(job->runtime.ledger, &row, err);
 }
 
-void sql_give_up(struct job *job)
+void stage_give_up(struct job *job)
 {
-    sql_drop_next(job);
+    stage_drop_next(job);
     staging_free(job->staging);
     job->staging = NULL;
 }
 
-void sql_close(struct job *job)
+void stage_close(struct job *job)
 {
     staging_free(job->staging);
     job->staging = NULL;
-    translator_close(job->translator);
-    job->translator = NULL;
+    serde_close(job->serde);
+    job->serde = NULL;
     batch_deinit(&job->next.plan);
 }

@@ -1,19 +1,19 @@
 /* SQL pipelines, as core sees them. Main thread.
  *
- *     sql_open → (plan → sql_stage ─► staged → delivered: OUTBOX_SUPPLY → settled)… → sql_close
+ *     stage_open → (plan → stage_batch ─► staged → delivered: OUTBOX_SUPPLY → settled)… → stage_close
  *
- * With a backlog the next batch is read while one is delivered: sql_plan_next … sql_begin_next.
+ * With a backlog the next batch is read while one is delivered: stage_plan_next … stage_begin_next.
  *
  * A member of a shared job stages a batch only in memory (G10):
  *
- *     sql_stage ─► delivered ─► sql_store, in the settlement ─► sql_stored
- *         └───────────┴─► sql_give_up */
+ *     stage_batch ─► delivered ─► stage_store, in the settlement ─► stage_stored
+ *         └───────────┴─► stage_give_up */
 #ifndef STAGE_H
 #define STAGE_H
 
 #include "core/delivery.h"
 #include "core/tick.h"
-#include "sql/user_sql.h"
+#include "parts/stage/pipeline.h"
 #include "parts/stage/read_ahead.h"
 
 struct job;
@@ -22,42 +22,42 @@ struct job;
 extern const struct supply OUTBOX_SUPPLY;
 
 /* Reads and compiles pipeline.sql, if there is one. */
-MUST_CHECK bool sql_open(struct job *job, struct err *err);
+MUST_CHECK bool stage_open(struct job *job, struct err *err);
 
 /* Creates the tables and columns that output.table lacks, outside the ledger. */
-typedef bool sql_table_creator(struct job *job, struct err *err);
+typedef bool stage_table_creator(struct job *job, struct err *err);
 
 /* Phase PLANNED: reads the batch, runs the SQL over it and stores what it leaves. Phase STAGED.
  * `create`: NULL = the tables are the ledger's. */
-MUST_CHECK bool sql_stage(struct job *job, sql_table_creator *create, struct err *err);
+MUST_CHECK bool stage_batch(struct job *job, stage_table_creator *create, struct err *err);
 
 /* For waits before a batch is staged. Nothing of it is kept yet, so any stop ends them. */
-struct patience sql_patience(struct job *job);
+struct patience stage_patience(struct job *job);
 
 /* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. */
-struct ledger_record sql_ledger_record(const struct batch *batch, const struct records *records,
-                                       const struct input_record *input);
+struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,
+                                         const struct input_record *input);
 
 /* ── a member's batch ────────────────────────────────────────────────────────────────────────── */
 
 /* Plans a batch of these ranges that reads nothing, and runs no SQL: phase PLANNED. Takes the
  * array. */
-void sql_plan_unread(struct job *job, struct range *ranges, size_t count);
+void stage_plan_unread(struct job *job, struct range *ranges, size_t count);
 
-/* From sql_stage until the batch is settled: what the SQL saw, and what it has set aside. */
-const struct user_sql_run *sql_last_run(const struct job *job);
+/* From stage_batch until the batch is settled: what the SQL saw, and what it has set aside. */
+const struct batch_run *stage_last_run(const struct job *job);
 
 /* [txn] What a job that runs alone stores when it stages the batch, but without the outbox. */
-MUST_CHECK bool sql_store(struct job *job, struct err *err);
+MUST_CHECK bool stage_store(struct job *job, struct err *err);
 
 /* That is committed: the inputs go on after the batch. */
-void sql_stored(struct job *job);
+void stage_stored(struct job *job);
 
 /* Nothing of the batch is kept, nor of the next one. */
-void sql_give_up(struct job *job);
+void stage_give_up(struct job *job);
 
 /* The process ends. */
-void sql_close(struct job *job);
+void stage_close(struct job *job);
 
 /* ── stage_retry.c: records that were set aside ──────────────────────────────────────────────── */
 
@@ -76,51 +76,52 @@ struct retry_source {
 extern const struct retry_source RETRY_FROM_LEDGER;
 
 /* Plans a batch of them: phase PLANNED. If there are none any more, job->retries is false. */
-MUST_CHECK bool sql_plan_retry(struct job *job, const struct retry_source *source, struct err *err);
+MUST_CHECK bool stage_plan_retry(struct job *job, const struct retry_source *source,
+                                 struct err *err);
 
 /* A member's batch: the ids of what it retries, as the source gave them. NULL = it is no retry. */
-const int64_t *sql_retried(const struct job *job, size_t *count_out);
+const int64_t *stage_retried(const struct job *job, size_t *count_out);
 
 /* The staged batch retries records. Fills zero `records` with their own bytes, and zero `from` with
  * the ranges that they came from. The caller frees both, also after an error. */
-MUST_CHECK bool sql_reload_retried(struct job *job, struct batch *from, struct records *records,
-                                   struct err *err);
+MUST_CHECK bool stage_reload_retried(struct job *job, struct batch *from, struct records *records,
+                                     struct err *err);
 
 /* ── stage_next.c: the next batch, while one is delivered ────────────────────────────────────── */
 
 struct next_batch {
-    struct batch plan;       /* without ranges = there is none */
-    struct tick tick_before; /* the plan took the tick */
-    uint64_t shard_changes;  /* when it was made: it is for the partitions of that time */
-    int read_ms;             /* so long after a reading that found nothing comes the next one */
+    struct batch plan;           /* without ranges = there is none */
+    struct tick tick_before;     /* the plan took the tick */
+    uint64_t assignment_changes; /* when it was made: it is for the partitions of that time */
+    int read_ms;                 /* so long after a reading that found nothing comes the next one */
 };
 
 /* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. An
  * error is dropped, and comes again in that batch's turn. To stop now would leave the batch under
  * way unsettled, and its input might be gone by the next start (S3). */
-void sql_plan_next(struct job *job);
+void stage_plan_next(struct job *job);
 
 /* Reads some of its records. Returns how many ms later there may be more; 0 = there are. */
-int sql_read_next(struct job *job);
+int stage_read_next(struct job *job);
 
 /* The batch before is settled: the next one, if there is one, is under way. Phase PLANNED. */
-void sql_begin_next(struct job *job);
+void stage_begin_next(struct job *job);
 
 /* As if it had never been planned. */
-void sql_drop_next(struct job *job);
+void stage_drop_next(struct job *job);
 
 /* ── stage_recovery.c ────────────────────────────────────────────────────────────────────────── */
 
 /* At start: the staged batch's outbox, from the ledger. The outputs must be arranged. */
-MUST_CHECK bool sql_load_outbox(struct job *job, struct err *err);
+MUST_CHECK bool stage_load_outbox(struct job *job, struct err *err);
 
 /* Phase READ_BACK: reads the staged batch's records at or above from[range] into empty `records`,
  * with their own bytes. Those that the input has lost, or has replaced by others, are left out. */
-MUST_CHECK bool sql_read_again(struct job *job, const int64_t *from, struct records *records,
-                               struct err *err);
+MUST_CHECK bool stage_read_again(struct job *job, const int64_t *from, struct records *records,
+                                 struct err *err);
 
 /* Phase READ_BACK: reads again those input records whose bytes the outbox still needs.
  * ERR_DECISION: some are gone, and neither on.data.loss nor a person accepts that. */
-MUST_CHECK bool sql_refill(struct job *job, struct err *err);
+MUST_CHECK bool stage_refill(struct job *job, struct err *err);
 
 #endif

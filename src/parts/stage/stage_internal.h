@@ -11,7 +11,7 @@ struct staging {
     bool is_read_ahead; /* job->ahead has the batch's first records */
     bool is_loaded;     /* the input is in memory, and the plan ends where it does */
     bool has_sql;       /* ranges may have no records, but a transaction's end: then no SQL runs */
-    struct user_sql_run run;
+    struct batch_run run;
     struct config_list unknown; /* output topics that rows name and the job doesn't know */
     char *default_topic;
     int32_t *partitions; /* of each input */
@@ -29,7 +29,7 @@ struct staging {
     int32_t *epochs; /* leader epoch of the last record */
 };
 
-/* job->active has its plan. sql_stage frees the result. */
+/* job->active has its plan. stage_batch frees the result. */
 struct staging *staging_new(struct job *job);
 
 /* Takes the tick, and makes `batch` the batch under way, with today's definition. The caller has

@@ -19,7 +19,7 @@ static bool next_is_planned(const struct job *job)
     return job->next.plan.range_count > 0;
 }
 
-void sql_drop_next(struct job *job)
+void stage_drop_next(struct job *job)
 {
     if (next_is_planned(job)) {
         job->planner.tick = job->next.tick_before;
@@ -44,7 +44,7 @@ static void next_take_epochs(struct job *job)
     }
 }
 
-void sql_plan_next(struct job *job)
+void stage_plan_next(struct job *job)
 {
     struct planner *planner = &job->planner;
     struct next_batch *next = &job->next;
@@ -56,7 +56,7 @@ void sql_plan_next(struct job *job)
         return;
     }
     *next = (struct next_batch){.tick_before = planner->tick,
-                                .shard_changes = job->topics.shards.changes};
+                                .assignment_changes = job->topics.assignment.changes};
     if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), &again) ||
         !plan_prepare(planner, &planner->estimate, PLAN_WAIT_MS, &next->plan, &again) ||
         !next_is_planned(job)) {
@@ -67,7 +67,7 @@ void sql_plan_next(struct job *job)
     if (job->staging != NULL) {
         next_take_epochs(job);
     }
-    read_ahead_begin(&job->ahead, job->reader.source, job->translator, &next->plan,
+    read_ahead_begin(&job->ahead, job->reader.source, job->serde, &next->plan,
                      (size_t)job->runtime.config->batch_max_bytes);
     records_reserve(&job->ahead.records, job->active.records.count + SOURCE_TAKE_MAX);
 }
@@ -81,7 +81,7 @@ static int next_wait_longer(struct next_batch *next)
     return wait_ms;
 }
 
-int sql_read_next(struct job *job)
+int stage_read_next(struct job *job)
 {
     if (!next_is_planned(job) || stop_requested(&job->runtime.loop.stop)) {
         return REST_MS;
@@ -91,13 +91,13 @@ int sql_read_next(struct job *job)
         return 0;
     }
     if (job->ahead.lacks_schema) {
-        sql_drop_next(job);
+        stage_drop_next(job);
         return REST_MS;
     }
     return read_ahead_is_enough(&job->ahead) ? REST_MS : next_wait_longer(&job->next);
 }
 
-void sql_begin_next(struct job *job)
+void stage_begin_next(struct job *job)
 {
     struct batch *plan = &job->next.plan;
 
@@ -105,11 +105,12 @@ void sql_begin_next(struct job *job)
         return;
     }
     if (job->ahead.lacks_schema || stop_requested(&job->runtime.loop.stop)) {
-        sql_drop_next(job);
+        stage_drop_next(job);
         return;
     }
-    if (job->delivery.interrupted || job->next.shard_changes != job->topics.shards.changes) {
-        sql_drop_next(job); /* a rebalance comes first */
+    if (job->delivery.interrupted ||
+        job->next.assignment_changes != job->topics.assignment.changes) {
+        stage_drop_next(job); /* a rebalance comes first */
         return;
     }
     plan->number = job->runtime.identity->batch + 1;  /* a member's ledger has counted on since */

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool sql_load_outbox(struct job *job, struct err *err)
+bool stage_load_outbox(struct job *job, struct err *err)
 {
     struct active_batch *active = &job->active;
     void *blob = NULL;
@@ -117,7 +117,8 @@ static int32_t *list_epochs(const struct job *job)
     return epochs;
 }
 
-bool sql_read_again(struct job *job, const int64_t *from, struct records *records, struct err *err)
+bool stage_read_again(struct job *job, const int64_t *from, struct records *records,
+                      struct err *err)
 {
     const struct batch *batch = &job->active.plan;
     int64_t *begins = mem_array(batch->range_count, sizeof(*begins));
@@ -126,7 +127,7 @@ bool sql_read_again(struct job *job, const int64_t *from, struct records *record
     size_t kept = 0;
     bool ok;
 
-    sql_drop_next(job); /* the source goes back */
+    stage_drop_next(job); /* the source goes back */
     for (size_t i = 0; i < batch->range_count; i++) {
         const struct range *range = &batch->ranges[i];
 
@@ -153,7 +154,7 @@ bool sql_read_again(struct job *job, const int64_t *from, struct records *record
     return ok;
 }
 
-bool sql_refill(struct job *job, struct err *err)
+bool stage_refill(struct job *job, struct err *err)
 {
     struct active_batch *active = &job->active;
     size_t count = active->plan.range_count;
@@ -173,7 +174,7 @@ bool sql_refill(struct job *job, struct err *err)
     from = mem_array(count, sizeof(*from));
     epochs = list_epochs(job);
     if (outbox_needs(&active->outbox, &active->plan, from)) {
-        ok = sql_read_again(job, from, &active->records, err);
+        ok = stage_read_again(job, from, &active->records, err);
         lost = ok ? outbox_fill(&active->outbox, &active->records, epochs) : -1;
     }
     free(from);

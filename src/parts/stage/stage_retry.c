@@ -111,8 +111,8 @@ static bool loading_take_record(void *arg, int64_t row, const struct ledger_reco
     return !loading->is_full;
 }
 
-bool sql_reload_retried(struct job *job, struct batch *from, struct records *records,
-                        struct err *err)
+bool stage_reload_retried(struct job *job, struct batch *from, struct records *records,
+                          struct err *err)
 {
     struct retry retry = {0};
     struct loading loading = {.retry = &retry, .records = records, .bytes_max = SIZE_MAX};
@@ -217,18 +217,18 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
 {
     const struct batch *from = &loading->retry->from;
     struct records *records = loading->records;
-    struct patience patience = sql_patience(job);
+    struct patience patience = stage_patience(job);
     const struct batch_loader loader = {
         .records = records,
         .bytes_max = loading->bytes_max,
-        .translator = job->translator,
+        .serde = job->serde,
     };
 
     for (size_t i = 0; i < records->count; i++) {
         const struct range *range = &from->ranges[records->items[i].range];
 
-        if (!translator_read(job->translator, records, i,
-                             from->definition.inputs[range->input].topic, &patience, err)) {
+        if (!serde_read(job->serde, records, i, from->definition.inputs[range->input].topic,
+                        &patience, err)) {
             return false;
         }
         if (batch_load_is_overfull(&loader)) {
@@ -252,7 +252,7 @@ static bool loading_run(struct loading *loading, struct job *job, const struct r
            loading_translate(loading, job, err);
 }
 
-bool sql_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
+bool stage_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
 {
     struct retry *retry = mem_zero(sizeof(*retry));
     struct records records = {0};
@@ -288,7 +288,7 @@ bool sql_plan_retry(struct job *job, const struct retry_source *source, struct e
     return true;
 }
 
-const int64_t *sql_retried(const struct job *job, size_t *count_out)
+const int64_t *stage_retried(const struct job *job, size_t *count_out)
 {
     const struct retry *retry = job->staging->retry;
 

@@ -5,9 +5,9 @@
 #include "table/target.h"
 
 /* The job may go on without the record. */
-static bool check_aside(const struct config *config, struct ledger *ledger, struct user_sql *sql,
-                        struct user_sql_run *run, const struct user_sql_aside *aside,
-                        struct err *err)
+static bool check_aside(const struct config *config, struct ledger *ledger,
+                        struct output_table *table, struct batch_run *run,
+                        const struct batch_aside *aside, struct err *err)
 {
     const struct input_record *input = &run->records->items[aside->record];
     const struct range *range = &run->batch->ranges[input->range];
@@ -21,7 +21,7 @@ static bool check_aside(const struct config *config, struct ledger *ledger, stru
     }
     if (!skipped) {
         char *name = bad_records_name(run, aside->record);
-        char *cause = user_sql_explain(sql, run, aside);
+        char *cause = output_table_explain(table, run, aside);
         char *advice = bad_records_advice(config, run, aside->record);
 
         err_set(err, ERR_DECISION, 0, "%s doesn't fit the table (%s%s): change the table, %s", name,
@@ -33,22 +33,22 @@ static bool check_aside(const struct config *config, struct ledger *ledger, stru
     return skipped;
 }
 
-bool output_table_check(const struct config *config, struct ledger *ledger, struct user_sql *sql,
-                        struct user_sql_run *run, struct err *err)
+bool table_check_run(const struct config *config, struct ledger *ledger, struct output_table *table,
+                     struct batch_run *run, struct err *err)
 {
-    const struct targets *targets = user_sql_targets(sql);
+    const struct targets *targets = output_table_targets(table);
     bool must_stop = run->batch->definition.on_bad_record == ON_BAD_RECORD_STOP;
 
     if (targets == NULL) {
         return true;
     }
     for (size_t i = 0; must_stop && i < run->aside_count; i++) {
-        if (!check_aside(config, ledger, sql, run, &run->asides[i], err)) {
+        if (!check_aside(config, ledger, table, run, &run->asides[i], err)) {
             return false;
         }
     }
     for (size_t i = 0; i < targets->count; i++) {
-        target_watch_end(targets->items[i], run->batch, run->records);
+        target_warnings_end(targets->items[i], run->batch, run->records);
     }
     return true;
 }

@@ -62,7 +62,8 @@ static void list_partitions(const struct topics *topics, struct input_lag *lag)
             }
         }
         if (name != NULL && (!is_open || topics_has_input(topics, input)) &&
-            shards_state(&topics->shards, topic, input->partition) == SHARD_OURS) {
+            group_assignment_state(&topics->assignment, topic, input->partition) ==
+                PARTITION_OWNED) {
             lag->items[lag->count++] =
                 (struct listed_offset){.topic = name, .partition = input->partition};
         }

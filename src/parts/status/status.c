@@ -54,7 +54,8 @@ static void forget_ends_of_others(struct topics *topics)
     for (size_t i = 0; i < topics->inputs.count; i++) {
         struct ledger_input *input = &topics->inputs.items[i];
 
-        if (shards_state(&topics->shards, input->topic, input->partition) != SHARD_OURS) {
+        if (group_assignment_state(&topics->assignment, input->topic, input->partition) !=
+            PARTITION_OWNED) {
             input->end_offset = -1;
         }
     }

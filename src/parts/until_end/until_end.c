@@ -74,7 +74,8 @@ bool until_end_is_reached(struct planner *planner)
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
-        if (shards_state(&topics->shards, input->topic, input->partition) == SHARD_OURS &&
+        if (group_assignment_state(&topics->assignment, input->topic, input->partition) ==
+                PARTITION_OWNED &&
             input->next_offset < until_end_goal(planner, input->topic, input->partition)) {
             return false;
         }

@@ -1,0 +1,64 @@
+/* output.table: each record becomes a row, by the rules of table/. A table of the ledger gets the
+ * row at once. Rows for PostgreSQL go into the batch's outbox.
+ *
+ *     output_table_open → (ledger_begin → output_table_run → ledger_commit)… → output_table_close
+ *                               ▲                 │ output_table_needs_ddl
+ *                               └ the DDL is run ◄┘ rolled back
+ *
+ * This room never talks to PostgreSQL. Its caller does, and tells each table's definition with
+ * output_table_define. oncesink-tables(7) has the rules for users. Main thread. */
+#ifndef OUTPUT_TABLE_H
+#define OUTPUT_TABLE_H
+
+#include "ledger/ledger.h"
+#include "protocol/batch_run.h"
+#include "table/target.h"
+
+struct output_table;
+struct user_sql;
+
+/* ---- output_table_catalog.c ---- */
+
+/* In one transaction: compiles `sql`, creates the ledger's tables that are missing, and reads the
+ * definitions that the ledger has. `sql`: of user_sql_new; NULL with output.database. All are
+ * borrowed. ERR_SETTINGS: nothing has changed. */
+MUST_CHECK bool output_table_open(const struct config *config, struct ledger *ledger,
+                                  struct user_sql *sql, int64_t wall_ms,
+                                  struct output_table **table_out, struct err *err);
+
+/* Before user_sql_close. Accepts NULL. */
+void output_table_close(struct output_table *table);
+
+/* The tables that it fills. NULL for NULL. */
+struct targets *output_table_targets(const struct output_table *table);
+
+/* A table of PostgreSQL is as this JSON says (table_def.h); NULL = it is missing. The ledger keeps
+ * the JSON, in a transaction of its own. */
+MUST_CHECK bool output_table_define(struct output_table *table, struct target *target,
+                                    const char *json, int64_t wall_ms, struct err *err);
+
+/* The last run has failed because tables or columns are missing: see each target's `needs_ddl`.
+ * Accepts NULL. */
+bool output_table_needs_ddl(const struct output_table *table);
+
+/* Creates them in the ledger, in a transaction of its own. */
+MUST_CHECK bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct err *err);
+
+/* For tables of the ledger: the user's text, and SQL after it that fills them much as the job does.
+ * The caller frees it, also after a failure. */
+MUST_CHECK bool output_table_print_sql(struct output_table *table, char **text_out,
+                                       struct err *err);
+
+/* ---- output_table.c ---- */
+
+/* [txn] Makes a row of each record, and sets aside those that don't fit. Errors are those of
+ * user_sql_run. After a failure, roll back and ask output_table_needs_ddl. */
+MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
+                                 struct err *err);
+
+/* What a person needs to see of a record that doesn't fit its table, to stand after the reason:
+ * "; it is 7.5". The caller frees it. */
+char *output_table_explain(struct output_table *table, struct batch_run *run,
+                           const struct batch_aside *aside);
+
+#endif

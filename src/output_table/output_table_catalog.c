@@ -1,0 +1,181 @@
+/* Where the targets get their definitions. SQLite's catalog is asked here. PostgreSQL's is asked by
+ * the caller, and the ledger keeps its last answer, so that --try needs no database. */
+#include "output_table/output_table_internal.h"
+
+#include "base/wait.h"
+#include "ledger/ledger_origin.h"
+
+#define KEPT_AS "postgresql" /* among the answers of schema registries */
+
+/* ---- definitions ---- */
+
+/* Takes `def`, which may be NULL. */
+static bool catalog_define(struct output_table *table, struct target *target, struct table_def *def,
+                           struct err *err)
+{
+    static const enum table_release RELEASES[] = {
+        [ORIGIN_TODAY] = RELEASE_NONE, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
+    enum ledger_origin origin = ORIGIN_TODAY;
+
+    if (def != NULL) {
+        if (!ledger_origin_of_table(table->ledger, target->name, !def->dialect->is_ledger, &origin,
+                                    err)) {
+            table_def_free(def);
+            return false;
+        }
+        def->release = RELEASES[origin];
+    }
+    if (table->sqlite != NULL) {
+        if (target->def == NULL && origin == ORIGIN_0_3 &&
+            ledger_identity(table->ledger)->upgraded_from > 0) {
+            sqlite_table_warn_of_two_forms(table->sqlite, def);
+        }
+        sqlite_table_forget(table->sqlite, target);
+    }
+    (void)target_define(table->targets, target, def);
+    return true;
+}
+
+bool output_table_load(struct output_table *table, struct target *target, struct err *err)
+{
+    struct table_def *def = NULL;
+    char *json = NULL;
+    bool ok;
+
+    if (table->sqlite != NULL) {
+        ok = sqlite_table_describe(table->sqlite, target->name, &def, err);
+        target->asked_ms = wait_now_ms();
+    } else {
+        /* Release 0.3 kept something else there, which table_def_new doesn't take. */
+        ok = ledger_answer_find(table->ledger, KEPT_AS, target->name, &json, err);
+        def = ok && json != NULL ? table_def_new(json) : NULL;
+    }
+    free(json);
+    return ok && catalog_define(table, target, def, err);
+}
+
+bool output_table_define(struct output_table *table, struct target *target, const char *json,
+                         int64_t wall_ms, struct err *err)
+{
+    struct ledger *ledger = table->ledger;
+    bool ok;
+
+    if (json == NULL) {
+        return catalog_define(table, target, NULL, err);
+    }
+    if (target->def != NULL && strcmp(target->def->text, json) == 0) {
+        return true;
+    }
+    ok = ledger_begin(ledger, err) &&
+         ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err);
+    /* A table that the job has just created gets today's rules, whoever had that name before. */
+    if (ok && target->needs_ddl && target->def == NULL) {
+        ok = ledger_origin_forget(ledger, target->name, true, err);
+    }
+    return ledger_finish(ledger, ok, err) &&
+           catalog_define(table, target, table_def_new(json), err);
+}
+
+/* ---- new tables and columns of the ledger ---- */
+
+static bool catalog_create(struct output_table *table, struct target *target, int64_t wall_ms,
+                           struct err *err)
+{
+    return sqlite_table_run_ddl(table->sqlite, target, wall_ms, err) &&
+           output_table_load(table, target, err) && target_check_created(target, err) &&
+           target_check(table->targets, target, err) &&
+           sqlite_table_prepare(table->sqlite, target, err);
+}
+
+bool output_table_needs_ddl(const struct output_table *table)
+{
+    for (size_t i = 0; table != NULL && i < table->targets->count; i++) {
+        if (table->targets->items[i]->needs_ddl) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct err *err)
+{
+    struct targets *targets = table->targets;
+    bool ok = ledger_begin(table->ledger, err);
+
+    for (size_t i = 0; ok && i < targets->count; i++) {
+        if (targets->items[i]->needs_ddl) {
+            ok = catalog_create(table, targets->items[i], wall_ms, err);
+        }
+    }
+    if (ledger_finish(table->ledger, ok, err)) {
+        return true;
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        targets->items[i]->asked_ms = 0; /* its definition may have been rolled back */
+    }
+    return false;
+}
+
+/* ---- opening ---- */
+
+static bool catalog_open_target(struct output_table *table, struct target *target, int64_t wall_ms,
+                                struct err *err)
+{
+    if (!output_table_load(table, target, err)) {
+        return false;
+    }
+    /* The ledger's copy of a definition may be old. It is checked when PostgreSQL has answered. */
+    if (table->sqlite == NULL) {
+        return true;
+    }
+    if (!target_check(table->targets, target, err)) {
+        return false;
+    }
+    if (target->def == NULL && !table->targets->config->table.create_tables) {
+        return catalog_create(table, target, wall_ms, err);
+    }
+    return target->def == NULL || sqlite_table_prepare(table->sqlite, target, err);
+}
+
+bool output_table_open(const struct config *config, struct ledger *ledger, struct user_sql *sql,
+                       int64_t wall_ms, struct output_table **table_out, struct err *err)
+{
+    struct output_table *table;
+    bool ok;
+
+    if (!ledger_begin(ledger, err)) {
+        return false;
+    }
+    table = mem_zero(sizeof(*table));
+    *table = (struct output_table){.ledger = ledger, .targets = targets_new(config)};
+    ok = sql == NULL || sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err);
+    for (size_t i = 0; ok && i < table->targets->count; i++) {
+        ok = catalog_open_target(table, table->targets->items[i], wall_ms, err);
+    }
+    if (!ledger_finish(ledger, ok, err)) {
+        output_table_close(table);
+        return false;
+    }
+    *table_out = table;
+    return true;
+}
+
+void output_table_close(struct output_table *table)
+{
+    if (table == NULL) {
+        return;
+    }
+    sqlite_tables_close(table->sqlite);
+    targets_free(table->targets);
+    free(table);
+}
+
+struct targets *output_table_targets(const struct output_table *table)
+{
+    return table == NULL ? NULL : table->targets;
+}
+
+bool output_table_print_sql(struct output_table *table, char **text_out, struct err *err)
+{
+    return sqlite_tables_print(table->sqlite, text_out, err);
+}

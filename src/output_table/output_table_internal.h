@@ -1,0 +1,18 @@
+/* What the files behind output_table.h share. Main thread. */
+#ifndef OUTPUT_TABLE_INTERNAL_H
+#define OUTPUT_TABLE_INTERNAL_H
+
+#include "output_table/output_table.h"
+#include "sql/sqlite_table.h"
+
+struct output_table {
+    struct ledger *ledger;
+    struct targets *targets;
+    struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
+};
+
+/* Gives the target the definition that the ledger has: SQLite's own, or PostgreSQL's last one. */
+MUST_CHECK bool output_table_load(struct output_table *table, struct target *target,
+                                  struct err *err);
+
+#endif

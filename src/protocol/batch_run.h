@@ -1,0 +1,71 @@
+/* One run of a pipeline over a batch's records: what the SQL or output.table gets, and what it
+ * leaves. A batch is run again after each rollback.
+ *
+ *     (batch_run_begin → batch_run_add_aside… | batch_run_force_aside)… → batch_run_drop_asides
+ *
+ * Plain data; main thread. */
+#ifndef BATCH_RUN_H
+#define BATCH_RUN_H
+
+#include "base/err.h"
+#include "protocol/outbox.h"
+
+/* The end of the message when a run passes `memory_max`. */
+#define BATCH_RUN_NEEDS_MEMORY                                                                     \
+    "needs more memory than memory.max.bytes: raise it, or set a smaller batch.max.bytes, then "   \
+    "start again"
+
+/* An input record that was set aside. */
+struct batch_aside {
+    size_t record; /* index into the records */
+    char *reason;  /* owned */
+};
+
+struct batch_run {
+    const struct batch *batch;
+    struct records *records;   /* sorted */
+    const int64_t *lines;      /* each record's line in a sample; NULL = they are Kafka's */
+    size_t first, limit;       /* the run takes the records [first, limit) */
+    const char *default_topic; /* where a row goes that names no topic; NULL = each must */
+    const int32_t *partitions; /* how many each input has; NULL = those of the ranges */
+    bool is_retry;             /* the records were set aside earlier */
+    bool two_clusters;         /* an output may have an input's name */
+    int64_t time_ms;           /* batch_time(), and the outputs' default timestamp */
+    int64_t memory_max;        /* bytes that SQLite may have meanwhile; 0 = no limit */
+    bool (*stopped)(void *);   /* asked now and then while a statement runs; NULL = never */
+    void *stopped_arg;
+
+    /* Makes the bytes of a row for `output`, when its topic, `same` and parts are known. `input`:
+     * the record that `same` is about, and what it has in Kafka; NULL = none. *made: memory that is
+     * freed after the row was added. ERR_CONTENT: the row can't be sent. NULL = a row is sent as
+     * the SQL has it. */
+    bool (*write_row)(void *arg, const char *topic, const struct input_record *input,
+                      const struct raw_bytes *own, struct outbox_record *record, char **made,
+                      struct err *err);
+    void *write_arg;
+
+    /* The records that have left the batch. The first `forced` of them did so before the run, and
+     * are never in it. */
+    struct batch_aside *asides;
+    size_t aside_count;
+    size_t forced;
+
+    struct outbox *outbox; /* gets the output records, and the rows for the database */
+    int64_t rows_changed;  /* in the user's tables */
+    size_t last; /* the record that a statement read last: if it failed, mostly the cause */
+};
+
+/* Forgets what the last run has left: the outbox is empty, and each record is in the batch but the
+ * forced ones. `shape`: the database's tables that the SQL inserts into. */
+void batch_run_begin(struct batch_run *run, const struct rows *shape);
+
+/* Adds a record to those set aside, and copies the reason. The caller sets the record's fate. */
+void batch_run_add_aside(struct batch_run *run, size_t record, const char *reason);
+
+/* Sets a record aside for all later runs. */
+void batch_run_force_aside(struct batch_run *run, size_t record, const char *reason);
+
+/* Frees the list of records set aside. */
+void batch_run_drop_asides(struct batch_run *run);
+
+#endif

@@ -1,0 +1,42 @@
+/* What the files behind sqlite_table.h share. Main thread. */
+#ifndef SQLITE_TABLE_INTERNAL_H
+#define SQLITE_TABLE_INTERNAL_H
+
+#include "sql/sqlite_table.h"
+#include "sql/user_sql_internal.h"
+
+enum table_statement {
+    TABLE_WRITE, /* an upsert, or without a key an insert */
+    TABLE_UPDATE,
+    TABLE_EXISTS,
+    TABLE_MOVE,
+    TABLE_DELETE,
+    TABLE_TRUNCATE,
+    TABLE_STATEMENTS,
+};
+
+/* One table's statements. Each is prepared when it is first needed. */
+struct sqlite_table {
+    /* Their text depends on these three. */
+    const struct table_key *key;
+    bool is_retry;
+    bool is_one_partition;
+
+    sqlite3_stmt *statements[TABLE_STATEMENTS];
+    unsigned lookups; /* in this run, of old rows that may lose values */
+};
+
+struct sqlite_tables {
+    struct user_sql *sql;
+    const struct targets *targets;
+    struct sqlite_table *items; /* by the targets' index, as far as they were needed */
+    size_t count;
+};
+
+/* The user's text defines that table. */
+bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table);
+
+/* A name for SQL, in quotes only if it needs them; the caller frees it. */
+char *sqlite_table_quote(const char *name);
+
+#endif

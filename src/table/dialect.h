@@ -1,0 +1,36 @@
+/* What differs between a table of PostgreSQL and a table of the ledger, which is SQLite's. The other
+ * files of table/ ask one of these questions, and not which database it is. Any thread. */
+#ifndef DIALECT_H
+#define DIALECT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct column;
+struct ddl_column;
+
+struct dialect {
+    /* What does the name of the column's type mean? Sets its `kind`, `is_list` and `size`. */
+    void (*read_type)(struct column *column);
+    /* Which type does a new column get? The caller frees the name. */
+    char *(*type_for)(const struct ddl_column *column);
+
+    const char *add_column;   /* stands between ALTER TABLE name and the new column */
+    const char *table_suffix; /* ends a CREATE TABLE */
+
+    size_t name_max;    /* longer names are cut to so many bytes */
+    bool ignores_case;  /* `Name` and `name` are one column, or one table */
+    bool checks_values; /* the database refuses wrong types and NULLs; otherwise table/ does */
+    bool is_ledger;
+};
+
+extern const struct dialect DIALECT_POSTGRES;
+extern const struct dialect DIALECT_SQLITE;
+
+/* So many of the name's bytes are kept. */
+size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t size);
+
+/* Both names are cut already. */
+bool dialect_is_same_name(const struct dialect *dialect, const char *a, const char *b);
+
+#endif
