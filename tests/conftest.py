@@ -10,6 +10,8 @@ import sys
 import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "support"))
+# These have assertions without a message: pytest shall print their values.
+pytest.register_assert_rewrite("fidelity", "recover")
 
 from copies import Copy, whole_database     # noqa: E402
 from debezium import LOGICAL, Capture, Connect  # noqa: E402

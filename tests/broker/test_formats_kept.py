@@ -5,9 +5,11 @@ import subprocess
 
 import pytest
 
+import format_fixtures
 from service import program
 from shared_sql import POD, lose_ledger
-from test_formats import confluent, new_job, registry  # noqa: F401
+
+confluent, new_job, registry = format_fixtures.confluent, format_fixtures.new_job, format_fixtures.registry
 
 FORMATS = {"key.format": "registry", "output.key.format": "registry", "output.value.format": "registry"}
 SOURCES = [
@@ -27,11 +29,11 @@ def framed(number, data):
     return f"\0\0\0\0{chr(number)}{data}"
 
 
-def sent(confluent, job, count):  # noqa: F811
+def sent(confluent, job, count):
     return [(each["key"], each["value"]) for each in confluent.read(job.output, count, whole=True)]
 
 
-def test_unchanged_records_keep_their_bytes_however_the_statement_is_spelt(new_job, confluent, registry):  # noqa: F811
+def test_unchanged_records_keep_their_bytes_however_the_statement_is_spelt(new_job, confluent, registry):
     """One key is Avro's null, and two records have the same value."""
     job = new_job("".join(f"INSERT INTO output (key, value) SELECT key, value FROM {each};" for each in SOURCES),
                   **FORMATS)
@@ -45,7 +47,7 @@ def test_unchanged_records_keep_their_bytes_however_the_statement_is_spelt(new_j
     assert sorted(sent(confluent, job, 3 * len(SOURCES))) == sorted(records * len(SOURCES))
 
 
-def test_a_changed_record_keeps_the_types_of_its_unions(new_job, confluent, registry):  # noqa: F811
+def test_a_changed_record_keeps_the_types_of_its_unions(new_job, confluent, registry):
     """Order 1 is both paid and cancelled. Then only the row's own record tells its type."""
     job = new_job("""
         INSERT INTO output (key, value) SELECT key, json_set(value, '$.note', 'b') FROM batch;
@@ -62,7 +64,7 @@ def test_a_changed_record_keeps_the_types_of_its_unions(new_job, confluent, regi
 
 
 @pytest.mark.parametrize("is_retried", [False, True], ids=["read", "retried"])
-def test_records_that_grow_as_json_fill_a_batch_sooner(new_job, confluent, registry, is_retried):  # noqa: F811
+def test_records_that_grow_as_json_fill_a_batch_sooner(new_job, confluent, registry, is_retried):
     """Each of these 5 KB becomes 4.5 MB, so nine of them are past batch.max.bytes and the spare 32 MiB."""
     count = 30
     noting = """CREATE TABLE IF NOT EXISTS seen (offset, size, among);
@@ -82,7 +84,7 @@ def test_records_that_grow_as_json_fill_a_batch_sooner(new_job, confluent, regis
     assert max(row["among"] for row in seen) <= 9
 
 
-def test_a_members_dead_letter_keeps_its_bytes_and_is_decoded_for_a_retry(new_job, confluent, registry, database):  # noqa: F811
+def test_a_members_dead_letter_keeps_its_bytes_and_is_decoded_for_a_retry(new_job, confluent, registry, database):
     database.run("CREATE TABLE t (n bigint)")
     job = new_job("INSERT INTO set_aside SELECT topic, partition, offset, 'later' FROM batch; INSERT INTO db.t (n) SELECT 0 WHERE 0",
                   **{**POD, "on.bad.record": "set-aside", "output.database": database.address})

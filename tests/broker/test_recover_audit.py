@@ -4,8 +4,7 @@ there, after kills too; and the first record that is missing or there twice, by 
 import pytest
 
 from job import MODES
-from recover import follow, recover
-from test_recover_mend import kill_in_mid_batch, refuse_to_run, run_to_end
+from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
 

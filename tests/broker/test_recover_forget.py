@@ -7,8 +7,7 @@ import sqlite3
 
 import pytest
 
-from recover import follow, recover
-from test_recover_mend import kill_in_mid_batch, refuse_to_run, run_to_end
+from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
 
 
 @pytest.fixture(params=["idempotent", "transactional"])

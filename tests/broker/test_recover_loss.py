@@ -3,7 +3,6 @@ job stops, prints its ways out, and whoever follows them to the letter gets what
 
 import signal
 import subprocess
-import time
 
 import pytest
 
@@ -12,9 +11,8 @@ from full import in_full_size
 from job import Job
 from kafka import java
 from proxy import Api, delay
-from recover import follow, recover, refused
-from service import PATCHED
-from test_recover_mend import finish, kill_in_mid_batch, refuse_to_run, run_to_end
+from recover import finish, follow, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
+from service import PATCHED, wait_until
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 
@@ -26,13 +24,6 @@ def make(new_job, mode, **how):
 def create_again(topics, topic, partitions=2):
     topics("delete_topics", topics=[topic])
     topics("create_topics", topics={topic: {"partitions": partitions}})
-
-
-def wait_until(is_so, timeout_s=120):
-    deadline = time.monotonic() + timeout_s
-    while not is_so():
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
 
 
 def assert_found(job, missing):

@@ -13,7 +13,8 @@ import time
 import pytest
 from full import FULL
 from job import noise
-from recover import content, do, recover, refused
+from recover import (content, copy_of, do, finish, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run,
+                     refused, run_to_end)
 
 KEY = {"partitioner": "key", "inputs": {"in": 3}, "outputs": {"out": 3}}
 
@@ -23,69 +24,11 @@ def cases(names, *values, usual):
     return pytest.mark.parametrize(names, list(itertools.product(*values)) if FULL else usual)
 
 
-def ledger_files(service):
-    return [path for path in service.folder.glob("ledger.db*") if not path.name.endswith(".lock")]
-
-
-def put_away(service):
-    """The ledger's files go to a folder of their own."""
-    service.close_ledger()
-    away = service.folder / f"away-{time.monotonic_ns()}"
-    away.mkdir()
-    for path in ledger_files(service):
-        shutil.move(path, away)
-    return away
-
-
-def put_back(service, folder):
-    for path in ledger_files(service):
-        path.unlink()
-    for path in folder.iterdir():
-        shutil.copy2(path, service.folder)
-
-
-def copy_of(service):
-    service.close_ledger()      # copying in this process would drop the connection's locks
-    kept = service.folder / f"kept-{time.monotonic_ns()}"
-    kept.mkdir()
-    for path in ledger_files(service):
-        shutil.copy2(path, kept)
-    return kept
-
-
-def run_to_end(job):
-    assert job.service.run("--until-end") == 0, job.service.log_tail()
-
-
-def kill_in_mid_batch(job, count):
-    """The next batch is left in doubt with about count records handed over, most of them out."""
-    passes = max(1, count // 200)    # of 200 records each, with this delay
-    assert job.service.run("--until-end", delay_us=500,
-                           failpoint=f"deliver-middle:kill@{passes}") == -9, job.service.log_tail()
-    assert job.service.in_doubt()
-
-
-def refuse_to_run(job, *words):
-    assert job.service.run("--until-end") == 77, job.service.log_tail()
-    for word in words:
-        assert word in job.service.log(), job.service.log_tail()
-    job.service.close_ledger()
-
-
 def begin(new_job, **how):
     job = new_job(**how)
     job.feed(300)
     run_to_end(job)
     return job
-
-
-def finish(job, count):
-    """Everything is once there, the ledger is sound, and a further start has nothing to say."""
-    run_to_end(job)
-    job.assert_exactly_once(count)
-    job.service.close_ledger()
-    assert recover("verify", job.service.ledger).code == 0
-    run_to_end(job)
 
 
 @cases("group,end", ["mark_there", "mark_gone"], ["in_order", "killed"],

@@ -2,8 +2,7 @@
 
 import pytest
 
-from recover import do, recover, refused
-from test_recover_mend import finish, kill_in_mid_batch, refuse_to_run, run_to_end
+from recover import do, finish, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
 
 
 def in_doubt(new_job, count=3000, there=300, **how):

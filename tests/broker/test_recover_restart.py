@@ -3,9 +3,8 @@
 import pytest
 from full import FULL
 from orders import is_bad, revenue
-from recover import do, follow, recover, refused
-from test_recover_mend import kill_in_mid_batch, put_away, refuse_to_run, run_to_end
-from test_recover_sql import stop_in_mid_batch
+from recover import (do, follow, kill_in_mid_batch, put_away, recover, refuse_to_run, refused, run_to_end,
+                     stop_in_mid_batch)
 
 from job import MODES
 

@@ -5,8 +5,7 @@ import sqlite3
 
 import pytest
 from orders import PARTITIONS
-from recover import do, recover, refused
-from test_recover_mend import run_to_end
+from recover import do, recover, refused, run_to_end
 
 COUNT = 3000
 SQL = """

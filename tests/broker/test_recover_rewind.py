@@ -11,9 +11,8 @@ from cluster import Cluster
 from full import in_full_size
 from job import MODES, Job
 from kafka import java
-from recover import do, follow, recover, refused
-from test_recover_loss import wait_until
-from test_recover_mend import kill_in_mid_batch, refuse_to_run, run_to_end
+from recover import do, follow, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
+from service import wait_until
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
 

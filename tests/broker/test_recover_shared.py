@@ -5,8 +5,7 @@ import re
 
 from members import SHARED
 from peer import PeerError
-from recover import recover
-from test_recover_mend import copy_of, put_away, put_back
+from recover import copy_of, put_away, put_back, recover
 from trouble import await_true
 
 KEYED = {"partitioner": "key", "inputs": {"in": 3}, "outputs": {"out": 2}}

@@ -4,9 +4,8 @@ on.bad.record had nothing to do."""
 import pytest
 
 from job import MODES
-from recover import follow, recover, refused
-from test_content import BAD, job_with_a_bad_record
-from test_recover_mend import refuse_to_run, run_to_end
+from recover import follow, recover, refuse_to_run, refused, run_to_end
+from refused_record import BAD, job_with_a_bad_record
 
 COUNT = 3 * BAD + 300
 

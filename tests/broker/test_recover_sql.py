@@ -7,30 +7,15 @@ import pytest
 
 from job import MODES
 from orders import is_bad, revenue
-from recover import do, follow, recover, refused
-from test_recover_mend import copy_of, put_away, put_back, refuse_to_run, run_to_end
+from recover import (copy_of, do, ends, follow, put_away, put_back, recover, refuse_to_run, refused, run_to_end,
+                     stop_in_mid_batch)
 
 COUNT = 6000
-
-
-def ends(topics, topic):
-    return {int(part): each["high"] for part, each in topics("ends", topics=[topic])[topic].items()}
 
 
 def stop_in_doubt(job, moment="stage-after-commit"):
     """The job is killed with a batch whose SQL has run."""
     assert job.service.run(failpoint=f"{moment}:kill") == -9, job.service.log_tail()
-    assert job.service.in_doubt()["state"] == "staged"
-    job.service.close_ledger()
-
-
-def stop_in_mid_batch(job, topics):
-    """The same, when a part of its output records is out, some in each partition."""
-    before = ends(topics, job.output)
-    job.service.start(delay_us=1000)
-    while any(end < before[partition] + 100 for partition, end in ends(topics, job.output).items()):
-        assert job.service.running(), job.service.log_tail()
-    job.service.kill()
     assert job.service.in_doubt()["state"] == "staged"
     job.service.close_ledger()
 

@@ -7,8 +7,8 @@ import pytest
 
 from job import MODES
 from orders import OrdersJob
+from service import wait_until
 from slow import slow_line
-from test_recover_loss import wait_until
 from told import LISTEN, await_told
 
 # A request or a transaction may take 3 s. Each test sends for longer.

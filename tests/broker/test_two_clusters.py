@@ -5,12 +5,12 @@ import base64
 import pytest
 
 import prometheus_text
+from fidelity import assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
 from full import in_full_size
 from job import noise
 from kafka import Kafka
 from recover import do, recover, refused
-from test_recover_loss import wait_until
-from test_relay import assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
+from service import wait_until
 from told import LISTEN, await_told, get
 
 COUNT = 600         # a batch

@@ -1,11 +1,14 @@
-"""oncesink-recover as a person uses it: a command, its exit code, its answer, its complaint."""
+"""oncesink-recover as a person uses it: a command, its exit code, its answer, its complaint.
+And the steps that bring a job and its ledger to where a command is needed."""
 
 import json
 import pathlib
 import re
 import shlex
+import shutil
 import sqlite3
 import subprocess
+import time
 
 from service import environment_now, program
 
@@ -69,3 +72,79 @@ def follow(service, command):
     done = recover(*arguments, "--yes")
     assert done.code == 0 and "done: " in done.text, done
     return done
+
+
+# ── a job before and after a command ──
+
+
+def ledger_files(service):
+    return [path for path in service.folder.glob("ledger.db*") if not path.name.endswith(".lock")]
+
+
+def put_away(service):
+    """The ledger's files go to a folder of their own."""
+    service.close_ledger()
+    away = service.folder / f"away-{time.monotonic_ns()}"
+    away.mkdir()
+    for path in ledger_files(service):
+        shutil.move(path, away)
+    return away
+
+
+def put_back(service, folder):
+    for path in ledger_files(service):
+        path.unlink()
+    for path in folder.iterdir():
+        shutil.copy2(path, service.folder)
+
+
+def copy_of(service):
+    service.close_ledger()      # copying in this process would drop the connection's locks
+    kept = service.folder / f"kept-{time.monotonic_ns()}"
+    kept.mkdir()
+    for path in ledger_files(service):
+        shutil.copy2(path, kept)
+    return kept
+
+
+def run_to_end(job):
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+
+
+def kill_in_mid_batch(job, count):
+    """The next batch is left in doubt with about count records handed over, most of them out."""
+    passes = max(1, count // 200)    # of 200 records each, with this delay
+    assert job.service.run("--until-end", delay_us=500,
+                           failpoint=f"deliver-middle:kill@{passes}") == -9, job.service.log_tail()
+    assert job.service.in_doubt()
+
+
+def refuse_to_run(job, *words):
+    assert job.service.run("--until-end") == 77, job.service.log_tail()
+    for word in words:
+        assert word in job.service.log(), job.service.log_tail()
+    job.service.close_ledger()
+
+
+def finish(job, count):
+    """Everything is once there, the ledger is sound, and a further start has nothing to say."""
+    run_to_end(job)
+    job.assert_exactly_once(count)
+    job.service.close_ledger()
+    assert recover("verify", job.service.ledger).code == 0
+    run_to_end(job)
+
+
+def ends(topics, topic):
+    return {int(part): each["high"] for part, each in topics("ends", topics=[topic])[topic].items()}
+
+
+def stop_in_mid_batch(job, topics):
+    """Kills the job when a batch's SQL has run and a part of its output records is out, some in each partition."""
+    before = ends(topics, job.output)
+    job.service.start(delay_us=1000)
+    while any(end < before[partition] + 100 for partition, end in ends(topics, job.output).items()):
+        assert job.service.running(), job.service.log_tail()
+    job.service.kill()
+    assert job.service.in_doubt()["state"] == "staged"
+    job.service.close_ledger()

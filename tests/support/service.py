@@ -32,6 +32,13 @@ def program(name="oncesinkd"):
     return str(BUILD / name)
 
 
+def wait_until(is_so, timeout_s=120):
+    deadline = time.monotonic() + timeout_s
+    while not is_so():
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+
+
 def shared_library():
     """The file of a librdkafka without our patches. It lies where other users can't read it."""
     linked = subprocess.run(["ldd", program()], capture_output=True, text=True, check=True)
