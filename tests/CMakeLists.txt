@@ -68,9 +68,9 @@ target_link_libraries(flow_test_demo_reader PRIVATE demo_reader)
 target_link_options(flow_test_client_end PRIVATE
                     LINKER:--wrap=pthread_rwlock_wrlock,--wrap=mtx_unlock)
 
-# ── broker/NAME.c is run by broker/test_NAME.py ─────────────────────────────────────────────────
+# ── broker/FOLDER/NAME.c is run by test_NAME.py beside it ───────────────────────────────────────
 
-file(GLOB probes CONFIGURE_DEPENDS broker/*.c)
+file(GLOB probes CONFIGURE_DEPENDS broker/*/*.c)
 foreach(probe IN LISTS probes)
   add_program(broker ${probe} tests/broker)
   target_link_libraries(${target} PRIVATE oncesink)

@@ -34,11 +34,13 @@ _numbers = itertools.count(1)
 # crash/test_kills.py and crash/test_sharing.py; how much an idle job, a fetch or a slow reader costs is measured by
 # tests/bench, too; the rate limits' rules are in unit/test_plan_limits.c.
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
-    "broker/test_attack_broker", "broker/test_attack_chaos", "broker/test_coordinator_moves", "broker/test_fetch_wait",
-    "broker/test_footprint", "broker/test_idle_marks", "broker/test_kubernetes_api", "broker/test_leader_moves",
-    "broker/test_log_ends", "broker/test_many_topics", "broker/test_memory", "broker/test_package",
-    "broker/test_rate_rules", "broker/test_read_timeouts", "broker/test_requests", "broker/test_slow_sink",
-    "broker/test_speculation", "crash/test_sharing_storm")]
+    "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_coordinator_moves",
+    "broker/faults/test_leader_moves", "broker/faults/test_log_ends", "broker/faults/test_read_timeouts",
+    "broker/faults/test_speculation", "broker/groups/test_idle_marks", "broker/limits/test_fetch_wait",
+    "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
+    "broker/limits/test_requests", "broker/limits/test_slow_sink", "broker/operation/test_kubernetes_api",
+    "broker/operation/test_package", "broker/topics/test_many_topics",
+    "crash/test_sharing_storm")]
 
 
 @pytest.fixture(scope="session")

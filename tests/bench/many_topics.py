@@ -9,9 +9,9 @@ import time
 
 from figures import at_most, check
 from kafka import Kafka
-from many import BROKER, COPY_S_MAX, PARTITIONS, START_S_MAX, TOPICS, count, new_job
 from measured import status_kib
 from service_times import NO_INDEX, await_settled, plans, quiet, spread
+from thousand_topics import BROKER, COPY_S_MAX, PARTITIONS, START_S_MAX, TOPICS, count, new_job
 
 WIDTH = TOPICS * PARTITIONS
 FIRST, RATE, BATCHES = 20 * WIDTH, WIDTH, 20

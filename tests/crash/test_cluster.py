@@ -19,9 +19,9 @@ import pytest
 
 from ask import log_ends, partitions
 from cluster import Cluster
+from cluster_job import SETTLE_MS, Life
 from full import FULL, in_full_size
 from job import MODES, Job
-from life import SETTLE_MS, Life
 from trouble import MOMENTS, Trouble, await_true, make_internal_topics
 
 KILLS, KILLS_FULL = 8, 300     # in each mode

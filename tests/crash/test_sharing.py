@@ -15,13 +15,13 @@ import pytest
 from cluster import Cluster
 from full import FULL, in_full_size
 from job import MODES
+from job_status import LISTEN, await_not_told, await_told
 from members import SESSION_S, SHARED, WAIT_S_MAX
 from peer import PeerError
 from proxy import Api, alter, delay, hold
 from recover import recover
 from service import SLOWNESS
 from small_disk import SmallDisk
-from told import LISTEN, await_not_told, await_told
 from trouble import Trouble, await_true, make_internal_topics
 from wire import Error, body_of, fence
 

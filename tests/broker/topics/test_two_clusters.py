@@ -8,10 +8,10 @@ import prometheus_text
 from fidelity import assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
 from full import in_full_size
 from job import noise
+from job_status import LISTEN, await_told, get
 from kafka import Kafka
 from recover import do, recover, refused
 from service import wait_until
-from told import LISTEN, await_told, get
 
 COUNT = 600         # a batch
 

@@ -10,7 +10,7 @@ import pytest
 from rate_rules import Rules, await_settled, batches_of, settled
 from recover import do, recover
 
-SCHEMA = pathlib.Path(__file__).resolve().parents[2] / "schema"
+SCHEMA = pathlib.Path(__file__).resolve().parents[3] / "schema"
 
 
 @pytest.fixture(scope="module")

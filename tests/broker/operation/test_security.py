@@ -16,6 +16,7 @@ import time
 import pytest
 
 from job import Job
+from job_status import LISTEN, await_told
 from kafka import die_with_parent
 from manual import blocks
 from members import SHARED
@@ -23,7 +24,6 @@ from provider import SECRET
 from recover import recover
 from secured import KEY_PASSWORD, PASSWORD, USER, SecuredKafka
 from service import PATCHED, SLOWNESS, Service, program, shared_library
-from told import LISTEN, await_told
 
 COUNT = 200
 

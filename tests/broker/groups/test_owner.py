@@ -9,10 +9,10 @@ import time
 
 import pytest
 
+from job_status import LISTEN, await_not_told, await_told
 from kafka import java
 from members import SHARED
 from service import SLOWNESS, Service
-from told import LISTEN, await_not_told, await_told
 
 LOSER_S_MAX = 20 * SLOWNESS
 MODES = ["idempotent", "transactional"]

@@ -16,11 +16,11 @@ import pytest
 import prometheus_text
 from full import in_full_size
 from job import Job
+from job_status import LISTEN, address, get
 from kafka import cache_dir, die_with_parent, free_ports
-from told import LISTEN, address, get
 from trouble import await_true
 
-DASHBOARD = json.loads((pathlib.Path(__file__).resolve().parents[2] / "tools/grafana/oncesink.json").read_text())
+DASHBOARD = json.loads((pathlib.Path(__file__).resolve().parents[3] / "tools/grafana/oncesink.json").read_text())
 QUERIES = [(target["expr"], target["legendFormat"])
            for panel in DASHBOARD["panels"] for target in panel.get("targets", [])]
 VARIABLES = {variable["name"]: variable for variable in DASHBOARD["templating"]["list"]}

@@ -2,9 +2,9 @@
 
 import pytest
 
-from left import CASES, FIRST, SECOND, WITH_TABLES, Left
-from left_tables import TABLE_CASES, left_table_job
 from recover import recover
+from release_ledgers import CASES, FIRST, SECOND, WITH_TABLES, Left
+from release_tables import TABLE_CASES, left_table_job
 
 
 @pytest.fixture(scope="module")

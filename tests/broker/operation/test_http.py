@@ -9,9 +9,9 @@ import subprocess
 import time
 
 import prometheus_text
+from job_status import address, await_not_told, await_told, get
 from proxy import cut_before
 from service import SLOWNESS
-from told import address, await_not_told, await_told, get
 
 
 def await_answer(service, path, status, words="", timeout_s=120):

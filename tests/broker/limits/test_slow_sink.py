@@ -11,7 +11,7 @@ import pytest
 
 from service import program
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench"))
 
 import slow_sink    # noqa: E402
 

@@ -6,10 +6,10 @@ import time
 import pytest
 
 from job import MODES
+from job_status import LISTEN, await_told
 from orders import OrdersJob
 from service import wait_until
 from slow import slow_line
-from told import LISTEN, await_told
 
 # A request or a transaction may take 3 s. Each test sends for longer.
 SHORT = {"request.timeout.ms": 3000, "producer.transaction.timeout.ms": 3000}

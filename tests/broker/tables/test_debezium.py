@@ -46,7 +46,7 @@ INSERT INTO offers VALUES (2, NULL, '14 months 3 days');
 def test_the_readme_shows_the_job_of_the_guide():
     lines, _ = blocks(GUIDE, "2. The job")
     assert len(lines.splitlines()) == 8
-    assert f"```ini\n{lines}```" in (pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text()
+    assert f"```ini\n{lines}```" in (pathlib.Path(__file__).resolve().parents[3] / "README.md").read_text()
 
 
 def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):

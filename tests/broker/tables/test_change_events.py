@@ -17,7 +17,7 @@ from debezium import FORMS, MYSQL_FORMS
 from source_tables import script
 from sql_case import encoded
 
-RECORDINGS = pathlib.Path(__file__).resolve().parents[1] / "debezium"
+RECORDINGS = pathlib.Path(__file__).resolve().parents[2] / "debezium"
 MYSQLS = ["mysql", "mariadb"]
 WITHOUT_SCHEMA = ["bare", "rewrite"]
 CREATE = {"output.create.tables": "true"}

@@ -9,9 +9,9 @@ import time
 
 import pytest
 
+from job_status import LISTEN, await_told, get
 from proxy import Api, answer, delay
 from service import PATCHED
-from told import LISTEN, await_told, get
 
 
 @pytest.mark.parametrize("isolation", ["read_committed", "read_uncommitted"])

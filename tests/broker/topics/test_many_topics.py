@@ -8,12 +8,12 @@ import time
 
 import pytest
 
-import many
+import thousand_topics
 from secured import SecuredKafka
 from service import PATCHED
 
 GROUP = 20          # topics that the same thing happens to
-GROWN = many.PARTITIONS + 2
+GROWN = thousand_topics.PARTITIONS + 2
 GO_ON_S_MAX = 60 if PATCHED else 240      # without our patches, 9,000 partitions take 9,000 round trips
 
 RIGHTS = {
@@ -23,7 +23,7 @@ RIGHTS = {
 
 
 def new_kafka(**how):
-    kafka = SecuredKafka(**many.BROKER, **how)
+    kafka = SecuredKafka(**thousand_topics.BROKER, **how)
     kafka.configure(listener_name_scram_connections_max_reauth_ms=0)
     return kafka
 
@@ -40,8 +40,8 @@ def job(peer, tmp_path, name):
                 ["group", name, "read"], ["cluster", "kafka-cluster", "describe_configs"]])
             login = kafka.login("SCRAM", **{"sasl.username": name, "sasl.password": "of-" + which})
             settings.update({prefix + setting: value for setting, value in login.items()})
-        made = many.new_job(peer.at(here.bootstrap), peer.at(there.bootstrap), tmp_path, name,
-                            {"topics.refresh.interval.ms": 2000, **settings})
+        made = thousand_topics.new_job(peer.at(here.bootstrap), peer.at(there.bootstrap), tmp_path, name,
+                                       {"topics.refresh.interval.ms": 2000, **settings})
         yield made
         made.close()
 
@@ -56,7 +56,7 @@ class Fed:
     def __init__(self, job):
         self.job, self.topics, self.records = job, {}, 0
 
-    def begin(self, topics, rounds=1, partitions=range(many.PARTITIONS), **how):
+    def begin(self, topics, rounds=1, partitions=range(thousand_topics.PARTITIONS), **how):
         """So many records to each partition."""
         count = rounds * len(topics) * len(partitions)
         for topic in topics:
@@ -87,8 +87,8 @@ def test_the_others_go_on(job):
     here, there, fed = job.topics, job.outputs_at, Fed(job)
     fed.begin(topics).result()
     job.service.start()
-    job.service.await_log(r"(batch \d+|\d+ batches) settled", many.START_S_MAX)
-    fed.await_all(topics, many.COPY_S_MAX)
+    job.service.await_log(r"(batch \d+|\d+ batches) settled", thousand_topics.START_S_MAX)
+    fed.await_all(topics, thousand_topics.COPY_S_MAX)
 
     @contextlib.contextmanager
     def meanwhile(what):
@@ -102,7 +102,7 @@ def test_the_others_go_on(job):
 
     made = [f"{job.name}-made-{number}" for number in range(GROUP)]
     with meanwhile("made"):
-        many.add_topics(job, made)
+        thousand_topics.add_topics(job, made)
         fed.begin(made).result()
     with meanwhile("grown"):
         for topic in grown:
@@ -135,4 +135,4 @@ def test_the_others_go_on(job):
     assert fed.there(deleted) == {topic: fed.topics[topic] for topic in deleted}
     for topic in deleted:
         del job.routes[topic]
-    assert many.count(job) == sum(records for topic, records in fed.topics.items() if topic not in deleted)
+    assert thousand_topics.count(job) == sum(records for topic, records in fed.topics.items() if topic not in deleted)

@@ -11,11 +11,11 @@ import time
 
 import pytest
 
+from job_status import TOLD_S, await_not_told, await_past, await_told
 from kafka import Kafka, free_ports
 from members import SHARED
 from service import SLOWNESS
 from small_disk import SmallDisk
-from told import TOLD_S, await_not_told, await_past, await_told
 
 COUNT = 3000
 PIPE_BYTES = 4096

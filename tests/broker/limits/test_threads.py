@@ -9,10 +9,10 @@ import pytest
 from control_group import TaskLimit
 from full import FULL
 from job import MODES
+from job_status import LISTEN, TOLD_S, await_not_told, await_past, await_told, get
 from manager import Manager
 from recover import recover
 from service import SLOWNESS
-from told import LISTEN, TOLD_S, await_not_told, await_past, await_told, get
 
 REFUSED = "no threads for a Kafka client"
 TASKS_MAX = 60
