@@ -5,8 +5,9 @@
  *
  * It produces RECORDS a request to partition 0, record n having the text n as its value, up to five
  * requests in flight (-X max.in.flight=1 for one), and reports each record's delivery as a line of
- * JSON: what librdkafka told its user. The proxy of tests/broker/test_first_refused.py decides what
- * the broker sees of it. The last line has the library's version and its fatal error, if any. */
+ * JSON: what librdkafka told its user. The proxy of tests/broker/faults/test_first_refused.py
+ * decides what the broker sees of it. The last line has the library's version and its fatal error,
+ * if any. */
 #include <librdkafka/rdkafka.h>
 
 #include <inttypes.h>

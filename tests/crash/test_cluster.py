@@ -5,7 +5,7 @@ Nothing is lost, doubled or out of order. Only where the cluster itself lost rec
 exit 77 and the output's name; then a new job takes its place.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. Of each delivery mode two jobs run, a
-firm one and a frail one, each with old or young records (life.py). CI: 8 kills in each mode.
+firm one and a frail one, each with old or young records (cluster_job.py). CI: 8 kills in each mode.
 ONCESINK_FULL=1: 300.
 """
 

@@ -32,7 +32,7 @@ if not PATCHED:     # its producer can't hold records: in idempotent mode the di
 
 def steps():
     """But those of SQL pipelines, databases, shared jobs and topics that stand still: test_sql_kills.py,
-    test_database_kills.py, test_sharing.py and test_held_topics.py kill there."""
+    test_database_kills.py, test_sharing.py and test_paused_topics.py kill there."""
     names = [name for name in failpoints() if not name.startswith(("stage-", "database-", "takeover-", "sharing-", "held-"))]
     return [f"{mode}:{name}" for mode in ONLY for name in names
             if not any(name in only for other, only in ONLY.items() if other != mode)]

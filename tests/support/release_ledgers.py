@@ -1,6 +1,6 @@
 """What a release has left: ledgers in all states, each beside the brokers that it belongs to, since it knows topic ids,
 leader epochs and transactions. `tests/releases/make_ledgers RELEASE` makes it with that release's programs, and
-broker/test_releases.py goes on there with today's.
+broker/operation/test_releases.py goes on there with today's.
 
 A case is a job that has settled a batch, and was killed in the next one if `killed` names a failpoint.
 """
@@ -71,7 +71,7 @@ CASES = {
     "0.2": SINCE_0_2,
     "0.3": SINCE_0_2,
 }
-WITH_TABLES = ["0.3"]       # these have the cases of left_tables.py, too
+WITH_TABLES = ["0.3"]       # these have the cases of release_tables.py, too
 
 
 def clusters(release):

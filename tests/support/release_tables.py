@@ -1,4 +1,4 @@
-"""The cases of left.py that fill tables, in PostgreSQL or in the ledger.
+"""The cases of release_ledgers.py that fill tables, in PostgreSQL or in the ledger.
 
 Each has three lots of records. The release settles the first, is killed in the second, and never sees the third. A twin
 of the job reads all three with the same release, undisturbed: its tables are what today's program must come to.

@@ -20,7 +20,7 @@ STANDS_STILL_S = 1
 
 
 class Member:
-    """tests/broker/membership.c as a process. What it says is taken line by line."""
+    """tests/broker/groups/membership.c as a process. What it says is taken line by line."""
 
     def __init__(self, bootstrap, topic, instance, log):
         self.process = subprocess.Popen(
