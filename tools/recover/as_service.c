@@ -1,4 +1,4 @@
-/* The places are those of tools/systemd/oncesinkd@.service. Systemd makes the job's folder at the
+/* The paths are those of tools/systemd/oncesinkd@.service. Systemd makes the job's folder at the
  * service's first start: without this folder the job runs in another way. */
 #include "recover/as_service.h"
 

@@ -39,29 +39,30 @@ static const struct command_line_usage USAGE = {
 
 /* NULL: no staged batch has read the partition. */
 static const struct range *staged_range(const struct survey *survey,
-                                        const struct survey_partition *place)
+                                        const struct survey_partition *partition)
 {
-    return survey->batch.is_staged ? survey_range(survey, place->topic, place->partition) : NULL;
+    return survey->batch.is_staged ? survey_range(survey, partition->topic, partition->partition)
+                                   : NULL;
 }
 
 /* The job can meet a loss there. Another topic with the name of an input is for `forget`, but for
  * what a staged batch has read of the old one. */
-static bool is_needed(const void *arg, const struct survey_partition *place)
+static bool is_needed(const void *arg, const struct survey_partition *partition)
 {
-    return place->input != NULL && place->is_there &&
-           (staged_range(arg, place) != NULL || (place->is_named && !place->is_other));
+    return partition->input != NULL && partition->is_there &&
+           (staged_range(arg, partition) != NULL || (partition->is_named && !partition->is_other));
 }
 
-static bool is_lost(const void *arg, const struct survey_partition *place)
+static bool is_lost(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->until > place->from && place->until > place->input->lost_until;
+    return partition->until > partition->from && partition->until > partition->input->lost_until;
 }
 
 /* Keeps the inputs that have lost records [from, until). */
 static bool find_inputs(struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
@@ -71,25 +72,26 @@ static bool find_inputs(struct survey *survey, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
-        const struct range *range = staged_range(survey, place);
+        struct survey_partition *partition = &inputs->items[i];
+        const struct range *range = staged_range(survey, partition);
 
-        place->from = range != NULL ? range->from : place->input->next_offset;
-        place->until = place->log[OFFSET_LOG_START];
-        if (range != NULL && place->until < range->until &&
-            (place->is_other || place->to < range->until)) {
-            place->until = range->until; /* others are there now */
+        partition->from = range != NULL ? range->from : partition->input->next_offset;
+        partition->until = partition->log[OFFSET_LOG_START];
+        if (range != NULL && partition->until < range->until &&
+            (partition->is_other || partition->to < range->until)) {
+            partition->until = range->until; /* others are there now */
         }
     }
     survey_keep(survey, SIDE_INPUTS, is_lost, NULL);
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_partition *place = &inputs->items[i];
+        const struct survey_partition *partition = &inputs->items[i];
 
         answer_add(&survey->answer,
                    "%s[%d] has lost its records from offset %s to %s. The job goes on without "
                    "those that it still needs.",
-                   place->topic, (int)place->partition, command_line_number(place->from, from),
-                   command_line_number(place->until - 1, until));
+                   partition->topic, (int)partition->partition,
+                   command_line_number(partition->from, from),
+                   command_line_number(partition->until - 1, until));
     }
     return true;
 }
@@ -118,16 +120,16 @@ static bool find_batches(struct survey *survey, struct err *err)
 static bool put_losses(const struct survey *survey, const struct losses *of_outputs,
                        struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
               (survey->database.verdict != ROWS_BEHIND ||
                ledger_database_put(survey->ledger, &survey->database.found.written, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_partition *place = &inputs->items[i];
+        const struct survey_partition *partition = &inputs->items[i];
 
-        ok = ledger_input_loss_accept(survey->ledger, place->topic, place->partition, place->until,
-                                      err);
+        ok = ledger_input_loss_accept(survey->ledger, partition->topic, partition->partition,
+                                      partition->until, err);
     }
     return ledger_finish(survey->ledger, ok, err);
 }

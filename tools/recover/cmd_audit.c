@@ -121,7 +121,7 @@ struct reading {
 static void tell_progress(struct reading *reading, const struct survey_partition *output,
                           int64_t offset)
 {
-    const struct survey_side *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &reading->survey->partitions[SIDE_OUTPUTS];
     int64_t now_ms = wait_now_ms();
     char at[NUMBER_SIZE];
     char end[NUMBER_SIZE];
@@ -177,9 +177,9 @@ static bool read_records(struct reading *reading, struct survey_partition *outpu
     return ok;
 }
 
-/* Batches follow one another in an output. We look at some places, each eight times as far from the
- * log's end as the one before. Reading begins at the first place found whose records are all of
- * batches before `first`. */
+/* Batches follow one another in an output. We look at some offsets, each eight times as far from
+ * the log's end as the one before. Reading begins at the first offset found whose records are all
+ * of batches before `first`. */
 static bool choose_start(struct reading *reading, struct survey_partition *output,
                          int64_t *from_out, struct err *err)
 {
@@ -244,7 +244,7 @@ static bool read_output(struct reading *reading, struct survey_partition *output
 /* Committed records only, up to where each log ends now. */
 static bool read_outputs(struct reading *reading, struct err *err)
 {
-    const struct survey_side *outputs = &reading->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &reading->survey->partitions[SIDE_OUTPUTS];
     bool ok = survey_ask_stable(reading->survey, err);
 
     reading->told_ms = wait_now_ms();
@@ -294,10 +294,10 @@ struct result {
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
-static bool has_records(const void *arg, const struct survey_partition *place)
+static bool has_records(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->output != NULL && place->is_there && !place->is_other;
+    return partition->output != NULL && partition->is_there && !partition->is_other;
 }
 
 static bool find_batches(struct survey *survey, struct audit *audit, struct err *err)

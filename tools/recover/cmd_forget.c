@@ -31,13 +31,13 @@ static const struct command_line_usage USAGE = {
 };
 
 /* The ledger may have some partitions of the new topic already. */
-static bool is_old(const void *arg, const struct survey_partition *place)
+static bool is_old(const void *arg, const struct survey_partition *partition)
 {
     const struct survey *survey = arg;
-    const char *id = survey_topic_id(place);
+    const char *id = survey_topic_id(partition);
 
-    return place->input != NULL && strcmp(place->topic, survey->line.input) == 0 &&
-           (id[0] == '\0' || strcmp(id, place->input->topic_id) != 0);
+    return partition->input != NULL && strcmp(partition->topic, survey->line.input) == 0 &&
+           (id[0] == '\0' || strcmp(id, partition->input->topic_id) != 0);
 }
 
 /* Keeps the partitions that are forgotten: none if it is still the topic that the job has read. */
@@ -60,7 +60,7 @@ static bool find_old(struct survey *survey, struct err *err)
     if (partitions < known) {
         return survey_refuse_partitions(survey, topic, known, err);
     }
-    if (survey->batch.is_staged && survey->places[SIDE_INPUTS].count > 0) {
+    if (survey->batch.is_staged && survey->partitions[SIDE_INPUTS].count > 0) {
         return err_set(err, ERR_DECISION, 0,
                        "batch %" PRId64 " is in doubt: start the service first, which finishes it "
                        "and stops again; then try again",
@@ -71,13 +71,13 @@ static bool find_old(struct survey *survey, struct err *err)
 
 static bool begin_anew(struct survey *survey, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const struct mark_text mark = survey_mark(survey);
     bool ok;
 
-    for (size_t i = 0; i < places->count; i++) {
-        places->items[i].to = places->items[i].log[OFFSET_LOG_START];
-        places->items[i].is_other = true; /* the person says so, if the brokers don't */
+    for (size_t i = 0; i < partitions->count; i++) {
+        partitions->items[i].to = partitions->items[i].log[OFFSET_LOG_START];
+        partitions->items[i].is_other = true; /* the person says so, if the brokers don't */
     }
     ok = (!ledger_identity(survey->ledger)->batch_by_mark ||
           config_shares_database(survey->config) || survey_write_marks(survey, &mark, err)) &&
@@ -93,7 +93,7 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
         !find_old(survey, err)) {
         return false;
     }
-    *is_old_out = survey->places[SIDE_INPUTS].count > 0;
+    *is_old_out = survey->partitions[SIDE_INPUTS].count > 0;
     return true;
 }
 

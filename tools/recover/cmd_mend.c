@@ -136,7 +136,7 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
     if (refused || survey->nothing) {
         return true;
     }
-    if (step == &REPLAY && survey->places[SIDE_OUTPUTS].count == 0) {
+    if (step == &REPLAY && survey->partitions[SIDE_OUTPUTS].count == 0) {
         step = &ACCEPT_LOSS; /* only inputs have lost records */
     }
     if (survey->must_decide) {
@@ -226,7 +226,7 @@ static bool mend_file(struct mending *it, struct err *err)
 static bool mend_topics(struct mending *it, struct err *err)
 {
     struct survey *survey = it->survey;
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     struct config_list others = {0};
     bool ok = true;
 

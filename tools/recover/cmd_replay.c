@@ -42,12 +42,12 @@ static const struct command_line_usage USAGE = {
 
 /* ---- what the outputs have ---- */
 
-static bool on_left(void *arg, struct survey_partition *place, const rd_kafka_message_t *message,
-                    struct err *err)
+static bool on_left(void *arg, struct survey_partition *partition,
+                    const rd_kafka_message_t *message, struct err *err)
 {
     const struct replay *replay = arg;
     const struct survey *survey = replay->survey;
-    size_t output = (size_t)(place - survey->places[SIDE_OUTPUTS].items);
+    size_t output = (size_t)(partition - survey->partitions[SIDE_OUTPUTS].items);
     const struct survey_partition *input;
     struct provenance record;
     struct replay_gap *gap;
@@ -58,7 +58,7 @@ static bool on_left(void *arg, struct survey_partition *place, const rd_kafka_me
         (input = survey_find(survey, SIDE_INPUTS, record.topic, record.partition)) == NULL) {
         return true;
     }
-    index = (size_t)(input - survey->places[SIDE_INPUTS].items);
+    index = (size_t)(input - survey->partitions[SIDE_INPUTS].items);
     if (record.batch <= replay->beginnings[index].after_batch) {
         return true; /* of another topic that had this name */
     }
@@ -74,7 +74,7 @@ static bool on_left(void *arg, struct survey_partition *place, const rd_kafka_me
 
 static bool read_outputs(struct replay *replay, struct err *err)
 {
-    const struct survey_side *outputs = &replay->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
     bool ok = survey_ask_stable(replay->survey, err);
 
     for (size_t i = 0; i < outputs->count; i++) {
@@ -120,8 +120,8 @@ static int64_t delivered_until(const struct survey *survey, const struct survey_
 static void judge_gap(struct replay *replay, size_t input_index, size_t output_index)
 {
     const struct survey *survey = replay->survey;
-    const struct survey_partition *input = &survey->places[SIDE_INPUTS].items[input_index];
-    const struct survey_partition *output = &survey->places[SIDE_OUTPUTS].items[output_index];
+    const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[input_index];
+    const struct survey_partition *output = &survey->partitions[SIDE_OUTPUTS].items[output_index];
     struct replay_gap *gap = replay_gap(replay, input_index, output_index);
     int64_t began = replay->beginnings[input_index].offset;
     int64_t start = input->log[OFFSET_LOG_START];
@@ -156,7 +156,7 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
 bool replay_missing(const struct replay *replay, size_t input, struct range *range_out)
 {
     *range_out = (struct range){.from = INT64_MAX};
-    for (size_t i = 0; i < replay->survey->places[SIDE_OUTPUTS].count; i++) {
+    for (size_t i = 0; i < replay->survey->partitions[SIDE_OUTPUTS].count; i++) {
         const struct replay_gap *gap = replay_gap(replay, input, i);
 
         if (gap->from < gap->until) {
@@ -167,18 +167,18 @@ bool replay_missing(const struct replay *replay, size_t input, struct range *ran
     return range_out->from < range_out->until;
 }
 
-static bool is_known(const void *arg, const struct survey_partition *place)
+static bool is_known(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->input != NULL;
+    return partition->input != NULL;
 }
 
 /* What an earlier call has sent again is there again, so its work isn't repeated. */
 static bool find_gaps(struct replay *replay, struct err *err)
 {
     struct survey *survey = replay->survey;
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     struct range missing;
     bool ok = true;
 
@@ -226,7 +226,7 @@ static bool store_losses(const struct replay *replay, struct err *err)
     struct ledger *ledger = replay->survey->ledger;
     bool ok = ledger_begin(ledger, err);
 
-    for (size_t i = 0; ok && i < replay->survey->places[SIDE_OUTPUTS].count; i++) {
+    for (size_t i = 0; ok && i < replay->survey->partitions[SIDE_OUTPUTS].count; i++) {
         ok = ledger_loss_put(ledger, &replay->losses.items[i], survey_wall_ms(), err);
     }
     return ledger_finish(ledger, ok, err);
@@ -275,7 +275,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
     if (!losses_find(survey, &replay->losses, "What can be sent again is sent again.", err)) {
         return false;
     }
-    if (survey->places[SIDE_OUTPUTS].count == 0) {
+    if (survey->partitions[SIDE_OUTPUTS].count == 0) {
         survey->nothing = true;
         return true;
     }

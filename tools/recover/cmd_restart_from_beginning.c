@@ -93,7 +93,7 @@ static bool find_beginnings(struct restarting *it, struct err *err)
 {
     struct survey *survey = it->survey;
     const struct config *config = survey->config;
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     enum offset_kind first = topics_inputs_first(config);
 
     for (size_t i = 0; i < config->input_topics.count; i++) {
@@ -112,12 +112,12 @@ static bool find_beginnings(struct restarting *it, struct err *err)
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
+        struct survey_partition *partition = &inputs->items[i];
 
-        place->to = place->log[first];
-        if (place->mark.offset >= 0 && place->mark.ours &&
-            strcmp(place->mark.text.uuid, ledger_identity(survey->ledger)->uuid) != 0) {
-            memcpy(it->other, place->mark.text.uuid, UUID_SIZE);
+        partition->to = partition->log[first];
+        if (partition->mark.offset >= 0 && partition->mark.ours &&
+            strcmp(partition->mark.text.uuid, ledger_identity(survey->ledger)->uuid) != 0) {
+            memcpy(it->other, partition->mark.text.uuid, UUID_SIZE);
         }
     }
     return true;
@@ -149,14 +149,15 @@ static void tell_ledger(const struct restarting *it)
 
 static void tell_inputs_and_tables(const struct restarting *it)
 {
-    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
 
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_partition *place = &inputs->items[i];
+        const struct survey_partition *partition = &inputs->items[i];
 
-        if (place->input != NULL && place->input->next_offset != place->to) {
+        if (partition->input != NULL && partition->input->next_offset != partition->to) {
             answer_add(&it->survey->answer, "%s[%d] goes from offset %" PRId64 " to %" PRId64,
-                       place->topic, (int)place->partition, place->input->next_offset, place->to);
+                       partition->topic, (int)partition->partition, partition->input->next_offset,
+                       partition->to);
         }
     }
     if (it->survey->config->start == CONFIG_START_LATEST) {
@@ -183,7 +184,7 @@ static void tell_inputs_and_tables(const struct restarting *it)
 /* A lost ledger knew how many records the job had sent: the output topics have as many or more. */
 static bool count_outputs(struct survey *survey, int64_t *records_out, struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
 
     if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
@@ -224,13 +225,14 @@ static bool tell_outputs(struct survey *survey, struct err *err)
  * named again, its records are missing in the tables, too. */
 static bool put_inputs(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *named = &survey->places[SIDE_INPUTS];
+    const struct survey_side *named = &survey->partitions[SIDE_INPUTS];
     bool ok = moved_inputs_put(survey, err);
 
     for (size_t i = 0; ok && i < named->count; i++) {
-        const struct survey_partition *place = &named->items[i];
+        const struct survey_partition *partition = &named->items[i];
 
-        ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->to, err);
+        ok = ledger_input_put_began(survey->ledger, partition->topic, partition->partition,
+                                    partition->to, err);
     }
     for (size_t i = 0; ok && i < survey->inputs.count; i++) {
         struct ledger_input input = survey->inputs.items[i];
@@ -250,7 +252,7 @@ static bool put_inputs(const struct survey *survey, struct err *err)
 /* All that is in the outputs lies below their places. One that is gone has nothing. */
 static bool put_outputs(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {

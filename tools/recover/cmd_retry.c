@@ -48,11 +48,11 @@ struct retrying {
     int64_t reasons;
     int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
     int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
-    bool *in_errors;      /* beside the places of the command line: an error topic has them */
+    bool *in_errors;      /* beside the offsets of the command line: an error topic has them */
     bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */
 
     /* What the error topics have: */
-    int64_t found;      /* at the last place */
+    int64_t found;      /* at the last of these */
     int64_t wanted;     /* go through the SQL; ERRORS_MAX at most */
     bool is_full;       /* there are more */
     int64_t tried;      /* did that already, or will */
@@ -62,10 +62,10 @@ struct retrying {
     int64_t others;     /* weren't set aside by this job */
 };
 
-static struct ledger_record record_of(const struct command_line_offset *place)
+static struct ledger_record record_of(const struct command_line_offset *given)
 {
     return (struct ledger_record){
-        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+        .topic = given->topic, .partition = given->partition, .offset = given->offset};
 }
 
 /* ---- what the ledger has ---- */
@@ -122,16 +122,16 @@ static bool want_kept(const struct retrying *it, const struct ledger_record *whi
            ledger_refused_want(ledger, which, it->unsure_until, err);
 }
 
-static bool refuse_place(const struct config *config, const struct command_line_offset *place,
-                         struct err *err)
+static bool refuse_offset(const struct config *config, const struct command_line_offset *given,
+                          struct err *err)
 {
-    char *errors = config_topic_name(config->error_topic, place->topic);
+    char *errors = config_topic_name(config->error_topic, given->topic);
 
     err_set(err, ERR_USAGE, 0,
             "the ledger has no record of '%s' there that was set aside and hasn't been put through "
             "the SQL again. If it is older than those that the ledger keeps, name its place in the "
             "dead-letter topic: oncesink-recover retry %s --record '%s[PARTITION]:OFFSET'",
-            place->topic, config_path(config), errors);
+            given->topic, config_path(config), errors);
     free(errors);
     return false;
 }
@@ -150,20 +150,20 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
         !ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err)) {
         return false;
     }
-    if (survey->line.place_count == 0) {
+    if (survey->line.offset_count == 0) {
         return count_kept(it, NULL, err);
     }
-    for (size_t i = 0; i < survey->line.place_count; i++) {
-        const struct command_line_offset *place = &survey->line.places[i];
-        const struct ledger_record which = record_of(place);
+    for (size_t i = 0; i < survey->line.offset_count; i++) {
+        const struct command_line_offset *given = &survey->line.offsets[i];
+        const struct ledger_record which = record_of(given);
         int64_t before = it->records + it->rows + it->unfit + it->unsure;
 
         if (!count_kept(it, &which, err)) {
             return false;
         }
         it->in_errors[i] = it->records + it->rows + it->unfit + it->unsure == before;
-        if (it->in_errors[i] && config_inputs_has(survey->config, place->topic)) {
-            return refuse_place(survey->config, place, err);
+        if (it->in_errors[i] && config_inputs_has(survey->config, given->topic)) {
+            return refuse_offset(survey->config, given, err);
         }
     }
     return true;
@@ -203,9 +203,9 @@ static bool take_back(const struct retrying *it, const rd_kafka_message_t *messa
     return ok;
 }
 
-/* The record has a place in an input. */
+/* The record names its offset in an input. */
 static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
-                         struct ledger_error_record *from, struct survey_partition *place,
+                         struct ledger_error_record *from, struct survey_partition *partition,
                          struct err *err)
 {
     enum ledger_aside aside;
@@ -221,7 +221,7 @@ static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
         it->unsure++;
     } else if (it->wanted == ERRORS_MAX) {
         it->is_full = true;
-        place->until = message->offset + 1; /* the others end at their next record */
+        partition->until = message->offset + 1; /* the others end at their next record */
     } else {
         it->wanted++;
         return take_back(it, message, from, aside, err);
@@ -267,7 +267,7 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
     return true;
 }
 
-static bool on_error_record(void *arg, struct survey_partition *place,
+static bool on_error_record(void *arg, struct survey_partition *partition,
                             const rd_kafka_message_t *message, struct err *err)
 {
     struct retrying *it = arg;
@@ -293,44 +293,44 @@ static bool on_error_record(void *arg, struct survey_partition *place,
                                            .batch = provenance.batch,
                                            .incarnation = provenance.incarnation,
                                            .reason = reason,
-                                           .error_topic = place->topic,
-                                           .error_partition = place->partition};
+                                           .error_topic = partition->topic,
+                                           .error_partition = partition->partition};
 
-        ok = judge_record(it, message, &from, place, err);
+        ok = judge_record(it, message, &from, partition, err);
     }
     free(reason);
     return ok;
 }
 
-static bool is_asked(const void *arg, const struct survey_partition *place)
+static bool is_asked(const void *arg, const struct survey_partition *partition)
 {
     const struct survey *survey = arg;
 
-    return strcmp(place->topic, survey->also) == 0;
+    return strcmp(partition->topic, survey->also) == 0;
 }
 
-static bool choose_records(const struct command_line_offset *wanted, struct survey_partition *place,
-                           struct err *err)
+static bool choose_records(const struct command_line_offset *wanted,
+                           struct survey_partition *partition, struct err *err)
 {
-    int64_t start = place->log[OFFSET_LOG_START];
-    int64_t end = place->log[OFFSET_LOG_END];
+    int64_t start = partition->log[OFFSET_LOG_START];
+    int64_t end = partition->log[OFFSET_LOG_END];
 
-    if (wanted->partition >= 0 && wanted->partition != place->partition) {
+    if (wanted->partition >= 0 && wanted->partition != partition->partition) {
         return true;
     }
-    place->from = wanted->offset < 0 ? start : wanted->offset;
-    place->until = wanted->offset < 0 ? end : wanted->offset + 1;
-    return (place->from >= start && place->until <= end) ||
+    partition->from = wanted->offset < 0 ? start : wanted->offset;
+    partition->until = wanted->offset < 0 ? end : wanted->offset + 1;
+    return (partition->from >= start && partition->until <= end) ||
            err_set(err, ERR_USAGE, 0,
                    "%s[%d] has the offsets %" PRId64 " to %" PRId64 ", and not %" PRId64,
-                   place->topic, (int)place->partition, start, end - 1, wanted->offset);
+                   partition->topic, (int)partition->partition, start, end - 1, wanted->offset);
 }
 
 static bool read_error_topic(struct retrying *it, const struct command_line_offset *wanted,
                              struct err *err)
 {
     struct survey *survey = it->survey;
-    const struct survey_side *places = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     int32_t partitions;
     bool ok;
 
@@ -347,8 +347,8 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
     }
     survey_keep(survey, SIDE_OUTPUTS, is_asked, survey);
     ok = survey_ask_stable(survey, err);
-    for (size_t i = 0; ok && i < places->count; i++) {
-        ok = choose_records(wanted, &places->items[i], err);
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        ok = choose_records(wanted, &outputs->items[i], err);
     }
     it->found = 0;
     return ok &&
@@ -362,8 +362,8 @@ static bool look_in_errors(struct retrying *it, struct err *err)
 {
     bool ok = true;
 
-    for (size_t i = 0; ok && i < it->survey->line.place_count; i++) {
-        ok = !it->in_errors[i] || read_error_topic(it, &it->survey->line.places[i], err);
+    for (size_t i = 0; ok && i < it->survey->line.offset_count; i++) {
+        ok = !it->in_errors[i] || read_error_topic(it, &it->survey->line.offsets[i], err);
     }
     return ok;
 }
@@ -374,10 +374,10 @@ static bool put_wanted(struct retrying *it, struct err *err)
 {
     const struct command_line *line = &it->survey->line;
     struct ledger *ledger = it->survey->ledger;
-    bool ok = ledger_begin(ledger, err) && (line->place_count > 0 || want_kept(it, NULL, err));
+    bool ok = ledger_begin(ledger, err) && (line->offset_count > 0 || want_kept(it, NULL, err));
 
-    for (size_t i = 0; ok && i < line->place_count; i++) {
-        const struct ledger_record which = record_of(&line->places[i]);
+    for (size_t i = 0; ok && i < line->offset_count; i++) {
+        const struct ledger_record which = record_of(&line->offsets[i]);
 
         ok = it->in_errors[i] || want_kept(it, &which, err);
     }
@@ -452,7 +452,7 @@ static void tell_retry(const struct retrying *it)
     }
     survey->nothing = records + it->rows == 0;
     if (survey->nothing) {
-        answer_add(&survey->answer, survey->line.place_count == 0 && it->unfit + it->unsure == 0
+        answer_add(&survey->answer, survey->line.offset_count == 0 && it->unfit + it->unsure == 0
                                         ? "The ledger has no record that was set aside."
                                         : "No record is left that could go through the SQL again.");
     }
@@ -466,7 +466,7 @@ static bool retry_records(struct survey *survey, struct err *err)
     if (survey->config->group_share && config_stages_batches(survey->config)) {
         return shared_retry(survey, err);
     }
-    it.in_errors = mem_array(survey->line.place_count, sizeof(bool));
+    it.in_errors = mem_array(survey->line.offset_count, sizeof(bool));
     ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
          (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
 

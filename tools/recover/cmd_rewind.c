@@ -81,15 +81,15 @@ static bool check_job(struct survey *survey, struct err *err)
                    survey->batch.number);
 }
 
-static bool is_read(const void *arg, const struct survey_partition *place)
+static bool is_read(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->is_named && place->input != NULL;
+    return partition->is_named && partition->input != NULL;
 }
 
 static bool check_topics(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
 
     for (size_t i = 0; i < inputs->count; i++) {
         if (!inputs->items[i].is_there || inputs->items[i].is_other) {
@@ -107,23 +107,23 @@ static bool check_topics(const struct survey *survey, struct err *err)
 
 static bool choose_offsets(struct survey *survey, struct err *err)
 {
-    for (size_t i = 0; i < survey->line.place_count; i++) {
-        const struct command_line_offset *wanted = &survey->line.places[i];
-        struct survey_partition *place =
+    for (size_t i = 0; i < survey->line.offset_count; i++) {
+        const struct command_line_offset *wanted = &survey->line.offsets[i];
+        struct survey_partition *partition =
             survey_find(survey, SIDE_INPUTS, wanted->topic, wanted->partition);
 
-        if (place == NULL) {
+        if (partition == NULL) {
             return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", wanted->topic,
                            (int)wanted->partition);
         }
-        place->to = wanted->offset;
+        partition->to = wanted->offset;
     }
     return true;
 }
 
 static bool choose_targets(struct survey *survey, struct err *err)
 {
-    struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const struct command_line *line = &survey->line;
     bool ok = true;
 
@@ -143,43 +143,45 @@ static bool choose_targets(struct survey *survey, struct err *err)
         return false;
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
+        struct survey_partition *partition = &inputs->items[i];
 
-        place->to = line->to_time_ms >= 0 ? place->log[OFFSET_AT_TIME] : place->input->next_offset;
+        partition->to =
+            line->to_time_ms >= 0 ? partition->log[OFFSET_AT_TIME] : partition->input->next_offset;
         ok = line->to_batch == INT64_MAX ||
-             ledger_batch_began(survey->ledger, line->to_batch, place->input, &place->to, err);
+             ledger_batch_began(survey->ledger, line->to_batch, partition->input, &partition->to,
+                                err);
     }
     return ok && choose_offsets(survey, err);
 }
 
-static bool goes_back(const void *arg, const struct survey_partition *place)
+static bool goes_back(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->to < place->input->next_offset;
+    return partition->to < partition->input->next_offset;
 }
 
 /* Keeps the inputs that go back, and says how far. Records that are gone can't be sent again. */
 static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct err *err)
 {
-    struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
 
     if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
         return false;
     }
     *offsets_out = 0;
     for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
-        int64_t start = place->log[OFFSET_LOG_START];
-        bool is_deleted = place->to < start;
+        struct survey_partition *partition = &inputs->items[i];
+        int64_t start = partition->log[OFFSET_LOG_START];
+        bool is_deleted = partition->to < start;
 
-        place->to = is_deleted ? start : place->to;
-        if (goes_back(NULL, place)) {
+        partition->to = is_deleted ? start : partition->to;
+        if (goes_back(NULL, partition)) {
             answer_add(&survey->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",
-                       place->topic, (int)place->partition, place->input->next_offset, place->to,
-                       is_deleted ? ", as earlier records are deleted" : "");
-            *offsets_out += place->input->next_offset - place->to;
+                       partition->topic, (int)partition->partition, partition->input->next_offset,
+                       partition->to, is_deleted ? ", as earlier records are deleted" : "");
+            *offsets_out += partition->input->next_offset - partition->to;
         } else {
-            place->to = place->input->next_offset;
+            partition->to = partition->input->next_offset;
         }
     }
     /* The batches that the database lacks may have only retried, and moved no input. */
@@ -235,7 +237,7 @@ static bool put_targets(struct survey *survey, struct err *err)
 
 bool run_rewind(struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     char number[NUMBER_SIZE];
     int64_t offsets;
 

@@ -102,12 +102,12 @@ static bool skip_row(struct survey *survey, struct err *err)
  * output.table has made of the record. */
 static bool check_not_processed(const struct survey *survey, int64_t next_offset, struct err *err)
 {
-    const struct command_line_offset *place = &survey->line.record;
+    const struct command_line_offset *given = &survey->line.record;
     const struct ledger_record record = {
-        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+        .topic = given->topic, .partition = given->partition, .offset = given->offset};
     bool is_staged = false;
 
-    if (place->offset >= next_offset) {
+    if (given->offset >= next_offset) {
         return true;
     }
     if (!ledger_refused_is_staged(survey->ledger, &record, &is_staged, err)) {
@@ -119,7 +119,7 @@ static bool check_not_processed(const struct survey *survey, int64_t next_offset
     return err_set(err, ERR_USAGE, 0,
                    "%s[%d] offset %" PRId64 " was processed; the job goes on at offset %" PRId64
                    "%s",
-                   place->topic, (int)place->partition, place->offset, next_offset,
+                   given->topic, (int)given->partition, given->offset, next_offset,
                    is_staged ? ". If the database refuses a row of the SQL, the job's message has "
                                "the command, with --row"
                              : "");

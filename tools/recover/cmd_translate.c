@@ -137,10 +137,10 @@ static bool judge_members(struct survey *survey, struct err *err)
 }
 
 static int64_t committed(const rd_kafka_topic_partition_list_t *list,
-                         const struct survey_partition *place)
+                         const struct survey_partition *partition)
 {
     const rd_kafka_topic_partition_t *found = rd_kafka_topic_partition_list_find(
-        (rd_kafka_topic_partition_list_t *)(uintptr_t)list, place->topic, place->partition);
+        (rd_kafka_topic_partition_list_t *)(uintptr_t)list, partition->topic, partition->partition);
 
     return found == NULL ? -1 : found->offset;
 }
@@ -171,27 +171,27 @@ static bool add_topic(struct translating *it, const char *topic, struct err *err
                        (int)p);
             continue;
         }
-        input->own = copy->own = &it->places[it->count];
-        it->places[it->count++].offset = committed(it->read, input);
+        input->own = copy->own = &it->pairs[it->count];
+        it->pairs[it->count++].offset = committed(it->read, input);
     }
     free(output);
     return ok;
 }
 
-static bool is_chosen(const void *arg, const struct survey_partition *place)
+static bool is_chosen(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->own != NULL;
+    return partition->own != NULL;
 }
 
 /* The group's topics, each once. */
-static bool choose_places(struct translating *it, struct err *err)
+static bool choose_pairs(struct translating *it, struct err *err)
 {
     struct survey *survey = it->survey;
     const char *last = "";
     bool ok = true;
 
-    it->places = mem_array(survey->places[SIDE_INPUTS].count, sizeof(*it->places));
+    it->pairs = mem_array(survey->partitions[SIDE_INPUTS].count, sizeof(*it->pairs));
     rd_kafka_topic_partition_list_sort(it->read, NULL, NULL);
     for (int i = 0; ok && i < it->read->cnt; i++) {
         const rd_kafka_topic_partition_t *each = &it->read->elems[i];
@@ -202,13 +202,13 @@ static bool choose_places(struct translating *it, struct err *err)
         }
     }
     for (enum side side = 0; side < SIDES; side++) {
-        struct survey_side *places = &survey->places[side];
+        struct survey_side *partitions = &survey->partitions[side];
 
         survey_keep(survey, side, is_chosen, NULL);
-        for (size_t i = 0; i < places->count; i++) {
-            struct translate_partition *place = places->items[i].own;
+        for (size_t i = 0; i < partitions->count; i++) {
+            struct translate_partition *pair = partitions->items[i].own;
 
-            *(side == SIDE_INPUTS ? &place->input : &place->copy) = &places->items[i];
+            *(side == SIDE_INPUTS ? &pair->input : &pair->copy) = &partitions->items[i];
         }
     }
     return ok && (it->count > 0 ||
@@ -219,49 +219,49 @@ static bool choose_places(struct translating *it, struct err *err)
 /* ---- the answer ---- */
 
 /* Says why the group can't go on in this copy; false if it can. */
-static bool describe_hitch(const struct translating *it, const struct translate_partition *place,
+static bool describe_hitch(const struct translating *it, const struct translate_partition *pair,
                            char text[ERR_TEXT_MAX])
 {
-    int64_t there = committed(it->moved, place->copy);
-    int size = snprintf(text, ERR_TEXT_MAX, "%s[%d] %" PRId64 ": ", place->input->topic,
-                        (int)place->input->partition, place->offset);
+    int64_t there = committed(it->moved, pair->copy);
+    int size = snprintf(text, ERR_TEXT_MAX, "%s[%d] %" PRId64 ": ", pair->input->topic,
+                        (int)pair->input->partition, pair->offset);
     char *to = text + size;
     size_t room = ERR_TEXT_MAX - (size_t)size;
 
-    switch (place->verdict) {
+    switch (pair->verdict) {
     case TRANSLATE_FOUND:
-        if (there > place->to) {
+        if (there > pair->to) {
             snprintf(to, room,
                      "the group has gone on in %s, and is at %" PRId64 " there. To let it go back "
                      "to %" PRId64 ", delete its offsets there",
-                     place->copy->topic, there, place->to);
+                     pair->copy->topic, there, pair->to);
         }
-        return there > place->to;
+        return there > pair->to;
     case TRANSLATE_NOT_COPIED:
-        snprintf(to, room, "isn't copied yet, only up to %" PRId64, place->hitch);
+        snprintf(to, room, "isn't copied yet, only up to %" PRId64, pair->hitch);
         break;
     case TRANSLATE_NEEDS_SCHEMA:
         snprintf(to, room,
                  "the group hasn't read record %" PRId64 ", and %s doesn't have it (any more)",
-                 place->hitch, place->copy->topic);
+                 pair->hitch, pair->copy->topic);
         break;
     case TRANSLATE_BEYOND:
-        snprintf(to, room, "the topic ends at %" PRId64, place->hitch);
+        snprintf(to, room, "the topic ends at %" PRId64, pair->hitch);
         break;
     case TRANSLATE_LOST:
         snprintf(to, room, "%s has lost records. Start the job: it says what to do",
-                 place->copy->topic);
+                 pair->copy->topic);
         break;
     case TRANSLATE_DISORDERED:
         snprintf(to, room, "in %s records that the group has read stand behind others",
-                 place->copy->topic);
+                 pair->copy->topic);
         break;
     }
     return true;
 }
 
 /* *same_out: the group has these offsets there already. */
-static bool describe_places(const struct translating *it, bool *same_out, struct err *err)
+static bool describe_pairs(const struct translating *it, bool *same_out, struct err *err)
 {
     char first[ERR_TEXT_MAX];
     char text[ERR_TEXT_MAX];
@@ -270,17 +270,17 @@ static bool describe_places(const struct translating *it, bool *same_out, struct
 
     *same_out = true;
     for (size_t i = 0; i < it->count; i++) {
-        const struct translate_partition *place = &it->places[i];
+        const struct translate_partition *pair = &it->pairs[i];
 
-        if (!describe_hitch(it, place, text)) {
+        if (!describe_hitch(it, pair, text)) {
             answer_add(&it->survey->answer, "%s[%d] %" PRId64 " → %s[%d] %" PRId64,
-                       place->input->topic, (int)place->input->partition, place->offset,
-                       place->copy->topic, (int)place->copy->partition, place->to);
-            *same_out &= committed(it->moved, place->copy) == place->to;
+                       pair->input->topic, (int)pair->input->partition, pair->offset,
+                       pair->copy->topic, (int)pair->copy->partition, pair->to);
+            *same_out &= committed(it->moved, pair->copy) == pair->to;
             continue;
         }
         answer_add(&it->survey->answer, "%s", text);
-        later &= place->verdict == TRANSLATE_NOT_COPIED;
+        later &= pair->verdict == TRANSLATE_NOT_COPIED;
         if (hitches++ == 0) {
             memcpy(first, text, sizeof(first));
         }
@@ -297,10 +297,10 @@ static bool commit_offsets(const struct translating *it, struct err *err)
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
-        const struct translate_partition *place = &it->places[i];
+        const struct translate_partition *pair = &it->pairs[i];
 
-        rd_kafka_topic_partition_list_add(list, place->copy->topic, place->copy->partition)
-            ->offset = place->to;
+        rd_kafka_topic_partition_list_add(list, pair->copy->topic, pair->copy->partition)->offset =
+            pair->to;
     }
     ok = consumer_group_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, &survey->patience,
                                list, err);
@@ -322,10 +322,10 @@ static bool translate_offsets(struct translating *it, struct err *err)
                              err) ||
         !consumer_group_read(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,
                              err) ||
-        !choose_places(it, err) || !translate_search(it, err)) {
+        !choose_pairs(it, err) || !translate_search(it, err)) {
         return false;
     }
-    if (!describe_places(it, &same, err)) {
+    if (!describe_pairs(it, &same, err)) {
         if (!survey->line.json) {
             fputs(survey->answer.text, stdout);
         }
@@ -344,7 +344,7 @@ static bool run_translate(struct survey *survey, struct err *err)
     struct translating it = {.survey = survey};
     bool ok = translate_offsets(&it, err);
 
-    free(it.places);
+    free(it.pairs);
     if (it.read != NULL) {
         rd_kafka_topic_partition_list_destroy(it.read);
     }

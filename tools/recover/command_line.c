@@ -119,49 +119,49 @@ static bool read_number(const char **at, char end, int64_t max, int64_t *number_
 }
 
 /* TOPIC[PARTITION], the sign, OFFSET; or without the offset or the partition, which are −1 then. */
-static bool read_place(const char *text, char sign, struct command_line_offset *place_out)
+static bool read_offset(const char *text, char sign, struct command_line_offset *offset_out)
 {
     size_t size = strcspn(text, "[");
     const char *at = text + size + 1;
     int64_t partition = -1;
 
-    place_out->offset = -1;
+    offset_out->offset = -1;
     if (size == 0 || size > TOPIC_NAME_MAX ||
         (text[size] != '\0' &&
          (!read_number(&at, ']', INT32_MAX, &partition) ||
           (*at != '\0' &&
-           (*at++ != sign || !read_number(&at, '\0', INT64_MAX, &place_out->offset)))))) {
+           (*at++ != sign || !read_number(&at, '\0', INT64_MAX, &offset_out->offset)))))) {
         return false;
     }
-    memcpy(place_out->topic, text, size);
-    place_out->topic[size] = '\0';
-    place_out->partition = (int32_t)partition;
+    memcpy(offset_out->topic, text, size);
+    offset_out->topic[size] = '\0';
+    offset_out->partition = (int32_t)partition;
     return true;
 }
 
 /* One record, or all of a partition or topic. */
 static void take_records(struct argp_state *state, const char *text,
-                         struct command_line_offset *place_out)
+                         struct command_line_offset *offset_out)
 {
-    if (!read_place(text, ':', place_out) || strchr(place_out->topic, ':') != NULL) {
+    if (!read_offset(text, ':', offset_out) || strchr(offset_out->topic, ':') != NULL) {
         argp_error(state,
                    "'%s' isn't written as TOPIC[PARTITION]:OFFSET, TOPIC[PARTITION] or TOPIC",
                    text);
     }
 }
 
-static void take_place(struct argp_state *state, const char *text, char sign,
-                       struct command_line_offset *place_out)
+static void take_offset(struct argp_state *state, const char *text, char sign,
+                        struct command_line_offset *offset_out)
 {
-    if (!read_place(text, sign, place_out) || place_out->offset < 0) {
+    if (!read_offset(text, sign, offset_out) || offset_out->offset < 0) {
         argp_error(state, "'%s' isn't written as TOPIC[PARTITION]%cOFFSET", text, sign);
     }
 }
 
-static struct command_line_offset *add_place(struct command_line *line)
+static struct command_line_offset *add_offset(struct command_line *line)
 {
-    line->places = mem_grow(line->places, line->place_count + 1, sizeof(*line->places));
-    return &line->places[line->place_count++];
+    line->offsets = mem_grow(line->offsets, line->offset_count + 1, sizeof(*line->offsets));
+    return &line->offsets[line->offset_count++];
 }
 
 static int64_t take_batch(struct argp_state *state, const char *text)
@@ -197,7 +197,7 @@ static void take_output(struct argp_state *state, const char *text, struct comma
 static void check_all_there(struct argp_state *state, const struct command_line_usage *usage,
                             const struct command_line *line)
 {
-    int targets = (line->place_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
+    int targets = (line->offset_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
                   (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0);
 
     if (line->file == NULL) {
@@ -246,16 +246,16 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         return 0;
     case 'r':
         if ((parsing->usage->takes & TAKES_RECORDS) != 0) {
-            take_records(state, text, add_place(line));
+            take_records(state, text, add_offset(line));
         } else {
-            take_place(state, text, ':', &line->record);
+            take_offset(state, text, ':', &line->record);
         }
         return 0;
     case KEY_ROW:
         take_row(state, text, line);
         return 0;
     case KEY_TO:
-        take_place(state, text, '=', add_place(line));
+        take_offset(state, text, '=', add_offset(line));
         return 0;
     case KEY_TO_CUT:
         line->to_cut = true;

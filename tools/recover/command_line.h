@@ -60,8 +60,8 @@ struct command_line {
     int64_t row_position;
     const char *reason;
     /* --to, or those of TAKES_RECORDS; the caller's to free; NULL = not given */
-    struct command_line_offset *places;
-    size_t place_count;
+    struct command_line_offset *offsets;
+    size_t offset_count;
     int64_t to_time_ms; /* −1 = not given */
     bool to_cut;
     bool to_last_copied;
@@ -149,6 +149,6 @@ bool run_rewind(struct survey *survey, struct err *err);
 bool run_forget(struct survey *survey, struct err *err);
 bool run_resolve(struct survey *survey, struct err *err);
 bool run_reconcile(struct survey *survey, struct err *err);
-bool run_rebuild(struct survey *survey, struct err *err); /* whatever file is in its place */
+bool run_rebuild(struct survey *survey, struct err *err); /* whatever file is at its path */
 
 #endif

@@ -7,53 +7,55 @@
 #include <string.h>
 
 /* What a lost output had lies between `from` and `until`. */
-static bool is_lost(const void *arg, const struct survey_partition *place)
+static bool is_lost(const void *arg, const struct survey_partition *partition)
 {
     (void)arg;
-    return place->from < place->until;
+    return partition->from < partition->until;
 }
 
 /* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again
  * yet can only be judged when it is there. */
-static bool judge_output(struct survey_partition *place, bool is_other,
+static bool judge_output(struct survey_partition *partition, bool is_other,
                          const struct ledger_loss *stored, struct err *err)
 {
-    if (place->output == NULL) {
+    if (partition->output == NULL) {
         return true;
     }
-    if (!is_other && !place->is_there) {
+    if (!is_other && !partition->is_there) {
         return stored == NULL || err_set(err, ERR_DECISION, 0,
                                          "output '%s'[%d] isn't there: create it again, then try "
                                          "again",
-                                         place->topic, (int)place->partition);
+                                         partition->topic, (int)partition->partition);
     }
-    place->from = is_other ? 0 : place->log[OFFSET_LOG_END];
-    place->until = place->output->next_offset;
+    partition->from = is_other ? 0 : partition->log[OFFSET_LOG_END];
+    partition->until = partition->output->next_offset;
     if (stored != NULL) {
-        place->from = stored->found_offset < place->from ? stored->found_offset : place->from;
-        place->until = stored->known_offset > place->until ? stored->known_offset : place->until;
+        partition->from =
+            stored->found_offset < partition->from ? stored->found_offset : partition->from;
+        partition->until =
+            stored->known_offset > partition->until ? stored->known_offset : partition->until;
     }
     return true;
 }
 
 static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     struct ledger_loss *stored = NULL;
     size_t count = 0;
     bool ok = ledger_losses_load(survey->ledger, &stored, &count, err);
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
-        struct survey_partition *place = &outputs->items[i];
+        struct survey_partition *partition = &outputs->items[i];
         const struct ledger_loss *met = NULL;
 
         for (size_t s = 0; s < count; s++) {
-            if (stored[s].partition == place->partition &&
-                strcmp(stored[s].topic, place->topic) == 0) {
+            if (stored[s].partition == partition->partition &&
+                strcmp(stored[s].topic, partition->topic) == 0) {
                 met = &stored[s];
             }
         }
-        ok = judge_output(place, moved || place->is_other, met, err);
+        ok = judge_output(partition, moved || partition->is_other, met, err);
     }
     free(stored);
     return ok;
@@ -62,7 +64,7 @@ static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
 bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
                  struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
@@ -79,14 +81,14 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
     losses->items = mem_array(outputs->count, sizeof(*losses->items));
     for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_partition *place = &outputs->items[i];
+        const struct survey_partition *partition = &outputs->items[i];
         struct ledger_loss *loss = &losses->items[i];
-        const char *how = place->is_other ? "was created again, without" : "has lost";
+        const char *how = partition->is_other ? "was created again, without" : "has lost";
 
-        *loss = (struct ledger_loss){.partition = place->partition,
-                                     .known_offset = place->until,
-                                     .found_offset = place->from};
-        snprintf(loss->topic, sizeof(loss->topic), "%s", place->topic);
+        *loss = (struct ledger_loss){.partition = partition->partition,
+                                     .known_offset = partition->until,
+                                     .found_offset = partition->from};
+        snprintf(loss->topic, sizeof(loss->topic), "%s", partition->topic);
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
                    (int)loss->partition, losses->moved ? "is on another cluster now, without" : how,
@@ -101,7 +103,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
 
 bool losses_accept(const struct survey *survey, const struct losses *losses, struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {

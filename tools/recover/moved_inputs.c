@@ -10,46 +10,47 @@
 /* ---- where a log was cut ---- */
 
 struct cut_search {
-    const struct survey_partition *places;
+    const struct survey_partition *partitions;
     bool *found_own; /* beside them: a record that the job has read */
 };
 
-static bool on_input(void *arg, struct survey_partition *place, const rd_kafka_message_t *message,
-                     struct err *err)
+static bool on_input(void *arg, struct survey_partition *partition,
+                     const rd_kafka_message_t *message, struct err *err)
 {
     const struct cut_search *search = arg;
 
     (void)err;
-    if (rd_kafka_message_leader_epoch(message) <= place->input->leader_epoch) {
-        search->found_own[place - search->places] = true;
-    } else if (message->offset < place->to) {
-        place->to = message->offset;
+    if (rd_kafka_message_leader_epoch(message) <= partition->input->leader_epoch) {
+        search->found_own[partition - search->partitions] = true;
+    } else if (message->offset < partition->to) {
+        partition->to = message->offset;
     }
     return true;
 }
 
-static bool is_cut_found(void *arg, const struct survey_partition *place)
+static bool is_cut_found(void *arg, const struct survey_partition *partition)
 {
     const struct cut_search *search = arg;
 
-    return place->input->leader_epoch < 0 || search->found_own[place - search->places];
+    return partition->input->leader_epoch < 0 || search->found_own[partition - search->partitions];
 }
 
 bool moved_inputs_find_cut(struct survey *survey, struct err *err)
 {
-    struct survey_side *places = &survey->places[SIDE_INPUTS];
-    struct cut_search search = {.places = places->items,
-                                .found_own = mem_array(places->count, sizeof(bool))};
+    struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    struct cut_search search = {.partitions = partitions->items,
+                                .found_own = mem_array(partitions->count, sizeof(bool))};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
               survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
 
-    for (size_t i = 0; i < places->count; i++) {
-        struct survey_partition *place = &places->items[i];
-        int64_t next = place->input->next_offset;
+    for (size_t i = 0; i < partitions->count; i++) {
+        struct survey_partition *partition = &partitions->items[i];
+        int64_t next = partition->input->next_offset;
 
-        place->from = place->log[OFFSET_LOG_START];
-        place->to = place->log[OFFSET_LOG_END] < next ? place->log[OFFSET_LOG_END] : next;
-        place->until = place->to;
+        partition->from = partition->log[OFFSET_LOG_START];
+        partition->to =
+            partition->log[OFFSET_LOG_END] < next ? partition->log[OFFSET_LOG_END] : next;
+        partition->until = partition->to;
     }
     ok = ok && survey_read_back(survey, SIDE_INPUTS, CLIENT_INPUT_LOG, on_input, is_cut_found,
                                 &search, err);
@@ -114,19 +115,20 @@ static bool drop_ranges(const struct survey *survey, struct err *err)
 /* Records that are read again are told from those of another topic that has the name now. */
 bool moved_inputs_put(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool ok = drop_ranges(survey, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_partition *place = &inputs->items[i];
-        const struct ledger_input input = survey_input(place);
+        const struct survey_partition *partition = &inputs->items[i];
+        const struct ledger_input input = survey_input(partition);
 
-        ok = place->input != NULL && !place->is_other && place->to < place->input->next_offset
+        ok = partition->input != NULL && !partition->is_other &&
+                     partition->to < partition->input->next_offset
                  ? ledger_rewind(survey->ledger, &input, err)
                  : ledger_input_put(survey->ledger, &input, err);
-        if (ok && place->is_other) {
-            ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->to,
-                                        err);
+        if (ok && partition->is_other) {
+            ok = ledger_input_put_began(survey->ledger, partition->topic, partition->partition,
+                                        partition->to, err);
         }
     }
     return ok;

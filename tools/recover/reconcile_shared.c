@@ -59,7 +59,7 @@ struct last_search {
 
 static size_t input_index(const struct survey *survey, const struct survey_partition *input)
 {
-    return (size_t)(input - survey->places[SIDE_INPUTS].items);
+    return (size_t)(input - survey->partitions[SIDE_INPUTS].items);
 }
 
 /* What the output shows of the inputs. */
@@ -68,8 +68,8 @@ static struct last_copy *copies_in(const struct last_search *it,
 {
     const struct survey *survey = it->survey;
 
-    return &it->copies[(size_t)(output - survey->places[SIDE_OUTPUTS].items) *
-                       survey->places[SIDE_INPUTS].count];
+    return &it->copies[(size_t)(output - survey->partitions[SIDE_OUTPUTS].items) *
+                       survey->partitions[SIDE_INPUTS].count];
 }
 
 static bool may_reach(const struct survey *survey, const struct survey_partition *input,
@@ -91,8 +91,8 @@ static bool is_reached(const void *arg, const struct survey_partition *output)
     const struct survey *survey = arg;
     bool is = false;
 
-    for (size_t i = 0; output->is_there && !is && i < survey->places[SIDE_INPUTS].count; i++) {
-        is = may_reach(survey, &survey->places[SIDE_INPUTS].items[i], output);
+    for (size_t i = 0; output->is_there && !is && i < survey->partitions[SIDE_INPUTS].count; i++) {
+        is = may_reach(survey, &survey->partitions[SIDE_INPUTS].items[i], output);
     }
     return is;
 }
@@ -102,7 +102,7 @@ static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_m
 {
     struct last_search *it = arg;
     const struct survey *survey = it->survey;
-    struct last_output *last = &it->outputs[output - survey->places[SIDE_OUTPUTS].items];
+    struct last_output *last = &it->outputs[output - survey->partitions[SIDE_OUTPUTS].items];
     const struct survey_partition *input;
     struct provenance provenance;
 
@@ -132,7 +132,7 @@ static bool has_shown_all(void *arg, const struct survey_partition *output)
     const struct last_copy *copies = copies_in(it, output);
     bool lacks = false;
 
-    for (size_t i = 0; i < it->survey->places[SIDE_INPUTS].count; i++) {
+    for (size_t i = 0; i < it->survey->partitions[SIDE_INPUTS].count; i++) {
         lacks |= copies[i].may_come && copies[i].at < 0;
     }
     return !lacks;
@@ -141,8 +141,8 @@ static bool has_shown_all(void *arg, const struct survey_partition *output)
 /* Sets each input's `to` behind its last copy. */
 static bool read_copies(struct last_search *it, struct err *err)
 {
-    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
-    const struct survey_side *outputs = &it->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
+    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
 
     if (!survey_ask_stable(it->survey, err)) {
         return false;
@@ -179,7 +179,7 @@ static bool on_next(void *arg, struct survey_partition *input, const rd_kafka_me
                     struct err *err)
 {
     struct last_search *it = arg;
-    const struct survey_side *outputs = &it->survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
     size_t index = input_index(it->survey, input);
     char **doubt = &it->doubts[index];
 
@@ -208,7 +208,7 @@ static bool on_next(void *arg, struct survey_partition *input, const rd_kafka_me
 
 static bool prove_copies(struct last_search *it, struct err *err)
 {
-    const struct survey_side *inputs = &it->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
     enum offset_kind end = it->survey->config->isolation == ISOLATION_READ_COMMITTED
                                ? OFFSET_LAST_STABLE
                                : OFFSET_LOG_END;
@@ -238,15 +238,15 @@ static bool prove_copies(struct last_search *it, struct err *err)
  * copied and this process' ledger doesn't know it. */
 static bool find_last_copied(struct survey *survey, char **doubts, struct err *err)
 {
-    size_t inputs = survey->places[SIDE_INPUTS].count;
+    size_t inputs = survey->partitions[SIDE_INPUTS].count;
     struct last_search it = {.survey = survey, .doubts = doubts};
     bool ok;
 
     if (config_stages_batches(survey->config)) {
         for (size_t i = 0; i < inputs; i++) {
-            const struct ledger_input *input = survey->places[SIDE_INPUTS].items[i].input;
+            const struct ledger_input *input = survey->partitions[SIDE_INPUTS].items[i].input;
 
-            survey->places[SIDE_INPUTS].items[i].to = input == NULL ? -1 : input->next_offset;
+            survey->partitions[SIDE_INPUTS].items[i].to = input == NULL ? -1 : input->next_offset;
             doubts[i] = mem_text("the records of SQL don't name their input");
         }
         return true;
@@ -255,8 +255,8 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
         doubts[i] = mem_text("records have no header (output.provenance)");
     }
     survey_keep(survey, SIDE_OUTPUTS, is_reached, survey);
-    it.outputs = mem_array(survey->places[SIDE_OUTPUTS].count, sizeof(*it.outputs));
-    it.copies = mem_array(survey->places[SIDE_OUTPUTS].count * inputs, sizeof(*it.copies));
+    it.outputs = mem_array(survey->partitions[SIDE_OUTPUTS].count, sizeof(*it.outputs));
+    it.copies = mem_array(survey->partitions[SIDE_OUTPUTS].count * inputs, sizeof(*it.copies));
     ok = read_copies(&it, err) && prove_copies(&it, err);
     free(it.outputs);
     free(it.copies);
@@ -307,7 +307,7 @@ static bool is_held_mark(const struct group_offset *mark)
  * somebody has written over all its marks, and its ledger is elsewhere, it still is. */
 static bool end_transactions(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const char *ours = survey->ledger == NULL ? "" : ledger_identity(survey->ledger)->uuid;
     bool ok = survey->ledger == NULL || end_transaction(survey, ours, err);
 
@@ -327,43 +327,45 @@ static bool end_transactions(const struct survey *survey, struct err *err)
 /* ---- the command ---- */
 
 /* An offset without a mark. Also one that isn't there, for --to-last-copied and for a SQL job. */
-static bool is_unmarked(const void *arg, const struct survey_partition *place)
+static bool is_unmarked(const void *arg, const struct survey_partition *partition)
 {
     const struct survey *survey = arg;
 
-    return place->mark.offset >= 0
-               ? !place->mark.ours
+    return partition->mark.offset >= 0
+               ? !partition->mark.ours
                : survey->line.to_last_copied || config_stages_batches(survey->config);
 }
 
 /* What becomes of the input. `untold`: why nothing tells where it was. */
-static void tell_input(const struct survey_partition *place, const char *untold,
+static void tell_input(const struct survey_partition *partition, const char *untold,
                        struct answer *answer, bool last_copied)
 {
     char now[64] = "the group has no offset";
 
-    if (place->mark.offset >= 0) {
-        snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64, place->mark.offset);
+    if (partition->mark.offset >= 0) {
+        snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64,
+                 partition->mark.offset);
     }
-    if (!last_copied && place->mark.offset < 0) {
+    if (!last_copied && partition->mark.offset < 0) {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. The job begins at %" PRId64
                    ", by auto.offset.reset. If it "
                    "has read this partition before, records come twice or are skipped.",
-                   place->topic, place->partition, now, place->to);
+                   partition->topic, partition->partition, now, partition->to);
     } else if (!last_copied) {
-        answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", place->topic,
-                   place->partition, now);
+        answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", partition->topic,
+                   partition->partition, now);
     } else if (untold == NULL) {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. The job has copied the records below %" PRId64
                    ", and goes on there.",
-                   place->topic, place->partition, now, place->to);
+                   partition->topic, partition->partition, now, partition->to);
     } else {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. Nothing tells up to where it was copied: %s. It was at "
                    "least up to %" PRId64 ".",
-                   place->topic, place->partition, now, untold, place->to < 0 ? 0 : place->to);
+                   partition->topic, partition->partition, now, untold,
+                   partition->to < 0 ? 0 : partition->to);
     }
 }
 
@@ -371,7 +373,7 @@ static void tell_input(const struct survey_partition *place, const char *untold,
 static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *untold_out,
                            struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool last_copied = survey->line.to_last_copied;
     char **doubts = mem_array(inputs->count, sizeof(*doubts));
     enum offset_kind first = topics_inputs_first(survey->config);
@@ -384,23 +386,24 @@ static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *unt
     }
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
+        struct survey_partition *partition = &inputs->items[i];
 
         if (!last_copied) {
-            place->to = place->mark.offset >= 0 ? place->mark.offset : place->log[first];
-        } else if (place->to < 0 && doubts[i] == NULL) {
-            if (place->mark.offset < 0) {
+            partition->to =
+                partition->mark.offset >= 0 ? partition->mark.offset : partition->log[first];
+        } else if (partition->to < 0 && doubts[i] == NULL) {
+            if (partition->mark.offset < 0) {
                 continue; /* nobody has read it yet */
             }
             doubts[i] = mem_text("it wasn't, and there is no ledger that has its beginning");
         }
-        tell_input(place, doubts[i], &survey->answer, last_copied);
-        survey->must_decide |= place->mark.offset >= 0; /* somebody may have wanted that */
+        tell_input(partition, doubts[i], &survey->answer, last_copied);
+        survey->must_decide |= partition->mark.offset >= 0; /* somebody may have wanted that */
         if (doubts[i] == NULL) {
             ++*count_out;
         } else {
             ++*untold_out;
-            place->to = -1;
+            partition->to = -1;
         }
     }
     for (size_t i = 0; i < inputs->count; i++) {

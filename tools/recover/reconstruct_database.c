@@ -74,8 +74,8 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
         return false;
     }
     tell_what_is_lacking(it);
-    for (size_t i = 0; i < survey->places[SIDE_INPUTS].count; i++) {
-        it->places[i].next = survey->places[SIDE_INPUTS].items[i].to;
+    for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
+        it->inputs[i].next = survey->partitions[SIDE_INPUTS].items[i].to;
     }
     it->result = (struct evidence_result){.batch = last, .settled = last};
     it->follows_database = it->writes_marks = it->must_decide = true;
@@ -96,7 +96,7 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
 bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, struct err *err)
 {
     const struct survey *survey = it->survey;
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const struct postgres_job *found = &survey->database.found;
     const struct ledger_catch_up catch_up = {.settled = settled,
                                              .batch = found->written.batch,
@@ -108,10 +108,10 @@ bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, str
               ledger_database_go_back(survey->ledger, found->written.batch, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct survey_partition *place = &inputs->items[i];
+        const struct survey_partition *partition = &inputs->items[i];
 
-        ok = ledger_input_put_began(survey->ledger, place->topic, place->partition, place->began,
-                                    err);
+        ok = ledger_input_put_began(survey->ledger, partition->topic, partition->partition,
+                                    partition->began, err);
     }
     return ok;
 }

@@ -27,7 +27,7 @@ struct replay {
 static inline struct replay_gap *replay_gap(const struct replay *replay, size_t input,
                                             size_t output)
 {
-    return &replay->gaps[input * replay->survey->places[SIDE_OUTPUTS].count + output];
+    return &replay->gaps[input * replay->survey->partitions[SIDE_OUTPUTS].count + output];
 }
 
 /* The offsets that the outputs together miss of the input; false: none. */

@@ -99,7 +99,7 @@ static void release(void *arg, void *cookie)
 static void prepare(struct replay_sender *sender)
 {
     const struct replay *replay = sender->replay;
-    const struct survey_side *inputs = &replay->survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &replay->survey->partitions[SIDE_INPUTS];
     const struct ledger_identity *identity = ledger_identity(replay->survey->ledger);
     const struct producer_owner owner = {.origin = origin_of, .release = release, .arg = sender};
     char clusters[SIDES][CLUSTER_ID_SIZE];
@@ -151,7 +151,7 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
         return false;
     }
     gap = replay_gap(sender->replay, sender->inputs[range],
-                     (size_t)(lost - survey->places[SIDE_OUTPUTS].items));
+                     (size_t)(lost - survey->partitions[SIDE_OUTPUTS].items));
     return offset >= gap->from && offset < gap->until;
 }
 

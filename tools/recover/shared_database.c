@@ -30,14 +30,14 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
 {
     const struct survey *survey = wanting->survey;
 
-    if (survey->line.place_count == 0) {
+    if (survey->line.offset_count == 0) {
         return database_admin_choose(survey->database_admin, NULL, want, wanting_take, wanting,
                                      err);
     }
-    for (size_t i = 0; i < survey->line.place_count; i++) {
-        const struct command_line_offset *place = &survey->line.places[i];
+    for (size_t i = 0; i < survey->line.offset_count; i++) {
+        const struct command_line_offset *given = &survey->line.offsets[i];
         const struct ledger_record which = {
-            .topic = place->topic, .partition = place->partition, .offset = place->offset};
+            .topic = given->topic, .partition = given->partition, .offset = given->offset};
         int64_t before = wanting->records;
 
         if (!database_admin_choose(survey->database_admin, &which, want, wanting_take, wanting,
@@ -48,7 +48,7 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
             return err_set(err, ERR_USAGE, 0,
                            "oncesink_set_aside has no entry of '%s' there in the state kept. Name "
                            "a record by its place in the input, as that table has it",
-                           place->topic);
+                           given->topic);
         }
     }
     return true;
@@ -70,7 +70,7 @@ bool shared_retry(struct survey *survey, struct err *err)
         (survey->shared.has_tables && !wanting_choose(&wanting, false, err))) {
         return false;
     }
-    if (survey->line.yes && wanting.records > 0) { /* each place is known to have some now */
+    if (survey->line.yes && wanting.records > 0) { /* each given offset is known to have some now */
         answer_reset(&survey->answer);
         wanting = (struct wanting){.survey = survey};
         if (!wanting_choose(&wanting, true, err)) {
@@ -94,9 +94,9 @@ bool shared_retry(struct survey *survey, struct err *err)
 
 bool shared_skip(struct survey *survey, struct err *err)
 {
-    const struct command_line_offset *place = &survey->line.record;
+    const struct command_line_offset *given = &survey->line.record;
     const struct ledger_record record = {
-        .topic = place->topic, .partition = place->partition, .offset = place->offset};
+        .topic = given->topic, .partition = given->partition, .offset = given->offset};
     const struct shared_offset *row;
 
     if (survey->line.row_batch > 0) {
@@ -108,44 +108,44 @@ bool shared_skip(struct survey *survey, struct err *err)
     if (!survey_ask_shared(survey, err)) {
         return false;
     }
-    row = shared_offsets_find(&survey->shared.offsets, place->topic, place->partition);
+    row = shared_offsets_find(&survey->shared.offsets, given->topic, given->partition);
     if (row == NULL) {
-        return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", place->topic,
-                       (int)place->partition);
+        return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", given->topic,
+                       (int)given->partition);
     }
-    if (place->offset < row->next_offset) {
+    if (given->offset < row->next_offset) {
         return err_set(err, ERR_USAGE, 0,
                        "%s[%d] offset %" PRId64
                        " was processed; the job goes on at offset %" PRId64,
-                       place->topic, (int)place->partition, place->offset, row->next_offset);
+                       given->topic, (int)given->partition, given->offset, row->next_offset);
     }
     answer_add(&survey->answer,
                "%s[%d] offset %" PRId64
                " goes to oncesink_set_aside and its dead-letter topic if it "
                "still can't be processed. All other records are processed as before.",
-               place->topic, (int)place->partition, place->offset);
+               given->topic, (int)given->partition, given->offset);
     return !survey->line.yes ||
            database_admin_skip(survey->database_admin, &record, survey->line.reason, err);
 }
 
 /* ---- forget ---- */
 
-static struct shared_offset row_at(const struct survey_partition *place, int64_t offset)
+static struct shared_offset row_at(const struct survey_partition *partition, int64_t offset)
 {
-    struct shared_offset row = {.topic = (char *)(uintptr_t)place->topic,
-                                .partition = place->partition,
+    struct shared_offset row = {.topic = (char *)(uintptr_t)partition->topic,
+                                .partition = partition->partition,
                                 .next_offset = offset,
                                 .first_unsent = -1};
 
-    memcpy(row.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)));
+    memcpy(row.topic_id, survey_topic_id(partition), strlen(survey_topic_id(partition)));
     return row;
 }
 
-static bool is_forgotten(const void *arg, const struct survey_partition *place)
+static bool is_forgotten(const void *arg, const struct survey_partition *partition)
 {
     const struct survey *survey = arg;
 
-    return place->is_there && strcmp(place->topic, survey->line.input) == 0;
+    return partition->is_there && strcmp(partition->topic, survey->line.input) == 0;
 }
 
 /* Where brokers tell no topic id, the person's word counts. */
@@ -164,7 +164,7 @@ static bool rows_are_old(const struct survey *survey, const char *topic_id)
 
 bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const char *topic = survey->line.input;
     struct shared_offsets firsts = {0};
     bool ok;
@@ -176,21 +176,21 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
     if (!shared_offsets_have_topic(&survey->shared.offsets, topic)) {
         return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
-    if (places->count == 0) {
+    if (partitions->count == 0) {
         return err_set(
             err, ERR_DECISION, 0,
             "there is no topic '%s' in input.topics, or on the brokers. Name it or create "
             "it first, then try again",
             topic);
     }
-    *is_old_out = rows_are_old(survey, survey_topic_id(&places->items[0]));
+    *is_old_out = rows_are_old(survey, survey_topic_id(&partitions->items[0]));
     if (!*is_old_out || !survey->line.yes) {
         return true;
     }
     ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
-    for (size_t i = 0; ok && i < places->count; i++) {
+    for (size_t i = 0; ok && i < partitions->count; i++) {
         const struct shared_offset row =
-            row_at(&places->items[i], places->items[i].log[OFFSET_LOG_START]);
+            row_at(&partitions->items[i], partitions->items[i].log[OFFSET_LOG_START]);
 
         (void)shared_offsets_put(&firsts, &row);
     }
@@ -202,33 +202,35 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
 /* ---- reconcile ---- */
 
 /* A member would stop at the partition: G6, or M8. */
-static bool needs_person(const struct survey *survey, const struct survey_partition *place)
+static bool needs_person(const struct survey *survey, const struct survey_partition *partition)
 {
-    if (place->mark.offset < 0) {
+    if (partition->mark.offset < 0) {
         return false;
     }
-    if (!place->mark.ours) {
+    if (!partition->mark.ours) {
         return true;
     }
-    return !shared_offsets_have_topic(&survey->shared.offsets, place->topic);
+    return !shared_offsets_have_topic(&survey->shared.offsets, partition->topic);
 }
 
 /* Where the database goes on if it stays as it is. */
-static int64_t database_offset(const struct survey *survey, const struct survey_partition *place)
+static int64_t database_offset(const struct survey *survey,
+                               const struct survey_partition *partition)
 {
     const struct shared_offsets *rows = &survey->shared.offsets;
-    const struct shared_offset *row = shared_offsets_find(rows, place->topic, place->partition);
+    const struct shared_offset *row =
+        shared_offsets_find(rows, partition->topic, partition->partition);
 
     if (row != NULL) {
         return row->next_offset;
     }
-    return place
-        ->log[shared_offsets_have_topic(rows, place->topic) ? OFFSET_LOG_START
-                                                            : topics_inputs_first(survey->config)];
+    return partition->log[shared_offsets_have_topic(rows, partition->topic)
+                              ? OFFSET_LOG_START
+                              : topics_inputs_first(survey->config)];
 }
 
-static void reconcile_tell(struct survey *survey, const struct survey_partition *place, int64_t was,
-                           int64_t next)
+static void reconcile_tell(struct survey *survey, const struct survey_partition *partition,
+                           int64_t was, int64_t next)
 {
     const char *effect = "";
 
@@ -240,46 +242,46 @@ static void reconcile_tell(struct survey *survey, const struct survey_partition 
     answer_add(&survey->answer,
                "%s[%" PRId32 "]: the group's offset is %" PRId64 ", and the database's is %" PRId64
                ". The job goes on at %" PRId64 ".%s",
-               place->topic, place->partition, place->mark.offset, was, next, effect);
+               partition->topic, partition->partition, partition->mark.offset, was, next, effect);
 }
 
-/* Sets the place's `to`, and adds its row to `moved` if that changes. */
-static void reconcile_place(struct survey *survey, struct survey_partition *place,
-                            struct shared_offsets *moved)
+/* Sets the partition's `to`, and adds its row to `moved` if that changes. */
+static void reconcile_partition(struct survey *survey, struct survey_partition *partition,
+                                struct shared_offsets *moved)
 {
     const struct shared_offset *old =
-        shared_offsets_find(&survey->shared.offsets, place->topic, place->partition);
-    int64_t was = database_offset(survey, place);
+        shared_offsets_find(&survey->shared.offsets, partition->topic, partition->partition);
+    int64_t was = database_offset(survey, partition);
     struct shared_offset row =
-        row_at(place, survey->line.to_last_copied ? was : place->mark.offset);
+        row_at(partition, survey->line.to_last_copied ? was : partition->mark.offset);
 
-    reconcile_tell(survey, place, was, row.next_offset);
+    reconcile_tell(survey, partition, was, row.next_offset);
     if (old == NULL || row.next_offset != was) {
         (void)shared_offsets_put(moved, &row);
     }
     row.first_unsent = old == NULL ? -1 : old->first_unsent;
-    place->to = shared_offset_claim(&row, -1);
+    partition->to = shared_offset_claim(&row, -1);
 }
 
 static bool reconcile_check(const struct survey *survey, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const struct database_shared *state = &survey->shared;
 
     if (!state->job.is_shared && state->job.written.batch > 0) {
         return err_set(err, ERR_DECISION, 0, DATABASE_NOT_SHARED,
                        database_admin_name(survey->database_admin));
     }
-    for (size_t i = 0; i < places->count; i++) {
-        const struct survey_partition *place = &places->items[i];
+    for (size_t i = 0; i < partitions->count; i++) {
+        const struct survey_partition *partition = &partitions->items[i];
         const struct shared_offset *row =
-            shared_offsets_find(&state->offsets, place->topic, place->partition);
+            shared_offsets_find(&state->offsets, partition->topic, partition->partition);
 
-        if (row != NULL && shared_offset_is_of_other_topic(row, survey_topic_id(place))) {
+        if (row != NULL && shared_offset_is_of_other_topic(row, survey_topic_id(partition))) {
             return err_set(err, ERR_DECISION, 0,
                            "input '%s' was deleted and created again. To read it from its "
                            "beginning: oncesink-recover forget %s --input %s",
-                           place->topic, config_path(survey->config), place->topic);
+                           partition->topic, config_path(survey->config), partition->topic);
         }
     }
     return true;
@@ -289,7 +291,7 @@ static bool reconcile_check(const struct survey *survey, struct err *err)
  * the rest. */
 bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_INPUTS];
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     struct shared_offsets moved = {0};
     bool ok;
 
@@ -299,9 +301,9 @@ bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
         !survey_ask_log(survey, SIDE_INPUTS, topics_inputs_first(survey->config), err)) {
         return false;
     }
-    for (size_t i = 0; i < places->count; i++) {
-        if (needs_person(survey, &places->items[i])) {
-            reconcile_place(survey, &places->items[i], &moved);
+    for (size_t i = 0; i < partitions->count; i++) {
+        if (needs_person(survey, &partitions->items[i])) {
+            reconcile_partition(survey, &partitions->items[i], &moved);
             survey->must_decide = true;
             ++*count_out;
         }

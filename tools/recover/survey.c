@@ -54,7 +54,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     survey_close_ledger(&survey);
     config_free(survey.config);
     answer_reset(&survey.answer);
-    free(survey.line.places);
+    free(survey.line.offsets);
     return ok ? survey.code : command_line_failed(&err);
 }
 

@@ -5,8 +5,8 @@
  *     survey_run          the settings, and clients for both sides, which ask nothing yet
  *     survey_open_ledger  the ledger as its owner, with the batch in doubt
  *     survey_ask_database which batch output.database has
- *     survey_ask_topics   a place for each partition that the ledger or the settings name
- *     survey_keep         only the places that the command is about; the calls below ask for these
+ *     survey_ask_topics   each partition that the ledger or the settings name
+ *     survey_keep         only the partitions that the command is about; the calls below ask for these
  *     survey_ask_log      where their logs begin, end, or were at a time
  *     survey_ask_marks    what the job's group has committed for them
  *     survey_read         their records, forwards or backwards
@@ -75,7 +75,7 @@ struct survey {
     struct database_shared shared;         /* survey_ask_shared */
     char *read_tables;                     /* of user_sql_read_tables */
 
-    struct survey_side places[SIDES];
+    struct survey_side partitions[SIDES];
     struct output_reader *reader;
     enum client_purpose reader_purpose;
 
@@ -140,22 +140,22 @@ MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 /* ---- topics and clusters ---- */
 
 /* Asks for partitions, ids, replicas and configs of all topics in the settings, in the ledger's
- * outputs and in the batch in doubt, and makes the places. ERR_DECISION: an address leads to
+ * outputs and in the batch in doubt, and makes the partitions. ERR_DECISION: an address leads to
  * another cluster than the ledger's, and the command doesn't take others. */
 MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
 
 /* Frees what survey_ask_topics has found. */
 void survey_forget_topics(struct survey *survey);
 
-/* Drops the other places of that side. */
+/* Drops the other partitions of that side. */
 void survey_keep(struct survey *survey, enum side side,
-                 bool (*is_wanted)(const void *arg, const struct survey_partition *place),
+                 bool (*is_wanted)(const void *arg, const struct survey_partition *partition),
                  const void *arg);
 
 /* For survey_keep: the job reads this input now, and it is there. */
-bool survey_is_read(const void *unused, const struct survey_partition *place);
+bool survey_is_read(const void *unused, const struct survey_partition *partition);
 
-/* NULL = there is no such place. Valid until the next survey_keep. */
+/* NULL = there is no such partition. Valid until the next survey_keep. */
 struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
                                      int32_t partition);
 
@@ -163,11 +163,11 @@ struct survey_partition *survey_find(const struct survey *survey, enum side side
 int32_t survey_partitions(const struct survey *survey, enum side side, const char *topic);
 
 /* The topic's id; "" = unknown. */
-const char *survey_topic_id(const struct survey_partition *place);
+const char *survey_topic_id(const struct survey_partition *partition);
 
 /* The ledger's row for today's topic: an input goes on at `to`, an output's place is `next`. */
-struct ledger_input survey_input(const struct survey_partition *place);
-struct ledger_output survey_output(const struct survey_partition *place, int64_t next);
+struct ledger_input survey_input(const struct survey_partition *partition);
+struct ledger_output survey_output(const struct survey_partition *partition, int64_t next);
 
 /* The definition of the next plan by today's settings. A SQL pipeline's outputs are those that the
  * ledger knows. */
@@ -196,7 +196,7 @@ void survey_settle(const struct survey *survey);
 
 /* ---- logs and records ---- */
 
-/* Fills log[kind] of each place that is there. */
+/* Fills log[kind] of each partition that is there. */
 MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind,
                                struct err *err);
 
@@ -204,19 +204,22 @@ MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offse
  * ends: so all committed records can be read. */
 MUST_CHECK bool survey_ask_stable(struct survey *survey, struct err *err);
 
-/* A record was found. It may set the place's `until` behind the record: then its reading ends. */
-typedef bool (*survey_found)(void *arg, struct survey_partition *place,
+/* A record was found. It may set the partition's `until` behind the record: then its reading
+ * ends. */
+typedef bool (*survey_found)(void *arg, struct survey_partition *partition,
                              const rd_kafka_message_t *message, struct err *err);
 
-/* Reads the records [from, until) of each place, and moves `from` on. */
+/* Reads the records [from, until) of each partition, and moves `from` on. */
 MUST_CHECK bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
                             survey_found found, void *arg, struct err *err);
 
 /* Reads from `until` back to `from`, in windows that grow; a window's own records come in order. A
- * place is left out as soon as it has `enough`. Then its `from` is where reading has come to. */
+ * partition is left out as soon as it has `enough`. Then its `from` is where reading has come
+ * to. */
 MUST_CHECK bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
                                  survey_found found,
-                                 bool (*enough)(void *arg, const struct survey_partition *place),
+                                 bool (*enough)(void *arg,
+                                                const struct survey_partition *partition),
                                  void *arg, struct err *err);
 
 /* This ledger has written the record. */

@@ -1,4 +1,4 @@
-/* What the survey asks about the places that a command has kept. */
+/* What the survey asks about the partitions that a command has kept. */
 #include "recover/survey.h"
 
 #include "base/mem.h"
@@ -22,22 +22,22 @@ enum {
 
 bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
 {
-    struct survey_side *places = &survey->places[side];
-    struct listed_offset *items = mem_array(places->count, sizeof(*items));
+    struct survey_side *partitions = &survey->partitions[side];
+    struct listed_offset *items = mem_array(partitions->count, sizeof(*items));
     size_t count = 0;
     bool ok;
 
-    for (size_t i = 0; i < places->count; i++) {
-        if (places->items[i].is_there) {
-            items[count++] = (struct listed_offset){.topic = places->items[i].topic,
-                                                    .partition = places->items[i].partition,
+    for (size_t i = 0; i < partitions->count; i++) {
+        if (partitions->items[i].is_there) {
+            items[count++] = (struct listed_offset){.topic = partitions->items[i].topic,
+                                                    .partition = partitions->items[i].partition,
                                                     .time_ms = survey->time_ms};
         }
     }
     ok = list_offsets_get(survey->admin[side], kind, items, count, &survey->patience, err);
-    for (size_t i = places->count; ok && i-- > 0;) {
-        if (places->items[i].is_there) {
-            places->items[i].log[kind] = items[--count].offset;
+    for (size_t i = partitions->count; ok && i-- > 0;) {
+        if (partitions->items[i].is_there) {
+            partitions->items[i].log[kind] = items[--count].offset;
         }
     }
     free(items);
@@ -46,7 +46,7 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
 
 bool survey_ask_stable(struct survey *survey, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *partitions = &survey->partitions[SIDE_OUTPUTS];
     struct wait wait;
 
     if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
@@ -60,13 +60,13 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
         if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LAST_STABLE, err)) {
             return false;
         }
-        for (size_t i = 0; i < places->count && trouble.kind == ERR_NONE; i++) {
-            const struct survey_partition *place = &places->items[i];
+        for (size_t i = 0; i < partitions->count && trouble.kind == ERR_NONE; i++) {
+            const struct survey_partition *partition = &partitions->items[i];
 
-            if (place->log[OFFSET_LAST_STABLE] < place->log[OFFSET_LOG_END]) {
+            if (partition->log[OFFSET_LAST_STABLE] < partition->log[OFFSET_LOG_END]) {
                 err_set(&trouble, ERR_TEMPORARY, 0,
-                        "'%s'[%" PRId32 "]: a transaction is open at offset %" PRId64, place->topic,
-                        place->partition, place->log[OFFSET_LAST_STABLE]);
+                        "'%s'[%" PRId32 "]: a transaction is open at offset %" PRId64,
+                        partition->topic, partition->partition, partition->log[OFFSET_LAST_STABLE]);
             }
         }
         if (trouble.kind == ERR_NONE) {
@@ -82,7 +82,7 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
 /* ---- records ---- */
 
 struct reading {
-    struct survey_partition *places;
+    struct survey_partition *partitions;
     struct output_span *spans; /* beside them */
     survey_found found;
     void *arg;
@@ -91,12 +91,12 @@ struct reading {
 static bool on_record(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     struct reading *reading = arg;
-    struct survey_partition *place = &reading->places[span];
+    struct survey_partition *partition = &reading->partitions[span];
 
-    if (!reading->found(reading->arg, place, message, err)) {
+    if (!reading->found(reading->arg, partition, message, err)) {
         return false;
     }
-    reading->spans[span].until = place->until;
+    reading->spans[span].until = partition->until;
     return true;
 }
 
@@ -115,26 +115,27 @@ static bool take_reader(struct survey *survey, enum client_purpose purpose, stru
 bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
                  survey_found found, void *arg, struct err *err)
 {
-    struct survey_side *places = &survey->places[side];
-    struct output_span *spans = mem_array(places->count, sizeof(*spans));
-    struct reading reading = {.places = places->items, .spans = spans, .found = found, .arg = arg};
+    struct survey_side *partitions = &survey->partitions[side];
+    struct output_span *spans = mem_array(partitions->count, sizeof(*spans));
+    struct reading reading = {
+        .partitions = partitions->items, .spans = spans, .found = found, .arg = arg};
     bool any = false;
     bool ok;
 
-    for (size_t i = 0; i < places->count; i++) {
-        const struct survey_partition *place = &places->items[i];
+    for (size_t i = 0; i < partitions->count; i++) {
+        const struct survey_partition *partition = &partitions->items[i];
 
-        spans[i] = (struct output_span){.topic = place->topic,
-                                        .partition = place->partition,
-                                        .from = place->from,
-                                        .until = place->until};
-        any |= place->from < place->until;
+        spans[i] = (struct output_span){.topic = partition->topic,
+                                        .partition = partition->partition,
+                                        .from = partition->from,
+                                        .until = partition->until};
+        any |= partition->from < partition->until;
     }
     ok = !any || (take_reader(survey, purpose, err) &&
-                  output_reader_read(survey->reader, spans, places->count, on_record, &reading,
+                  output_reader_read(survey->reader, spans, partitions->count, on_record, &reading,
                                      &survey->patience, err));
-    for (size_t i = 0; i < places->count; i++) {
-        places->items[i].from = spans[i].from;
+    for (size_t i = 0; i < partitions->count; i++) {
+        partitions->items[i].from = spans[i].from;
     }
     free(spans);
     return ok;
@@ -142,37 +143,37 @@ bool survey_read(struct survey *survey, enum side side, enum client_purpose purp
 
 bool survey_read_back(struct survey *survey, enum side side, enum client_purpose purpose,
                       survey_found found,
-                      bool (*enough)(void *arg, const struct survey_partition *place), void *arg,
-                      struct err *err)
+                      bool (*enough)(void *arg, const struct survey_partition *partition),
+                      void *arg, struct err *err)
 {
-    struct survey_side *places = &survey->places[side];
-    int64_t *lowest = mem_array(places->count, sizeof(*lowest));
-    int64_t *reached = mem_array(places->count, sizeof(*reached));
+    struct survey_side *partitions = &survey->partitions[side];
+    int64_t *lowest = mem_array(partitions->count, sizeof(*lowest));
+    int64_t *reached = mem_array(partitions->count, sizeof(*reached));
     int64_t window = FIRST_WINDOW;
     bool more = true;
     bool ok = true;
 
-    for (size_t i = 0; i < places->count; i++) {
-        lowest[i] = places->items[i].from;
-        reached[i] = places->items[i].until;
+    for (size_t i = 0; i < partitions->count; i++) {
+        lowest[i] = partitions->items[i].from;
+        reached[i] = partitions->items[i].until;
     }
     while (ok && more) {
         more = false;
-        for (size_t i = 0; i < places->count; i++) {
-            struct survey_partition *place = &places->items[i];
+        for (size_t i = 0; i < partitions->count; i++) {
+            struct survey_partition *partition = &partitions->items[i];
 
-            place->from = place->until = reached[i];
-            if (reached[i] > lowest[i] && !enough(arg, place)) {
+            partition->from = partition->until = reached[i];
+            if (reached[i] > lowest[i] && !enough(arg, partition)) {
                 more = true;
                 reached[i] = reached[i] - window > lowest[i] ? reached[i] - window : lowest[i];
-                place->from = reached[i];
+                partition->from = reached[i];
             }
         }
         ok = survey_read(survey, side, purpose, found, arg, err);
         window = window < INT64_MAX / WIDER ? window * WIDER : window;
     }
-    for (size_t i = 0; i < places->count; i++) {
-        places->items[i].from = reached[i];
+    for (size_t i = 0; i < partitions->count; i++) {
+        partitions->items[i].from = reached[i];
     }
     free(lowest);
     free(reached);
@@ -204,23 +205,25 @@ bool survey_ask_members(const struct survey *survey, enum side side, const char 
 
 bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading, struct err *err)
 {
-    struct survey_side *places = &survey->places[SIDE_INPUTS];
-    struct group_offset *marks = mem_array(places->count, sizeof(*marks));
+    struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    struct group_offset *marks = mem_array(partitions->count, sizeof(*marks));
     size_t count = 0;
     bool ok;
 
-    for (size_t i = 0; i < places->count; i++) {
-        places->items[i].mark = (struct group_offset){
-            .topic = places->items[i].topic, .partition = places->items[i].partition, .offset = -1};
-        if (places->items[i].is_there) {
-            marks[count++] = places->items[i].mark;
+    for (size_t i = 0; i < partitions->count; i++) {
+        partitions->items[i].mark =
+            (struct group_offset){.topic = partitions->items[i].topic,
+                                  .partition = partitions->items[i].partition,
+                                  .offset = -1};
+        if (partitions->items[i].is_there) {
+            marks[count++] = partitions->items[i].mark;
         }
     }
     ok = group_offsets_read(survey->admin[SIDE_INPUTS], survey->config->group_id, reading, marks,
                             count, &survey->patience, err);
-    for (size_t i = places->count; ok && i-- > 0;) {
-        if (places->items[i].is_there) {
-            places->items[i].mark = marks[--count];
+    for (size_t i = partitions->count; ok && i-- > 0;) {
+        if (partitions->items[i].is_there) {
+            partitions->items[i].mark = marks[--count];
         }
     }
     free(marks);
@@ -243,19 +246,20 @@ struct mark_text survey_mark(const struct survey *survey)
 
 bool survey_write_marks(struct survey *survey, const struct mark_text *mark, struct err *err)
 {
-    const struct survey_side *places = &survey->places[SIDE_INPUTS];
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)places->count);
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new((int)partitions->count);
     char text[MARK_TEXT_SIZE];
     bool ok;
 
     mark_text_format(mark, text);
-    for (size_t i = 0; i < places->count; i++) {
-        const struct survey_partition *place = &places->items[i];
+    for (size_t i = 0; i < partitions->count; i++) {
+        const struct survey_partition *partition = &partitions->items[i];
         rd_kafka_topic_partition_t *to;
 
-        if (place->to >= 0) {
-            to = rd_kafka_topic_partition_list_add(list, place->topic, place->partition);
-            to->offset = place->to;
+        if (partition->to >= 0) {
+            to = rd_kafka_topic_partition_list_add(list, partition->topic, partition->partition);
+            to->offset = partition->to;
             to->metadata = mem_text(text); /* freed with the list */
             to->metadata_size = strlen(text);
         }

@@ -90,59 +90,60 @@ bool survey_check_database(const struct survey *survey, struct err *err)
 }
 
 /* `then`: the partition as the database has it. */
-static bool follow_known_input(const struct survey *survey, struct survey_partition *place,
+static bool follow_known_input(const struct survey *survey, struct survey_partition *partition,
                                const struct ledger_input *then, struct err *err)
 {
-    const char *id = survey_topic_id(place);
+    const char *id = survey_topic_id(partition);
 
     if (then->topic_id[0] != '\0' && id[0] != '\0' && strcmp(then->topic_id, id) != 0) {
         return err_set(
             err, ERR_DECISION, 0,
             "the offsets in the database are of another topic than today's '%s': where to "
             "go on can't be proved. To start over: oncesink-recover restart-from-beginning %s",
-            place->topic, config_path(survey->config));
+            partition->topic, config_path(survey->config));
     }
-    place->to = then->next_offset;
+    partition->to = then->next_offset;
     if (then->began_offset >= 0) {
-        place->began = then->began_offset;
+        partition->began = then->began_offset;
     }
     return true;
 }
 
 /* The database has no row of the partition, so it begins where it did. */
-static void follow_new_input(const struct survey *survey, struct survey_partition *place)
+static void follow_new_input(const struct survey *survey, struct survey_partition *partition)
 {
-    bool is_marked = place->input == NULL && place->mark.ours && place->mark.offset >= 0;
+    bool is_marked =
+        partition->input == NULL && partition->mark.ours && partition->mark.offset >= 0;
 
-    if (is_marked && place->mark.text.batch <= survey->database.found.written.batch) {
-        place->began = place->mark.offset;
+    if (is_marked && partition->mark.text.batch <= survey->database.found.written.batch) {
+        partition->began = partition->mark.offset;
     }
-    place->to = place->began;
-    if (place->began < 0 && (place->input != NULL || is_marked)) {
-        place->to = place->log[OFFSET_LOG_START];
+    partition->to = partition->began;
+    if (partition->began < 0 && (partition->input != NULL || is_marked)) {
+        partition->to = partition->log[OFFSET_LOG_START];
         fprintf(stderr,
                 "Nothing tells where the job began to read %s[%d]. So that no row is missing, it "
                 "goes back to the first record there, at offset %" PRId64 ".\n",
-                place->topic, (int)place->partition, place->to);
+                partition->topic, (int)partition->partition, partition->to);
     }
 }
 
 bool survey_follow_database(struct survey *survey, struct err *err)
 {
-    const struct survey_side *inputs = &survey->places[SIDE_INPUTS];
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     struct ledger_inputs then = {0};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
               database_admin_read_inputs(survey->database_admin, &survey->database, &then, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        struct survey_partition *place = &inputs->items[i];
-        int64_t at = ledger_inputs_find(&then, place->topic, place->partition);
+        struct survey_partition *partition = &inputs->items[i];
+        int64_t at = ledger_inputs_find(&then, partition->topic, partition->partition);
 
-        place->began = place->input == NULL ? -1 : place->input->began_offset;
+        partition->began = partition->input == NULL ? -1 : partition->input->began_offset;
         if (at >= 0) {
-            ok = follow_known_input(survey, place, &then.items[at], err);
+            ok = follow_known_input(survey, partition, &then.items[at], err);
         } else {
-            follow_new_input(survey, place);
+            follow_new_input(survey, partition);
         }
     }
     ledger_inputs_deinit(&then);

@@ -29,8 +29,8 @@ void survey_forget_topics(struct survey *survey)
     topic_sides_close(&survey->metadata);
     for (enum side side = 0; side < SIDES; side++) {
         config_list_deinit(&survey->names[side]);
-        free(survey->places[side].items);
-        survey->places[side] = (struct survey_side){0};
+        free(survey->partitions[side].items);
+        survey->partitions[side] = (struct survey_side){0};
     }
     config_list_deinit(&survey->errors);
 }
@@ -110,9 +110,9 @@ static bool ask_topics(struct survey *survey, bool errors, struct err *err)
             clusters_check_ledger(survey->config, survey->admin, survey->ledger, err));
 }
 
-/* ---- places ---- */
+/* ---- partitions ---- */
 
-static int compare_places(const void *a, const void *b)
+static int compare_partitions(const void *a, const void *b)
 {
     const struct survey_partition *one = a;
     const struct survey_partition *other = b;
@@ -122,11 +122,12 @@ static int compare_places(const void *a, const void *b)
                       : (one->partition > other->partition) - (one->partition < other->partition);
 }
 
-static void add_place(struct survey *survey, enum side side, const char *topic, int32_t partition)
+static void add_partition(struct survey *survey, enum side side, const char *topic,
+                          int32_t partition)
 {
-    struct survey_side *places = &survey->places[side];
+    struct survey_side *partitions = &survey->partitions[side];
     const struct topic_info *info = topic_sides_find(&survey->metadata, side, topic);
-    struct survey_partition place = {
+    struct survey_partition added = {
         .topic = topic,
         .partition = partition,
         .info = info,
@@ -139,28 +140,29 @@ static void add_place(struct survey *survey, enum side side, const char *topic, 
     int64_t at;
 
     if (side == SIDE_INPUTS && (at = ledger_inputs_find(&survey->inputs, topic, partition)) >= 0) {
-        place.input = &survey->inputs.items[at];
-        known = place.input->topic_id;
+        added.input = &survey->inputs.items[at];
+        known = added.input->topic_id;
     }
     if (side == SIDE_OUTPUTS &&
         (at = ledger_outputs_find(&survey->outputs, topic, partition)) >= 0) {
-        place.output = &survey->outputs.items[at];
-        known = place.output->topic_id;
+        added.output = &survey->outputs.items[at];
+        known = added.output->topic_id;
     }
-    place.is_other = info != NULL && info->topic_id[0] != '\0' && known[0] != '\0' &&
+    added.is_other = info != NULL && info->topic_id[0] != '\0' && known[0] != '\0' &&
                      strcmp(info->topic_id, known) != 0;
-    places->items = mem_grow(places->items, places->count + 1, sizeof(*places->items));
-    places->items[places->count++] = place;
+    partitions->items =
+        mem_grow(partitions->items, partitions->count + 1, sizeof(*partitions->items));
+    partitions->items[partitions->count++] = added;
 }
 
-static void make_places(struct survey *survey)
+static void make_partitions(struct survey *survey)
 {
     for (enum side side = 0; side < SIDES; side++) {
         for (size_t i = 0; i < survey->names[side].count; i++) {
             const char *topic = survey->names[side].items[i];
 
             for (int32_t p = 0; p < survey_partitions(survey, side, topic); p++) {
-                add_place(survey, side, topic, p);
+                add_partition(survey, side, topic, p);
             }
         }
     }
@@ -168,20 +170,20 @@ static void make_places(struct survey *survey)
         const struct ledger_input *row = &survey->inputs.items[i];
 
         if (row->partition >= survey_partitions(survey, SIDE_INPUTS, row->topic)) {
-            add_place(survey, SIDE_INPUTS, row->topic, row->partition);
+            add_partition(survey, SIDE_INPUTS, row->topic, row->partition);
         }
     }
     for (size_t i = 0; i < survey->outputs.count; i++) {
         const struct ledger_output *row = &survey->outputs.items[i];
 
         if (row->partition >= survey_partitions(survey, SIDE_OUTPUTS, row->topic)) {
-            add_place(survey, SIDE_OUTPUTS, row->topic, row->partition);
+            add_partition(survey, SIDE_OUTPUTS, row->topic, row->partition);
         }
     }
     for (enum side side = 0; side < SIDES; side++) {
-        if (survey->places[side].count > 0) {
-            qsort(survey->places[side].items, survey->places[side].count,
-                  sizeof(struct survey_partition), compare_places);
+        if (survey->partitions[side].count > 0) {
+            qsort(survey->partitions[side].items, survey->partitions[side].count,
+                  sizeof(struct survey_partition), compare_partitions);
         }
     }
 }
@@ -193,40 +195,40 @@ bool survey_ask_topics(struct survey *survey, struct err *err)
         (err->kind != ERR_DECISION || !ask_topics(survey, false, err))) {
         return false;
     }
-    make_places(survey);
+    make_partitions(survey);
     return true;
 }
 
 void survey_keep(struct survey *survey, enum side side,
-                 bool (*is_wanted)(const void *arg, const struct survey_partition *place),
+                 bool (*is_wanted)(const void *arg, const struct survey_partition *partition),
                  const void *arg)
 {
-    struct survey_side *places = &survey->places[side];
+    struct survey_side *partitions = &survey->partitions[side];
     size_t count = 0;
 
-    for (size_t i = 0; i < places->count; i++) {
-        if (is_wanted(arg, &places->items[i])) {
-            places->items[count++] = places->items[i];
+    for (size_t i = 0; i < partitions->count; i++) {
+        if (is_wanted(arg, &partitions->items[i])) {
+            partitions->items[count++] = partitions->items[i];
         }
     }
-    places->count = count;
+    partitions->count = count;
 }
 
-bool survey_is_read(const void *unused, const struct survey_partition *place)
+bool survey_is_read(const void *unused, const struct survey_partition *partition)
 {
     (void)unused;
-    return place->is_named && place->is_there;
+    return partition->is_named && partition->is_there;
 }
 
 struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
                                      int32_t partition)
 {
     const struct survey_partition wanted = {.topic = topic, .partition = partition};
-    const struct survey_side *places = &survey->places[side];
+    const struct survey_side *partitions = &survey->partitions[side];
 
-    return places->count == 0
-               ? NULL
-               : bsearch(&wanted, places->items, places->count, sizeof(wanted), compare_places);
+    return partitions->count == 0 ? NULL
+                                  : bsearch(&wanted, partitions->items, partitions->count,
+                                            sizeof(wanted), compare_partitions);
 }
 
 int32_t survey_partitions(const struct survey *survey, enum side side, const char *topic)
@@ -236,46 +238,46 @@ int32_t survey_partitions(const struct survey *survey, enum side side, const cha
     return info == NULL ? 0 : info->partitions;
 }
 
-const char *survey_topic_id(const struct survey_partition *place)
+const char *survey_topic_id(const struct survey_partition *partition)
 {
-    return place->info == NULL ? "" : place->info->topic_id;
+    return partition->info == NULL ? "" : partition->info->topic_id;
 }
 
-struct ledger_input survey_input(const struct survey_partition *place)
+struct ledger_input survey_input(const struct survey_partition *partition)
 {
-    struct ledger_input input = {.topic = (char *)(uintptr_t)place->topic,
-                                 .partition = place->partition,
-                                 .next_offset = place->to,
+    struct ledger_input input = {.topic = (char *)(uintptr_t)partition->topic,
+                                 .partition = partition->partition,
+                                 .next_offset = partition->to,
                                  .leader_epoch = -1};
 
-    memcpy(input.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)) + 1);
+    memcpy(input.topic_id, survey_topic_id(partition), strlen(survey_topic_id(partition)) + 1);
     return input;
 }
 
-struct ledger_output survey_output(const struct survey_partition *place, int64_t next)
+struct ledger_output survey_output(const struct survey_partition *partition, int64_t next)
 {
-    struct ledger_output output = {.topic = (char *)(uintptr_t)place->topic,
-                                   .partition = place->partition,
+    struct ledger_output output = {.topic = (char *)(uintptr_t)partition->topic,
+                                   .partition = partition->partition,
                                    .next_offset = next,
                                    .refreshed_wall_ms = survey_wall_ms()};
 
-    memcpy(output.topic_id, survey_topic_id(place), strlen(survey_topic_id(place)) + 1);
+    memcpy(output.topic_id, survey_topic_id(partition), strlen(survey_topic_id(partition)) + 1);
     return output;
 }
 
 /* A SQL pipeline's rows name its outputs: the ledger knows those of its batches. */
 bool survey_define(const struct survey *survey, struct definition *definition_out, struct err *err)
 {
-    const struct survey_side *outputs = &survey->places[SIDE_OUTPUTS];
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     char **named = mem_array(outputs->count, sizeof(*named));
     struct topics topics = {.config = survey->config, .metadata = survey->metadata, .named = named};
     bool ok;
 
     for (size_t i = 0; survey->stages_batches && i < outputs->count; i++) {
-        const struct survey_partition *place = &outputs->items[i];
+        const struct survey_partition *partition = &outputs->items[i];
 
-        if (place->is_there && place->partition == 0 && !place->is_error) {
-            named[topics.named_count++] = (char *)(uintptr_t)place->topic;
+        if (partition->is_there && partition->partition == 0 && !partition->is_error) {
+            named[topics.named_count++] = (char *)(uintptr_t)partition->topic;
         }
     }
     ok = topics_definition_make(&topics, definition_out, err);

@@ -14,7 +14,7 @@ enum translate_verdict {
     TRANSLATE_DISORDERED,   /* records that the group has read stand behind others */
 };
 
-/* An input partition that the group reads. It is the `own` of both its places. */
+/* A pair: an input partition that the group reads, and its copy. It is the `own` of both. */
 struct translate_partition {
     struct survey_partition *input, *copy;
     int64_t offset; /* the group's */
@@ -35,12 +35,12 @@ struct translating {
     struct survey *survey;
     rd_kafka_topic_partition_list_t *read;  /* the group's offsets on the inputs' cluster, */
     rd_kafka_topic_partition_list_t *moved; /* … and on the outputs' */
-    struct translate_partition *places;
+    struct translate_partition *pairs;
     size_t count;
 };
 
-/* Finds where the group goes on. The survey has these places alone. The group's offsets must have
- * been read before. */
+/* Finds where the group goes on. The survey has only these partitions. The group's offsets must
+ * have been read before. */
 MUST_CHECK bool translate_search(struct translating *it, struct err *err);
 
 #endif

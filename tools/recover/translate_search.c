@@ -20,9 +20,9 @@
 /* ---- where the logs begin and end ---- */
 
 /* Up to where others may read the input. */
-static int64_t input_end(const struct survey *survey, const struct translate_partition *place)
+static int64_t input_end(const struct survey *survey, const struct translate_partition *pair)
 {
-    return place->input
+    return pair->input
         ->log[survey->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
                                                                     : OFFSET_LOG_END];
 }
@@ -35,9 +35,9 @@ static bool ask_inputs(const struct translating *it, struct err *err)
         return false;
     }
     for (size_t i = 0; i < it->count; i++) {
-        if (it->places[i].offset > it->places[i].input->log[OFFSET_LOG_END]) {
-            it->places[i].verdict = TRANSLATE_BEYOND;
-            it->places[i].hitch = it->places[i].input->log[OFFSET_LOG_END];
+        if (it->pairs[i].offset > it->pairs[i].input->log[OFFSET_LOG_END]) {
+            it->pairs[i].verdict = TRANSLATE_BEYOND;
+            it->pairs[i].hitch = it->pairs[i].input->log[OFFSET_LOG_END];
         }
     }
     return true;
@@ -51,13 +51,13 @@ static bool ask_ledger(const struct translating *it, struct err *err)
     bool ok = ledger_inputs_load(ledger, &inputs, err);
 
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_partition *place = &it->places[i];
-        int64_t at = ledger_inputs_find(&inputs, place->input->topic, place->input->partition);
+        struct translate_partition *pair = &it->pairs[i];
+        int64_t at = ledger_inputs_find(&inputs, pair->input->topic, pair->input->partition);
         struct ledger_beginning began = {0};
 
         ok = at < 0 || ledger_input_began(ledger, &inputs.items[at], &began, err);
-        place->settled = at < 0 ? -1 : inputs.items[at].next_offset;
-        place->began = began.offset;
+        pair->settled = at < 0 ? -1 : inputs.items[at].next_offset;
+        pair->began = began.offset;
     }
     ledger_inputs_deinit(&inputs);
     return ok;
@@ -75,23 +75,23 @@ static bool ask_outputs(const struct translating *it, struct err *err)
     bool ok = survey_ask_stable(it->survey, err);
 
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_partition *place = &it->places[i];
-        const struct survey_partition *input = place->input;
-        struct survey_partition *copy = place->copy;
+        struct translate_partition *pair = &it->pairs[i];
+        const struct survey_partition *input = pair->input;
+        struct survey_partition *copy = pair->copy;
         int64_t again;
 
-        if (place->verdict == TRANSLATE_FOUND && has_lost(copy)) {
-            place->verdict = TRANSLATE_LOST;
+        if (pair->verdict == TRANSLATE_FOUND && has_lost(copy)) {
+            pair->verdict = TRANSLATE_LOST;
         }
         if (copy->log[OFFSET_LOG_END] < copy->log[OFFSET_LOG_START]) {
             copy->log[OFFSET_LOG_END] = copy->log[OFFSET_LOG_START];
         }
         ok = ledger_sent_again_after(it->survey->ledger, input->topic, input->partition,
-                                     place->offset, &again, err) &&
+                                     pair->offset, &again, err) &&
              ledger_output_disturbed(it->survey->ledger, copy->topic, copy->partition,
-                                     &place->disturbed, err);
+                                     &pair->disturbed, err);
         if (ok) {
-            translation_init(&place->translation, place->offset, again, copy->log[OFFSET_LOG_START],
+            translation_init(&pair->translation, pair->offset, again, copy->log[OFFSET_LOG_START],
                              copy->log[OFFSET_LOG_END]);
         }
     }
@@ -105,8 +105,8 @@ static bool on_copy(void *arg, struct survey_partition *copy, const rd_kafka_mes
                     struct err *err)
 {
     const struct translating *it = arg;
-    struct translate_partition *place = copy->own;
-    const struct survey_partition *input = place->input;
+    struct translate_partition *pair = copy->own;
+    const struct survey_partition *input = pair->input;
     struct provenance provenance;
 
     if (!record_headers_provenance(message, &provenance) ||
@@ -118,13 +118,13 @@ static bool on_copy(void *arg, struct survey_partition *copy, const rd_kafka_mes
                        copy->topic, (int)copy->partition, input->topic, (int)input->partition,
                        message->offset);
     }
-    if (place->disturbed) {
-        translation_add(&place->translation, message->offset, provenance.batch, provenance.offset);
+    if (pair->disturbed) {
+        translation_add(&pair->translation, message->offset, provenance.batch, provenance.offset);
         return true;
     }
-    translation_record(&place->translation, copy->from, message->offset, provenance.batch,
+    translation_record(&pair->translation, copy->from, message->offset, provenance.batch,
                        provenance.offset);
-    place->answered = true;
+    pair->answered = true;
     copy->until = message->offset + 1;
     return true;
 }
@@ -134,15 +134,15 @@ static bool search_turn(struct translating *it, bool *more_out, struct err *err)
 {
     *more_out = false;
     for (size_t i = 0; i < it->count; i++) {
-        struct translate_partition *place = &it->places[i];
+        struct translate_partition *pair = &it->pairs[i];
 
-        place->answered = true;
-        place->copy->from = place->copy->until = 0;
-        if (place->verdict == TRANSLATE_FOUND && !place->disturbed &&
-            translation_next(&place->translation, &place->copy->from)) {
-            place->answered = false;
-            place->copy->until = place->translation.high;
-            place->to = place->copy->from;
+        pair->answered = true;
+        pair->copy->from = pair->copy->until = 0;
+        if (pair->verdict == TRANSLATE_FOUND && !pair->disturbed &&
+            translation_next(&pair->translation, &pair->copy->from)) {
+            pair->answered = false;
+            pair->copy->until = pair->translation.high;
+            pair->to = pair->copy->from;
             *more_out = true;
         }
     }
@@ -150,8 +150,8 @@ static bool search_turn(struct translating *it, bool *more_out, struct err *err)
         return false;
     }
     for (size_t i = 0; i < it->count; i++) {
-        if (!it->places[i].answered) {
-            translation_nothing(&it->places[i].translation, it->places[i].to);
+        if (!it->pairs[i].answered) {
+            translation_nothing(&it->pairs[i].translation, it->pairs[i].to);
         }
     }
     return true;
@@ -162,8 +162,8 @@ static bool read_disturbed(struct translating *it, struct err *err)
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
-        struct survey_partition *copy = it->places[i].copy;
-        bool is_read = it->places[i].verdict == TRANSLATE_FOUND && it->places[i].disturbed;
+        struct survey_partition *copy = it->pairs[i].copy;
+        bool is_read = it->pairs[i].verdict == TRANSLATE_FOUND && it->pairs[i].disturbed;
 
         copy->from = is_read ? copy->log[OFFSET_LOG_START] : 0;
         copy->until = is_read ? copy->log[OFFSET_LOG_END] : 0;
@@ -172,11 +172,11 @@ static bool read_disturbed(struct translating *it, struct err *err)
     ok = survey_read(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, it, err);
     log_set_level(LOG_ERROR);
     for (size_t i = 0; ok && i < it->count; i++) {
-        struct translate_partition *place = &it->places[i];
+        struct translate_partition *pair = &it->pairs[i];
 
-        if (place->verdict == TRANSLATE_FOUND && place->disturbed &&
-            translation_repeats(&place->translation)) {
-            place->verdict = TRANSLATE_DISORDERED;
+        if (pair->verdict == TRANSLATE_FOUND && pair->disturbed &&
+            translation_repeats(&pair->translation)) {
+            pair->verdict = TRANSLATE_DISORDERED;
         }
     }
     return ok;
@@ -186,23 +186,23 @@ static bool read_disturbed(struct translating *it, struct err *err)
 
 /* The job has copied this record, but the copy is compacted: it has a newer one with the same key.
  * Retention deletes the log's beginning: so not if only that can be what is missing. */
-static bool is_compacted(const struct translate_partition *place)
+static bool is_compacted(const struct translate_partition *pair)
 {
-    int64_t start = place->copy->log[OFFSET_LOG_START];
+    int64_t start = pair->copy->log[OFFSET_LOG_START];
 
-    return place->copy->info->compacted && (start == 0 || place->translation.low > start);
+    return pair->copy->info->compacted && (start == 0 || pair->translation.low > start);
 }
 
 /* The input offsets that must have no record. */
 static struct translation_gap gap_of(const struct survey *survey,
-                                     const struct translate_partition *place)
+                                     const struct translate_partition *pair)
 {
-    struct translation_gap gap = translation_gap(&place->translation, place->settled);
-    int64_t start = place->input->log[OFFSET_LOG_START];
-    int64_t end = input_end(survey, place);
+    struct translation_gap gap = translation_gap(&pair->translation, pair->settled);
+    int64_t start = pair->input->log[OFFSET_LOG_START];
+    int64_t end = input_end(survey, pair);
 
-    if (!gap.ahead && place->began < gap.until && is_compacted(place)) {
-        gap.until = place->began;
+    if (!gap.ahead && pair->began < gap.until && is_compacted(pair)) {
+        gap.until = pair->began;
     }
     gap.from = gap.from > start ? gap.from : start;
     gap.until = gap.until < end ? gap.until : end;
@@ -213,7 +213,7 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
                         const rd_kafka_message_t *message, struct err *err)
 {
     const struct translating *it = arg;
-    struct translate_partition *place = input->own;
+    struct translate_partition *pair = input->own;
     bool aside = false;
 
     if (!ledger_is_set_aside(it->survey->ledger, input->topic, input->partition, message->offset,
@@ -221,10 +221,10 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
         return false;
     }
     if (!aside) {
-        place->verdict = translation_gap(&place->translation, place->settled).ahead
-                             ? TRANSLATE_NOT_COPIED
-                             : TRANSLATE_NEEDS_SCHEMA;
-        place->hitch = message->offset;
+        pair->verdict = translation_gap(&pair->translation, pair->settled).ahead
+                            ? TRANSLATE_NOT_COPIED
+                            : TRANSLATE_NEEDS_SCHEMA;
+        pair->hitch = message->offset;
         input->until = message->offset + 1;
     }
     return true;
@@ -233,21 +233,21 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
 static bool prove(struct translating *it, struct err *err)
 {
     for (size_t i = 0; i < it->count; i++) {
-        struct translate_partition *place = &it->places[i];
-        struct translation_gap gap = gap_of(it->survey, place);
+        struct translate_partition *pair = &it->pairs[i];
+        struct translation_gap gap = gap_of(it->survey, pair);
 
-        place->to = place->translation.found >= 0 ? place->translation.found
-                                                  : place->copy->log[OFFSET_LOG_END];
-        if (place->verdict != TRANSLATE_FOUND) {
+        pair->to = pair->translation.found >= 0 ? pair->translation.found
+                                                : pair->copy->log[OFFSET_LOG_END];
+        if (pair->verdict != TRANSLATE_FOUND) {
             continue;
         }
-        if (place->settled < 0 || (gap.ahead && place->offset > input_end(it->survey, place))) {
-            place->verdict = TRANSLATE_NOT_COPIED; /* or a transaction is open in the input */
-            place->hitch = place->settled < 0 ? 0 : gap.from;
+        if (pair->settled < 0 || (gap.ahead && pair->offset > input_end(it->survey, pair))) {
+            pair->verdict = TRANSLATE_NOT_COPIED; /* or a transaction is open in the input */
+            pair->hitch = pair->settled < 0 ? 0 : gap.from;
             continue;
         }
-        place->input->from = gap.from;
-        place->input->until = gap.until;
+        pair->input->from = gap.from;
+        pair->input->until = gap.until;
     }
     return survey_read(it->survey, SIDE_INPUTS, CLIENT_INPUT, on_uncopied, it, err);
 }
