@@ -43,7 +43,7 @@ void check_fault(struct check *check, const char *format, ...)
 void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
                        bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
 
-/* Notes in the target's `lack` what the newest records of its first topic ask for. */
+/* Notes in the target's `ddl` what the newest records of its first topic ask for. */
 void check_sample_table(const struct check *check, struct ledger *ledger, struct target *target);
 
 /* What the outputs are compressed with, and what lz4 makes of the inputs' records. */

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What is odd about the text, and what to do; NULL = nothing. */
-static const char *odd_describe(const char *text, bool is_secret)
+/* Which quotes or other stray characters the text has, and what to do; NULL = nothing. */
+static const char *quotes_describe(const char *text, bool is_secret)
 {
     size_t size = strlen(text);
     const char *begin = text;
@@ -35,12 +35,12 @@ static const char *odd_describe(const char *text, bool is_secret)
                                           : "isn't UTF-8 (is it Windows-1252?): save it as UTF-8";
 }
 
-static void odd_warn(const char *origin, const char *name, const char *text, bool is_secret)
+static void quotes_warn(const char *origin, const char *name, const char *text, bool is_secret)
 {
-    const char *odd = odd_describe(text, is_secret);
+    const char *advice = quotes_describe(text, is_secret);
 
-    if (odd != NULL) {
-        log_warning("%s: %s %s", origin, name, odd);
+    if (advice != NULL) {
+        log_warning("%s: %s %s", origin, name, advice);
     }
 }
 
@@ -63,7 +63,7 @@ void config_quotes_warn(const struct config *config)
         const struct config_given *given = config_row_given(config, &CONFIG_ROWS[i]);
 
         if (given->value != NULL && CONFIG_ROWS[i].type == CONFIG_TYPE_TEXT) {
-            odd_warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
+            quotes_warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
         }
     }
     for (size_t i = 0; i < config->kafka_count; i++) {
@@ -72,7 +72,7 @@ void config_quotes_warn(const struct config *config)
         if (config_names_is_number(config->names, setting->name)) {
             warn_of_rest(setting);
         } else {
-            odd_warn(setting->origin, setting->written, setting->value, setting->hidden);
+            quotes_warn(setting->origin, setting->written, setting->value, setting->hidden);
         }
     }
 }
@@ -83,10 +83,10 @@ char *config_quotes_login(const struct config *config, enum side side)
 
     for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
         const char *value = config_client_connection(config, side, NAMES[i]);
-        const char *odd = value == NULL ? NULL : odd_describe(value, true);
+        const char *advice = value == NULL ? NULL : quotes_describe(value, true);
 
-        if (odd != NULL) {
-            return mem_print("%s %s", NAMES[i], odd);
+        if (advice != NULL) {
+            return mem_print("%s %s", NAMES[i], advice);
         }
     }
     return NULL;

@@ -8,7 +8,7 @@
 /* Warns of each such text, but doesn't show it. */
 void config_quotes_warn(const struct config *config);
 
-/* The user's name or password on that side that has such characters: its setting and what is odd,
+/* The user's name or password on that side that has such characters: its setting and what it has,
  * as the end of a sentence; the caller frees it. NULL = neither has. */
 char *config_quotes_login(const struct config *config, enum side side);
 

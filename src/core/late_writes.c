@@ -13,11 +13,12 @@
 #include <string.h>
 
 enum {
-    WATCH_MS = 180000, /* so long after a start or a recovery something late may still arrive */
-    LOOK_MS = 3000,    /* how often to look */
+    /* so long after a start or a recovery something late may still arrive */
+    LATE_WRITES_MS = 180000,
+    LOOK_MS = 3000, /* how often to look */
 };
 
-static void watch(struct recovery *recovery, bool watched)
+static void outputs_set_watched(struct recovery *recovery, bool watched)
 {
     struct outputs *outputs = &recovery->topics->outputs;
 
@@ -33,14 +34,14 @@ static void watch(struct recovery *recovery, bool watched)
 
 void late_writes_begin(struct recovery *recovery, int64_t after_ms)
 {
-    watch(recovery, true);
-    recovery->late_writes_until_ms = clock_now_ms(&recovery->runtime->clock) + WATCH_MS;
+    outputs_set_watched(recovery, true);
+    recovery->late_writes_until_ms = clock_now_ms(&recovery->runtime->clock) + LATE_WRITES_MS;
     recovery->look_ms = wait_now_ms() + after_ms;
 }
 
 void late_writes_end(struct recovery *recovery)
 {
-    watch(recovery, false);
+    outputs_set_watched(recovery, false);
     recovery->late_writes_until_ms = 0;
     output_reader_free(recovery->reader); /* it would go on fetching what we write */
     recovery->reader = NULL;

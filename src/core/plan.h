@@ -17,7 +17,8 @@ struct ends {
     size_t count;                /* 0 = not asked yet */
     int64_t asked_ms;            /* job clock */
     int64_t counted_ms;          /* topics->counted_ms by then, */
-    uint64_t assignment_changes; /* … and topics->shards.changes: the same inputs while both stay */
+    /* … and topics->assignment.changes: the same inputs while both stay */
+    uint64_t assignment_changes;
 };
 
 struct planner {

@@ -2,8 +2,8 @@
  * Main thread.
  *
  * What two keepers share (keeper.h): the ledger with the outputs (keeper_ledger.c), or the
- * group (keeper_group.c). late_writes.c looks at the outputs while the job runs, ownership.c judges the
- * group's mark at the start. */
+ * group (keeper_group.c). late_writes.c looks at the outputs while the job runs, ownership.c judges
+ * the group's mark at the start. */
 #ifndef RECOVERY_H
 #define RECOVERY_H
 

@@ -1,6 +1,6 @@
 /* The types of the JSON that avro_decode gives.
  *
- * Connect's converters keep a field's meaning in `connect.name`, `connect.parameters` and
+ * Connect's converters keep a field's logical type in `connect.name`, `connect.parameters` and
  * `connect.type`. These go before `logicalType`, which can't tell as much: Connect's Timestamp has
  * no zone, but is written as timestamp-millis, and a Decimal without a precision gets one of 64. */
 #include "base/mem.h"
@@ -36,15 +36,15 @@ void avro_note_logical_type(struct avro_type *type, yyjson_val *object)
     const char *base = yyjson_get_str(yyjson_obj_get(object, "connect.type"));
 
     if (type->kind == AVRO_INT && field_kind_named(base) == FIELD_INT16) {
-        type->meaning.kind = FIELD_INT16;
+        type->logical_type.kind = FIELD_INT16;
     }
     if (type->kind == AVRO_STRING &&
         yyjson_equals_str(yyjson_obj_get(object, "logicalType"), "uuid")) {
-        type->meaning.kind = FIELD_UUID;
+        type->logical_type.kind = FIELD_UUID;
     }
     /* With connect.meta.data=false, a record still has Connect's name as its own. */
-    field_type_mean(&type->meaning, name != NULL ? name : type->name,
-                    yyjson_obj_get(object, "connect.parameters"));
+    field_type_set_logical(&type->logical_type, name != NULL ? name : type->name,
+                           yyjson_obj_get(object, "connect.parameters"));
 }
 
 /* The only branch that isn't null; NULL = there are several, or none. */
@@ -95,10 +95,10 @@ static void avro_describe(struct field_build *build, struct field_type *type,
         }
     }
     type->is_required = !has_null;
-    if (from->meaning.kind != FIELD_ANY) {
-        type->kind = from->meaning.kind;
-        type->digits = from->meaning.digits;
-        type->precision = from->meaning.precision;
+    if (from->logical_type.kind != FIELD_ANY) {
+        type->kind = from->logical_type.kind;
+        type->digits = from->logical_type.digits;
+        type->precision = from->logical_type.precision;
     } else {
         type->kind = KINDS[from->kind];
         type->digits = (int)from->digits;

@@ -65,8 +65,8 @@ struct avro_type {
     const struct avro_part **by_name; /* a record's or an enum's parts, sorted */
     /* Of a union with several types beside null: the hash of its field's name. Else 0. */
     uint64_t choice_field;
-    char *name;                /* with its namespace; NULL = none */
-    struct field_type meaning; /* beyond what `kind` says; FIELD_ANY = none. It owns nothing */
+    char *name;                     /* with its namespace; NULL = none */
+    struct field_type logical_type; /* beyond what `kind` says; FIELD_ANY = none. It owns nothing */
     struct avro_type *next;
 };
 
@@ -95,7 +95,7 @@ const char *avro_type_name(const struct avro_type *type);
 struct avro_choice avro_choice_of(const struct avro_type *choice, const struct avro_part *branch,
                                   uint64_t value);
 
-/* Sets the `meaning` of a type that has its kind and name, from its object in the schema. */
+/* Sets the `logical_type` of a type that has its kind and name, from its object in the schema. */
 void avro_note_logical_type(struct avro_type *type, yyjson_val *object);
 
 /* Brings all defaults into binary form, while their JSON is there. ERR_SETTINGS: they are

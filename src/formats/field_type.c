@@ -126,7 +126,7 @@ void field_type_make_decimal(struct field_type *type, const char *scale, const c
     }
 }
 
-void field_type_mean(struct field_type *type, const char *name, yyjson_val *parameters)
+void field_type_set_logical(struct field_type *type, const char *name, yyjson_val *parameters)
 {
     size_t at = 0;
 
@@ -181,7 +181,7 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
             field_read_connect(field_type_add(type, name), field, depth + 1);
         }
     }
-    field_type_mean(type, field_text(schema, "name"), yyjson_obj_get(schema, "parameters"));
+    field_type_set_logical(type, field_text(schema, "name"), yyjson_obj_get(schema, "parameters"));
 }
 
 void field_type_read_connect(struct field_type *type, yyjson_val *schema)

@@ -86,9 +86,11 @@ const struct field_type *field_type_member(const struct field_type *type, const 
 /* What a list or a map has inside; NULL = `type` is neither, or NULL. */
 const struct field_type *field_type_item(const struct field_type *type);
 
-/* The type has its base kind, and Kafka Connect calls it `name`: gives it that meaning. An unknown
- * name or NULL changes nothing. `parameters`: Connect's, an object of texts; may be NULL. */
-void field_type_mean(struct field_type *type, const char *name, struct yyjson_val *parameters);
+/* The type has its base kind, and Kafka Connect calls it `name`: gives it that logical type. An
+ * unknown name or NULL changes nothing. `parameters`: Connect's, an object of texts; may be
+ * NULL. */
+void field_type_set_logical(struct field_type *type, const char *name,
+                            struct yyjson_val *parameters);
 
 /* Makes it a decimal, of two parameters as Connect writes them. Without a scale that can be used it
  * stays as it is. Both may be NULL. */

@@ -252,8 +252,8 @@ static void json_describe(struct field_build *build, struct field_type *type,
         json_describe_scalar(type, part, base);
     }
     if (type->kind != FIELD_ANY) {
-        field_type_mean(type, yyjson_get_str(yyjson_obj_get(part, "title")),
-                        yyjson_obj_get(part, "connect.parameters"));
+        field_type_set_logical(type, yyjson_get_str(yyjson_obj_get(part, "title")),
+                               yyjson_obj_get(part, "connect.parameters"));
     }
 }
 

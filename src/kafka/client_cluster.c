@@ -26,7 +26,7 @@ static struct trouble {
     bool no_token;                       /* … and whether it was that there is no token */
     bool login_failed;
     char login[CLIENT_CLUSTER_TEXT_SIZE]; /* why the log-in failed */
-    char *odd_login;                      /* what is odd about its settings; NULL = nothing */
+    char *login_quotes;                   /* of config_quotes_login; NULL = none */
     bool served;                          /* a broker has answered since the process began */
     rd_kafka_resp_err_t code;             /* of the trouble logged last, */
     int64_t logged_ms;                    /* … and when that was */
@@ -113,11 +113,11 @@ void client_cluster_untrusted(const char *broker, int x509_error)
 
 void client_cluster_note_login(const struct config *config, enum side side)
 {
-    char *odd = config_quotes_login(config, side);
+    char *quotes = config_quotes_login(config, side);
 
     pthread_mutex_lock(&trouble_lock);
-    free(troubles[side].odd_login);
-    troubles[side].odd_login = odd;
+    free(troubles[side].login_quotes);
+    troubles[side].login_quotes = quotes;
     pthread_mutex_unlock(&trouble_lock);
 }
 
@@ -139,12 +139,13 @@ bool client_check_login(struct err *err)
 
         fine = trouble->served || !trouble->login_failed;
         if (!fine) {
-            bool odd =
-                trouble->odd_login != NULL && strstr(trouble->login, "sasl.password") != NULL;
+            bool has_quotes =
+                trouble->login_quotes != NULL && strstr(trouble->login, "sasl.password") != NULL;
 
             err_set(err, ERR_SETTINGS, (int)trouble->code, "authentication to %s failed: %s%s%s",
                     side == SIDE_INPUTS ? "Kafka" : "the outputs' cluster (output.*)",
-                    trouble->login, odd ? "; " : "", odd ? trouble->odd_login : "");
+                    trouble->login, has_quotes ? "; " : "",
+                    has_quotes ? trouble->login_quotes : "");
         }
     }
     pthread_mutex_unlock(&trouble_lock);

@@ -168,7 +168,7 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
         return FLAG_KEPT;
     case ROWS_UNAVAILABLE:
         return FLAG_NEEDED;
-    case ROWS_UNMARKED:
+    case ROWS_NO_FLAG:
     case ROWS_TEXT:
         break;
     }

@@ -40,7 +40,7 @@ struct batch_run {
      * freed after the row was added. ERR_CONTENT: the row can't be sent. NULL = a row is sent as
      * the SQL has it. */
     bool (*write_row)(void *arg, const char *topic, const struct input_record *input,
-                      const struct raw_bytes *own, struct outbox_record *record, char **made,
+                      const struct raw_bytes *raw, struct outbox_record *record, char **made,
                       struct err *err);
     void *write_arg;
 

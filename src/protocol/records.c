@@ -19,7 +19,7 @@ struct records_text {
 void records_deinit(struct records *records)
 {
     free(records->items);
-    free(records->own);
+    free(records->raw);
     free(records->texts);
     avro_choices_deinit(&records->choices);
     arena_free(&records->bytes);
@@ -61,7 +61,7 @@ void records_add(struct records *records, const struct input_record *record)
         .fate = RECORD_IN_BATCH,
         .key_is_text = false,
         .value_is_text = false,
-        .own = 0,
+        .raw = 0,
     };
 }
 
@@ -75,15 +75,15 @@ void records_translate(struct records *records, size_t index, struct translated 
                        struct translated value, const char *fault)
 {
     struct input_record *record = &records->items[index];
-    struct raw_bytes *own;
+    struct raw_bytes *raw;
 
-    assert(index < records->count && record->own == 0);
-    if (records->own_count == records->own_room) {
-        records->own_room = records->own_room == 0 ? ROOM_FIRST : 2 * records->own_room;
-        records->own = mem_grow(records->own, records->own_room, sizeof(*records->own));
+    assert(index < records->count && record->raw == 0);
+    if (records->raw_count == records->raw_room) {
+        records->raw_room = records->raw_room == 0 ? ROOM_FIRST : 2 * records->raw_room;
+        records->raw = mem_grow(records->raw, records->raw_room, sizeof(*records->raw));
     }
-    own = &records->own[records->own_count++];
-    *own = (struct raw_bytes){
+    raw = &records->raw[records->raw_count++];
+    *raw = (struct raw_bytes){
         .key = record->key,
         .value = record->value,
         .key_type = key.type,
@@ -91,19 +91,19 @@ void records_translate(struct records *records, size_t index, struct translated 
         .key_is_unquoted = key.is_unquoted,
         .value_is_unquoted = value.is_unquoted,
     };
-    record->own = (uint32_t)records->own_count;
+    record->raw = (uint32_t)records->raw_count;
     if (fault != NULL) {
-        own->fault = arena_copy(&records->bytes, fault, strlen(fault));
+        raw->fault = arena_copy(&records->bytes, fault, strlen(fault));
         records->faults++;
     }
-    record->key = is_end(&key.text, &own->key) ? key.text : copy(records, &key.text);
-    record->value = is_end(&value.text, &own->value) ? value.text : copy(records, &value.text);
+    record->key = is_end(&key.text, &raw->key) ? key.text : copy(records, &key.text);
+    record->value = is_end(&value.text, &raw->value) ? value.text : copy(records, &value.text);
 }
 
 struct raw_bytes records_raw(const struct records *records, const struct input_record *record)
 {
-    return record->own == 0 ? (struct raw_bytes){.key = record->key, .value = record->value}
-                            : records->own[record->own - 1];
+    return record->raw == 0 ? (struct raw_bytes){.key = record->key, .value = record->value}
+                            : records->raw[record->raw - 1];
 }
 
 void records_sort(struct records *records, size_t ranges)
@@ -201,7 +201,7 @@ static void text_add(struct records *records, size_t index, bool by_key, bool by
     const struct input_record *record = &records->items[index];
     struct records_text *slot =
         text_slot(records, by_key ? &record->key : NULL, by_value ? &record->value : NULL);
-    struct raw_bytes own = records_raw(records, record);
+    struct raw_bytes raw = records_raw(records, record);
     struct raw_bytes first;
 
     if (slot->record == 0) {
@@ -212,9 +212,9 @@ static void text_add(struct records *records, size_t index, bool by_key, bool by
     /* A schema's id may be in a header. Then only the type tells that it is another schema. */
     first = records_raw(records, &records->items[slot->record - 1]);
     slot->is_torn |=
-        by_key && (own.key_type != first.key_type || !bytes_are_equal(&own.key, &first.key));
-    slot->is_torn |= by_value && (own.value_type != first.value_type ||
-                                  !bytes_are_equal(&own.value, &first.value));
+        by_key && (raw.key_type != first.key_type || !bytes_are_equal(&raw.key, &first.key));
+    slot->is_torn |= by_value && (raw.value_type != first.value_type ||
+                                  !bytes_are_equal(&raw.value, &first.value));
 }
 
 const struct input_record *records_find_text(struct records *records, const struct bytes *key,
@@ -228,7 +228,7 @@ const struct input_record *records_find_text(struct records *records, const stru
         }
         records->texts = mem_array(records->text_room, sizeof(*records->texts));
         for (size_t i = 0; i < records->count; i++) {
-            if (records->items[i].own != 0 &&
+            if (records->items[i].raw != 0 &&
                 records_raw(records, &records->items[i]).fault == NULL) {
                 text_add(records, i, true, false);
                 text_add(records, i, false, true);
@@ -265,6 +265,6 @@ void records_scan_close(struct records_scan *scan)
 size_t records_size(const struct records *records)
 {
     return records->bytes.taken + records->count * sizeof(*records->items) +
-           records->own_count * sizeof(*records->own) +
+           records->raw_count * sizeof(*records->raw) +
            records->choices.room * sizeof(*records->choices.slots);
 }

@@ -47,12 +47,12 @@ struct input_record {
     int32_t leader_epoch;            /* −1 = unknown */
     enum record_fate fate : 8;       /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
-    /* 0 = key and value are the record's own bytes; else records_raw has these, and SQL sees what
+    /* 0 = key and value are the record's raw bytes; else records_raw has these, and SQL sees what
      * was made of them */
-    uint32_t own;
+    uint32_t raw;
 };
 
-/* What a translator has made of a key or a value. */
+/* What the serde has made of a key or a value. */
 struct translated {
     struct bytes text;
     const struct field_type *type; /* as in struct raw_bytes */
@@ -63,7 +63,7 @@ struct translated {
 struct raw_bytes {
     struct bytes key, value;
     const char *fault; /* why nothing could be made of them; NULL = it could */
-    /* What their schemas say about the JSON; NULL = they have none. Borrowed from the translator,
+    /* What their schemas say about the JSON; NULL = they have none. Borrowed from the serde,
      * which keeps them until it is closed. */
     const struct field_type *key_type, *value_type;
     /* All of the JSON was one string, and SQL sees its text. Then 123 and null are texts. */
@@ -83,8 +83,8 @@ struct records {
     struct input_record *items; /* by range and offset, once they are sorted */
     size_t count;
     size_t room;
-    struct raw_bytes *own; /* of the items that have some */
-    size_t own_count, own_room;
+    struct raw_bytes *raw; /* of the items that have some */
+    size_t raw_count, raw_room;
     size_t faults;               /* so many can't be read */
     struct arena bytes;          /* of the items */
     struct avro_choices choices; /* of their unions */
@@ -101,7 +101,7 @@ void records_reserve(struct records *records, size_t count);
 /* Adds a record behind those of its range, and copies its bytes. */
 void records_add(struct records *records, const struct input_record *record);
 
-/* SQL sees `key` and `value` in place of the record's own bytes, which stay beside them. Copies
+/* SQL sees `key` and `value` in place of the record's raw bytes, which stay beside them. Copies
  * them, unless they are the end of those bytes. `fault`: why SQL can't see the record; NULL = it
  * can. Once for each record, before records_sort. */
 void records_translate(struct records *records, size_t index, struct translated key,
@@ -127,7 +127,7 @@ struct records_scan *records_scan_open(struct records *records);
 void records_scan_close(struct records_scan *scan);
 
 /* A translated record of which SQL sees that key and that value; NULL for either = any. NULL: there
- * is none, or there are several that differ there in their own bytes. They must be sorted. */
+ * is none, or there are several that differ there in their raw bytes. They must be sorted. */
 const struct input_record *records_find_text(struct records *records, const struct bytes *key,
                                              const struct bytes *value);
 

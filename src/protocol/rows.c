@@ -359,17 +359,17 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
 /* ---- in the ledger ---- */
 
 /* No name begins so: a backslash in a name is written twice. */
-#define ROLES_MARK "\\R"
+#define ROLES_FLAG "\\R"
 
 static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
 {
-    PUT(out, "\t" ROLES_MARK);
+    PUT(out, "\t" ROLES_FLAG);
     buffer_put(out, table->is_retry ? "1" : "0", 1);
     buffer_put(out, table->is_one_partition ? "1" : "0", 1);
     buffer_put(out, table->roles, strlen(table->roles));
 }
 
-/* `rest`: behind the mark. */
+/* `rest`: behind the flag. */
 static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
 {
     if (table->column_count == 0 || (size_t)rest.size != 2 + table->column_count - 1) {
@@ -435,7 +435,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
         struct bytes line = rows_take_until(&rest, '\n');
         struct rows_table *table = rows_add_table(rows, rows_take_name(&line));
 
-        while (line.size >= 0 && (line.size < 2 || memcmp(line.at, ROLES_MARK, 2) != 0)) {
+        while (line.size >= 0 && (line.size < 2 || memcmp(line.at, ROLES_FLAG, 2) != 0)) {
             rows_add_column(table, rows_take_name(&line));
         }
         if (line.size >= 0 &&

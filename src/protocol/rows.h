@@ -2,7 +2,7 @@
  * Plain data; main thread.
  *
  * A row is a line in the text format of PostgreSQL's COPY. Its first value says which record the
- * SQL had read last, and the others belong to the table's columns. A value may have a mark, which
+ * SQL had read last, and the others belong to the table's columns. A value may have a flag, which
  * COPY doesn't know. The ledger keeps the rows in one blob, oncesink_rows.rows. It outlives an
  * upgrade, so its layout must stay readable.
  *
@@ -20,7 +20,7 @@
  *
  * \N is null. \\, \t, \n, \r and \000 are a backslash, a tab, a line feed, a carriage return and a
  * zero byte. A BLOB is \\x and its hex digits. \T comes before a string that looks like a number.
- * These marks replace a value:
+ * These flags replace a value:
  *
  *     \D   the column gets its default
  *     \M   the same, because its field is missing
@@ -55,7 +55,7 @@ enum rows_op {
 
 /* Behind a backslash at the beginning of a value. table/cell.h tells what they mean. */
 enum rows_flag {
-    ROWS_UNMARKED = 0,
+    ROWS_NO_FLAG = 0,
     ROWS_DEFAULT = 'D',
     ROWS_MISSING = 'M',
     ROWS_KEPT = 'K',
@@ -129,13 +129,13 @@ struct bytes *rows_lines(const struct rows_table *table);
 /* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
 struct bytes rows_take_value(struct bytes *rest);
 
-/* Takes the mark off such a value. Behind any mark but ROWS_TEXT, the value is null. */
+/* Takes the flag off such a value. Behind any flag but ROWS_TEXT, the value is null. */
 static inline enum rows_flag rows_take_flag(struct bytes *value)
 {
     enum rows_flag flag;
 
     if (value->size < 2 || value->at[0] != '\\' || value->at[1] < 'A' || value->at[1] > 'Z') {
-        return ROWS_UNMARKED;
+        return ROWS_NO_FLAG;
     }
     flag = (enum rows_flag)value->at[1];
     *value = (struct bytes){.at = value->at + 2, .size = flag == ROWS_TEXT ? value->size - 2 : -1};

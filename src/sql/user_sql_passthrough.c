@@ -1,6 +1,6 @@
 /* `batch` gives bytes without a copy, so mostly their address tells. But SQLite copies them when it
  * sorts, and a join reads several records at a time. For plain records that only costs a copy. A
- * translated record would lose its own bytes, so then it is looked for by its text.
+ * translated record would lose its raw bytes, so then it is looked for by its text.
  *
  * Only then, and only for columns that the statement reads: a key that the SQL has made must not
  * get another record's bytes because it has that record's text by chance. */
@@ -42,14 +42,14 @@ static const struct input_record *find_by_text(const struct user_sql *sql,
 static unsigned same_texts(const struct user_sql *sql, const struct outbox_record *record,
                            const struct input_record *input, bool only_nulls)
 {
-    const struct raw_bytes own = records_raw(sql->run->records, input);
+    const struct raw_bytes raw = records_raw(sql->run->records, input);
     unsigned same = 0;
 
-    if (is_read(sql, BATCH_KEY) && own.key.size >= 0 && (!only_nulls || record->key.size < 0) &&
+    if (is_read(sql, BATCH_KEY) && raw.key.size >= 0 && (!only_nulls || record->key.size < 0) &&
         bytes_are_equal(&record->key, &input->key)) {
         same |= OUTBOX_KEY;
     }
-    if (is_read(sql, BATCH_VALUE) && own.value.size >= 0 &&
+    if (is_read(sql, BATCH_VALUE) && raw.value.size >= 0 &&
         (!only_nulls || record->value.size < 0) && bytes_are_equal(&record->value, &input->value)) {
         same |= OUTBOX_VALUE;
     }
@@ -70,11 +70,11 @@ const struct input_record *user_sql_passthrough_find(const struct user_sql *sql,
     record->same = (is_unchanged(&record->key, &input->key) ? OUTBOX_KEY : 0U) |
                    (is_unchanged(&record->value, &input->value) ? OUTBOX_VALUE : 0U) |
                    (is_unchanged(&record->headers, &input->headers) ? OUTBOX_HEADERS : 0U);
-    if (input->own != 0 && (!scan->is_mixed || (record->same & OUTBOX_VALUE) != 0)) {
+    if (input->raw != 0 && (!scan->is_mixed || (record->same & OUTBOX_VALUE) != 0)) {
         scan->is_straight = !scan->is_mixed && record->same != 0;
         /* Avro's null has bytes, but SQL's NULL has no address. */
         record->same |= same_texts(sql, record, input, true);
-    } else if (input->own != 0) {
+    } else if (input->raw != 0) {
         found = find_by_text(sql, record);
     }
     if (found != NULL) {

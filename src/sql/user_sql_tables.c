@@ -271,12 +271,12 @@ static bool output_check_topic(sqlite3_vtab *table, const char *what, const char
 static bool output_write_row(const struct batch_run *run, const struct input_record *input,
                              struct outbox_record *record, char **made, struct err *err)
 {
-    struct raw_bytes own = {0};
+    struct raw_bytes raw = {0};
 
     if (input != NULL) {
-        own = records_raw(run->records, input);
+        raw = records_raw(run->records, input);
     }
-    return run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &own, record,
+    return run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &raw, record,
                           made, err);
 }
 

@@ -1,5 +1,5 @@
 /* Brokers that don't tell their own settings: the mock cluster has no DescribeConfigs. A real Kafka
- * answers in tests/broker/test_idle_marks.py. */
+ * answers in tests/broker/groups/test_idle_marks.py. */
 #include "support_mock.h"
 
 #include "kafka/broker_settings.h"

@@ -1,6 +1,6 @@
 /* Records go out in bundles, whether they come whole or are made later: they arrive as single
  * ones would, and each cookie comes back once. The mock cluster doesn't look at sequence
- * numbers; broker/test_bundles.py does. */
+ * numbers; broker/topics/test_bundles.py does. */
 #include "support_mock.h"
 
 #include "base/clock.h"
@@ -249,7 +249,7 @@ static void records_of_all_kinds_arrive_in_their_order(void **state)
 }
 
 /* No connection ends here: it could take the answer to another partition's request with it, which
- * the mock cluster would then write twice. broker/test_bundles.py loses answers. */
+ * the mock cluster would then write twice. broker/topics/test_bundles.py loses answers. */
 static void a_request_that_is_sent_again_has_the_same_records(void **state)
 {
     struct mock *mock = *state;

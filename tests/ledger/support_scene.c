@@ -110,10 +110,10 @@ static struct sql_input input_read(char *line, char **headers_out)
 
 static const char *scene_run(const struct scene *scene, bool is_one_by_one, char *log)
 {
-    const struct sql_filling filling = {.settings = scene->settings,
-                                        .is_retry = scene->is_retry,
-                                        .is_one_by_one = is_one_by_one,
-                                        .is_one_partition = !scene->has_partitions};
+    const struct table_job job = {.settings = scene->settings,
+                                  .is_retry = scene->is_retry,
+                                  .is_one_by_one = is_one_by_one,
+                                  .is_one_partition = !scene->has_partitions};
     struct sql_input inputs[SCENE_RECORDS_MAX];
     char *lines[SCENE_RECORDS_MAX];
     char *headers[SCENE_RECORDS_MAX] = {0};
@@ -127,7 +127,7 @@ static const char *scene_run(const struct scene *scene, bool is_one_by_one, char
         inputs[count] = input_read(lines[count], &headers[count]);
     }
     dup2(file, STDERR_FILENO);
-    answer = run_filling(scene_ledger, &filling, inputs, count);
+    answer = run_table_job(scene_ledger, &job, inputs, count);
     dup2(true_stderr, STDERR_FILENO);
     assert_true(pread(file, log, LOG_SIZE - 1, 0) >= 0);
     close(true_stderr);

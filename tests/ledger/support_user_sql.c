@@ -145,12 +145,12 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
 }
 
 static const char *run_all(struct ledger *ledger, const struct config *config,
-                           const struct user_sql_text *source, const struct sql_filling *filling,
+                           const struct user_sql_text *source, const struct table_job *job,
                            const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
     static char answer[ANSWER_SIZE];
     static const int32_t PARTITIONS[] = {2, 1}, ONE_PARTITION[] = {1, 1};
-    size_t step = filling->is_one_by_one ? 1 : count;
+    size_t step = job->is_one_by_one ? 1 : count;
     size_t first = 0;
     struct batch batch = BATCH;
     struct pipeline *pipeline = NULL;
@@ -158,14 +158,14 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
     bool ok;
 
     answer[0] = '\0';
-    batch.definition.input_count = filling->is_one_partition ? 1 : 2;
+    batch.definition.input_count = job->is_one_partition ? 1 : 2;
     if (!pipeline_compile(config, source, ledger, SQL_TIME_MS, &pipeline, &err)) {
         say(answer, "%s", err.text);
         return answer;
     }
-    for (size_t i = 0; i < 2 && filling->defs[i] != NULL; i++) {
+    for (size_t i = 0; i < 2 && job->defs[i] != NULL; i++) {
         must(output_table_define(pipeline->table, output_table_targets(pipeline->table)->items[i],
-                                 filling->defs[i], 0, &err));
+                                 job->defs[i], 0, &err));
     }
     do {
         struct records records = {0};
@@ -178,8 +178,8 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
             .time_ms = time_ms,
             .memory_max = 32 * 1024 * 1024,
             .outbox = &outbox,
-            .is_retry = filling->is_retry,
-            .partitions = filling->is_one_partition ? ONE_PARTITION : PARTITIONS,
+            .is_retry = job->is_retry,
+            .partitions = job->is_one_partition ? ONE_PARTITION : PARTITIONS,
         };
 
         fill(&records, inputs, first, first + step);
@@ -202,37 +202,37 @@ const char *run_sql(struct ledger *ledger, const struct user_sql_text *source,
 const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source,
                        const struct sql_input *inputs, size_t count, int64_t time_ms)
 {
-    return run_all(ledger, &(struct config){0}, source, &(struct sql_filling){0}, inputs, count,
+    return run_all(ledger, &(struct config){0}, source, &(struct table_job){0}, inputs, count,
                    time_ms);
 }
 
-static struct user_sql_text filling_source(const struct sql_filling *filling, struct config *config)
+static struct user_sql_text table_job_source(const struct table_job *job, struct config *config)
 {
     static char *TOPICS[] = {(char *)"orders", (char *)"refunds"};
 
     *config = (struct config){
-        .input_topics = {.items = TOPICS, .count = filling->is_one_partition ? 1 : 2},
-        .output_table = (char *)(filling->table != NULL ? filling->table : "t"),
-        .table = filling->settings,
-        .database = filling->defs[0] != NULL ? (char *)"postgresql://" : NULL,
+        .input_topics = {.items = TOPICS, .count = job->is_one_partition ? 1 : 2},
+        .output_table = (char *)(job->table != NULL ? job->table : "t"),
+        .table = job->settings,
+        .database = job->defs[0] != NULL ? (char *)"postgresql://" : NULL,
     };
     return (struct user_sql_text){
-        .file = "p.sql", .text = filling->own != NULL ? filling->own : "", .only_creates = true};
+        .file = "p.sql", .text = job->own != NULL ? job->own : "", .only_creates = true};
 }
 
-const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
-                        const struct sql_input *inputs, size_t count)
+const char *run_table_job(struct ledger *ledger, const struct table_job *job,
+                          const struct sql_input *inputs, size_t count)
 {
     struct config config;
-    struct user_sql_text source = filling_source(filling, &config);
+    struct user_sql_text source = table_job_source(job, &config);
 
-    return run_all(ledger, &config, &source, filling, inputs, count, SQL_TIME_MS);
+    return run_all(ledger, &config, &source, job, inputs, count, SQL_TIME_MS);
 }
 
-char *print_filling(struct ledger *ledger, const struct sql_filling *filling)
+char *print_table_job(struct ledger *ledger, const struct table_job *job)
 {
     struct config config;
-    struct user_sql_text source = filling_source(filling, &config);
+    struct user_sql_text source = table_job_source(job, &config);
     struct pipeline *pipeline = NULL;
     struct err err = {0};
     char *text = NULL;

@@ -33,7 +33,7 @@ const char *run_sql_at(struct ledger *ledger, const struct user_sql_text *source
                        const struct sql_input *inputs, size_t count, int64_t time_ms);
 
 /* A job with output.table, whose inputs are `orders` and `refunds`. */
-struct sql_filling {
+struct table_job {
     const char *own;   /* the text of pipeline.sql; NULL = none */
     const char *table; /* output.table; NULL = t */
     struct table_settings settings;
@@ -45,11 +45,11 @@ struct sql_filling {
 };
 
 /* As run_sql. What tables lack is created. A row for a database is a line of rows_json. */
-const char *run_filling(struct ledger *ledger, const struct sql_filling *filling,
-                        const struct sql_input *inputs, size_t count);
+const char *run_table_job(struct ledger *ledger, const struct table_job *job,
+                          const struct sql_input *inputs, size_t count);
 
 /* The SQL that --check prints for such a job, or its complaint. The caller frees it. */
-char *print_filling(struct ledger *ledger, const struct sql_filling *filling);
+char *print_table_job(struct ledger *ledger, const struct table_job *job);
 
 /* The tables that the text fills, as restart-from-beginning finds them. */
 struct filled_tables find_filled(struct ledger *ledger, struct ledger *scratch,

@@ -43,7 +43,7 @@ static int teardown(void **state)
 static const char *fill_table(const char *own, const char *table, const struct sql_input *inputs,
                               size_t count)
 {
-    return run_filling(ledger, &(struct sql_filling){.own = own, .table = table}, inputs, count);
+    return run_table_job(ledger, &(struct table_job){.own = own, .table = table}, inputs, count);
 }
 
 /* What the query gives, in one text. */

@@ -44,7 +44,7 @@ static const char *const TABLES[] = {
 };
 
 struct story {
-    struct sql_filling filling;
+    struct table_job job;
     struct sql_input inputs[RECORDS];
     char keys[RECORDS][KEY_SIZE], values[RECORDS][VALUE_SIZE];
 };
@@ -72,7 +72,7 @@ static void draw_record(uint64_t *random, struct story *story, size_t at, bool h
     draw_row(random, id, row, sizeof(row));
     snprintf(story->keys[at], KEY_SIZE, "{\"id\":%u}", id);
     *input = (struct sql_input){.key = has_key ? story->keys[at] : NULL, .value = value};
-    if (!story->filling.is_one_partition && draw_below(random, 2) == 0) {
+    if (!story->job.is_one_partition && draw_below(random, 2) == 0) {
         input->range = ORDERS_1;
     }
     if (kind == 0) {
@@ -87,7 +87,7 @@ static void draw_record(uint64_t *random, struct story *story, size_t at, bool h
         snprintf(value, VALUE_SIZE, "{\"op\":\"%c\",\"before\":{\"id\":%u,\"a\":2},\"after\":%s}",
                  kind < 30 ? 'c' : 'u', id, row);
     }
-    if (kind >= 7 && kind < 10 && story->filling.is_one_partition) {
+    if (kind >= 7 && kind < 10 && story->job.is_one_partition) {
         char *block = NULL;
         size_t size = 0;
 
@@ -107,7 +107,7 @@ static size_t run_batch(struct ledger *ledger, struct story *story, size_t from,
     for (size_t i = 0; i < count; i++) {
         story->inputs[from + i].after_ms = (int64_t)from;
     }
-    answer = run_filling(ledger, &story->filling, story->inputs + from, count);
+    answer = run_table_job(ledger, &story->job, story->inputs + from, count);
     if (count > 1 && answer[0] != '\0' && answer[0] != '-') {
         return run_batch(ledger, story, from, count / 2, refused);
     }
@@ -140,7 +140,7 @@ static void run_story(struct ledger *ledger, struct story *story, uint64_t *rand
         lines[count++] = line;
     }
     if (count >= RECORDS) {
-        fail_msg("%s takes nothing: %s", story->filling.own, lines[0]);
+        fail_msg("%s takes nothing: %s", story->job.own, lines[0]);
     }
     qsort(lines, count, sizeof(*lines), line_compare); /* they come by partition */
     for (size_t i = 0; i < count; i++) {
@@ -162,7 +162,7 @@ static void assert_same(struct ledger *ledger, size_t table, uint64_t seed)
     bool has_key = table + 1 < COUNT(TABLES);
     struct buffer expected = {0};
 
-    story.filling = (struct sql_filling){
+    story.job = (struct table_job){
         .own = TABLES[table],
         .is_one_partition = (seed + table) % 2 == 0,
         .settings = {.key = TABLE_KEY_KEY,

@@ -41,7 +41,7 @@ static int teardown(void **state)
 static void assert_fills(const char *own, const struct sql_input *inputs, size_t count,
                          const char *answer)
 {
-    assert_string_equal(run_filling(ledger, &(struct sql_filling){.own = own}, inputs, count),
+    assert_string_equal(run_table_job(ledger, &(struct table_job){.own = own}, inputs, count),
                         answer);
 }
 

@@ -67,8 +67,8 @@ static const char *def_of(const char *name, const char *columns)
 
 static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
 {
-    return run_filling(ledger, &(struct sql_filling){.defs = {def_of("t", columns)}}, inputs,
-                       count);
+    return run_table_job(ledger, &(struct table_job){.defs = {def_of("t", columns)}}, inputs,
+                         count);
 }
 
 /* ---- beside a table of the ledger ---- */
@@ -79,14 +79,14 @@ struct table {
     const char *in_database; /* for def_of */
 };
 
-/* What the record leaves in an empty table of the ledger, in the words of run_filling. */
+/* What the record leaves in an empty table of the ledger, in the words of run_table_job. */
 static void fill_ledger(const struct table *table, const struct sql_input *input, char *answer,
                         size_t size)
 {
     char sql[512];
 
     snprintf(sql, sizeof(sql), "CREATE TABLE t (%s)", table->columns);
-    snprintf(answer, size, "%s", run_filling(ledger, &(struct sql_filling){.own = sql}, input, 1));
+    snprintf(answer, size, "%s", run_table_job(ledger, &(struct table_job){.own = sql}, input, 1));
     if (answer[0] == '\0') {
         snprintf(sql, sizeof(sql),
                  "SELECT ifnull((SELECT json_object('table', 'db.t', 'is', json_object(%s)) || "
@@ -193,7 +193,7 @@ static void with_the_offset_in_its_primary_key_no_row_deletes(void **state)
 
 static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void **state)
 {
-    const struct sql_filling filling = {
+    const struct table_job job = {
         .table = "{topic}",
         .defs = {def_of("orders", "kafka_key"), def_of("refunds", "kafka_key")}};
     static const struct sql_input INPUTS[] = {{.key = "1", .range = ORDERS_1},
@@ -202,7 +202,7 @@ static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void 
                                               {.key = "4", .range = ORDERS_1}};
 
     (void)state;
-    assert_string_equal(run_filling(ledger, &filling, INPUTS, COUNT(INPUTS)),
+    assert_string_equal(run_table_job(ledger, &job, INPUTS, COUNT(INPUTS)),
                         "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"1\"}}\n"
                         "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"3\"}}\n"
                         "{\"table\":\"db.orders\",\"is\":{\"kafka_key\":\"4\"}}\n"

@@ -172,12 +172,12 @@ static void a_new_column_repeats_no_warning(void **state)
 
 static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)
 {
-    const struct sql_filling filling = {.own = "CREATE TABLE own (a) ", .table = "own", COLUMNS};
+    const struct table_job job = {.own = "CREATE TABLE own (a) ", .table = "own", COLUMNS};
     const struct sql_input input = {.value = "{\"a\":1,\"b\":2}"};
 
     (void)state;
-    assert_string_equal(run_filling(scene_ledger, &filling, &input, 1), "");
-    assert_string_equal(run_filling(scene_ledger, &filling, &input, 1), "");
+    assert_string_equal(run_table_job(scene_ledger, &job, &input, 1), "");
+    assert_string_equal(run_table_job(scene_ledger, &job, &input, 1), "");
     assert_int_equal(ask_integer(&place, "SELECT sum(b) FROM own"), 4);
 }
 

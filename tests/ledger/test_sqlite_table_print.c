@@ -35,7 +35,7 @@ static int teardown(void **state)
 static void the_text_is_for_people(void **state)
 {
     static const char OWN[] = "CREATE TABLE t (id INTEGER PRIMARY KEY, shop TEXT NOT NULL) STRICT";
-    char *text = print_filling(ledger, &(struct sql_filling){.own = OWN});
+    char *text = print_table_job(ledger, &(struct table_job){.own = OWN});
 
     (void)state;
     assert_int_equal(strncmp(text, OWN, strlen(OWN)), 0);
@@ -50,7 +50,7 @@ static void the_text_has_the_definition_that_the_file_has(void **state)
 
     (void)state;
     tell(&place, "CREATE TABLE shops (name TEXT PRIMARY KEY, city)");
-    text = print_filling(ledger, &(struct sql_filling){.table = "Shops"});
+    text = print_table_job(ledger, &(struct table_job){.table = "Shops"});
     assert_says(text, "CREATE TABLE shops (name TEXT PRIMARY KEY, city);\n");
     assert_says(text, "typed_value ->> 'city'");
     free(text);
@@ -116,7 +116,7 @@ static void rows_are_found_by_the_primary_key(void **state)
         snprintf(own, sizeof(own),
                  "CREATE TABLE t (c, b INT, a TEXT, kafka_key TEXT, d, PRIMARY KEY (%s))",
                  CASES[i].key);
-        whole = print_filling(ledger, &(struct sql_filling){.own = own});
+        whole = print_table_job(ledger, &(struct table_job){.own = own});
         tell(&place, "DROP TABLE t");
         explain_delete(own, whole, plan, sizeof(plan));
         assert_says(plan, CASES[i].used);
@@ -175,11 +175,11 @@ static void it_fills_a_table_as_the_job_does(void **state)
     (void)state;
     for (size_t t = 0; t < COUNT(TABLES); t++) {
         char own[200];
-        struct sql_filling filling = {.own = own};
+        struct table_job job = {.own = own};
         char *text;
 
         snprintf(own, sizeof(own), "CREATE TABLE t %s", TABLES[t].columns);
-        text = print_filling(ledger, &filling);
+        text = print_table_job(ledger, &job);
         for (int round = 0; round < 100; round++) {
             struct sql_input inputs[3] = {0};
             char wanted[2048];
@@ -189,7 +189,7 @@ static void it_fills_a_table_as_the_job_does(void **state)
                 inputs[i].key = KEYS[(size_t)rand_r(&seed) % COUNT(KEYS)];
                 inputs[i].value = VALUES[(size_t)rand_r(&seed) % COUNT(VALUES)];
             }
-            take_result(run_filling(ledger, &filling, inputs, COUNT(inputs)), TABLES[t].row, wanted,
+            take_result(run_table_job(ledger, &job, inputs, COUNT(inputs)), TABLES[t].row, wanted,
                         sizeof(wanted));
             take_result(run_sql(ledger, &(struct user_sql_text){.file = "p.sql", .text = text},
                                 inputs, COUNT(inputs)),

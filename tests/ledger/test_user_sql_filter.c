@@ -148,13 +148,13 @@ static void rows_of_several_statements_add_up(void **state)
 
 /* Tells what a writer of Avro or Protobuf would get. */
 static bool refuse_row(void *arg, const char *topic, const struct input_record *input,
-                       const struct raw_bytes *own, struct outbox_record *record, char **made,
+                       const struct raw_bytes *raw, struct outbox_record *record, char **made,
                        struct err *err)
 {
     (void)arg;
     (void)made;
     return err_set(err, ERR_CONTENT, 0, "%s: offset %d, key of %d bytes, parts %u", topic,
-                   (int)input->offset, (int)own->key.size, record->same);
+                   (int)input->offset, (int)raw->key.size, record->same);
 }
 
 static void a_filter_that_fails_says_why(void **state)

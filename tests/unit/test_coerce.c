@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void assert_converts(const char *type, const char *value, bool is_text, const char *expected)
+static void assert_coerces(const char *type, const char *value, bool is_text, const char *expected)
 {
     char *json = mem_print("{\"name\":\"t\",\"database\":true,\"utc\":true,"
                            "\"columns\":[{\"name\":\"c\",\"type\":\"%s\"}]}",
@@ -32,7 +32,7 @@ static void assert_converts(const char *type, const char *value, bool is_text, c
 
 static void assert_becomes(const char *type, const char *value, const char *expected)
 {
-    assert_converts(type, value, false, expected);
+    assert_coerces(type, value, false, expected);
 }
 
 static void most_values_stay(void **state)
@@ -65,8 +65,8 @@ static void a_whole_number_is_a_time_in_milliseconds(void **state)
 static void a_text_that_is_a_day_is_no_number(void **state)
 {
     (void)state;
-    assert_converts("timestamp with time zone", "20261224", true, "20261224");
-    assert_converts("timestamp with time zone", "1700000000000", true, "2023-11-14T22:13:20Z");
+    assert_coerces("timestamp with time zone", "20261224", true, "20261224");
+    assert_coerces("timestamp with time zone", "1700000000000", true, "2023-11-14T22:13:20Z");
 }
 
 static void only_exact_base64_is_decoded(void **state)
@@ -89,7 +89,7 @@ static void a_list_becomes_an_array(void **state)
     assert_becomes("text[]", "{a,b}", "{a,b}");
 }
 
-static void an_item_is_converted_as_it_would_be_alone(void **state)
+static void an_item_is_coerced_like_a_single_value(void **state)
 {
     (void)state;
     assert_becomes("bigint[]", "[7.0]", "{\"7\"}");
@@ -107,7 +107,7 @@ int main(void)
         cmocka_unit_test(a_text_that_is_a_day_is_no_number),
         cmocka_unit_test(only_exact_base64_is_decoded),
         cmocka_unit_test(a_list_becomes_an_array),
-        cmocka_unit_test(an_item_is_converted_as_it_would_be_alone),
+        cmocka_unit_test(an_item_is_coerced_like_a_single_value),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,7 +62,7 @@ static char *lay_out(const char *changes)
     return strbuf_take(&found);
 }
 
-static void assert_layout(const char *changes, const char *expected)
+static void assert_order(const char *changes, const char *expected)
 {
     char *found = lay_out(changes);
 
@@ -73,19 +73,19 @@ static void assert_layout(const char *changes, const char *expected)
 static void the_phases_are_as_the_header_draws_them(void **state)
 {
     (void)state;
-    assert_layout("+1 +a -a -1 +2 +1 +b", "+1 +2 +a -a -1 +1 +b");
+    assert_order("+1 +a -a -1 +2 +1 +b", "+1 +2 +a -a -1 +1 +b");
 }
 
 static void parents_are_written_first_and_deleted_last(void **state)
 {
     (void)state;
-    assert_layout("+a +1 -2 -b", "+1 +a -b -2");
+    assert_order("+a +1 -2 -b", "+1 +a -b -2");
 }
 
 static void a_parent_keeps_its_key_until_earlier_children_are_written(void **state)
 {
     (void)state;
-    assert_layout("+a >12 >34 +b +5", "+a >12 >34 +5 +b");
+    assert_order("+a >12 >34 +b +5", "+a >12 >34 +5 +b");
 }
 
 /* ---- against tables with a foreign key, which is ON UPDATE CASCADE ---- */
@@ -121,7 +121,7 @@ static bool shop_apply(struct shop *shop, const char *word)
     return true;
 }
 
-static void changes_that_a_foreign_key_took_one_by_one_pass_in_their_layout(void **state)
+static void changes_that_a_foreign_key_took_one_by_one_pass_in_the_new_order(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -160,7 +160,7 @@ int main(void)
         cmocka_unit_test(the_phases_are_as_the_header_draws_them),
         cmocka_unit_test(parents_are_written_first_and_deleted_last),
         cmocka_unit_test(a_parent_keeps_its_key_until_earlier_children_are_written),
-        cmocka_unit_test(changes_that_a_foreign_key_took_one_by_one_pass_in_their_layout),
+        cmocka_unit_test(changes_that_a_foreign_key_took_one_by_one_pass_in_the_new_order),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

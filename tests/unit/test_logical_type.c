@@ -1,4 +1,5 @@
-/* What a typed value means for each kind of column. In all texts here, ' stands for ". */
+/* What a value of a logical type becomes for each kind of column. In all texts here, ' stands for
+ * ". */
 #include "table/change.h"
 #include "table/logical_type.h"
 
@@ -43,8 +44,8 @@ static yyjson_doc *must_read(const char *json)
 }
 
 /* Frees `out`. `fault`: NULL = there is none. */
-static void assert_means(const char *json, struct buffer *out, const char *fault,
-                         const char *expected)
+static void assert_form(const char *json, struct buffer *out, const char *fault,
+                        const char *expected)
 {
     char *wanted = with_quotes(expected);
 
@@ -81,7 +82,7 @@ static void assert_examples(const struct example *examples, size_t count)
             buffer_deinit(&bytes);
         }
         assert_int_equal(form == LOGICAL_NONE, conversion.fault != NULL);
-        assert_means(example->json, &out, conversion.fault, example->form);
+        assert_form(example->json, &out, conversion.fault, example->form);
         yyjson_doc_free(doc);
     }
 }
@@ -213,7 +214,7 @@ static void bits_bytes_shapes_and_documents_go_by_their_column(void **state)
 #define DAY      "'type':'int32','name':'io.debezium.time.Date'"
 #define DOCUMENT "'type':'string','name':'io.debezium.data.Json'"
 
-static void a_value_means_the_same_wherever_it_stands(void **state)
+static void a_value_becomes_the_same_wherever_it_stands(void **state)
 {
     static const struct {
         const char *schema, *json, *form;
@@ -241,7 +242,7 @@ static void a_value_means_the_same_wherever_it_stands(void **state)
         field_type_read_connect(&type, yyjson_doc_get_root(schema));
         assert_true(logical_type_may_differ(&type));
         ok = logical_type_put_json(&conversion, &type, yyjson_doc_get_root(doc), &out);
-        assert_means(CASES[i].json, &out, ok ? NULL : conversion.fault, CASES[i].form);
+        assert_form(CASES[i].json, &out, ok ? NULL : conversion.fault, CASES[i].form);
         field_type_deinit(&type);
         yyjson_doc_free(schema);
         yyjson_doc_free(doc);
@@ -300,7 +301,7 @@ int main(void)
         cmocka_unit_test(days_reach_from_before_christ_to_infinity),
         cmocka_unit_test(times_go_by_their_unit),
         cmocka_unit_test(bits_bytes_shapes_and_documents_go_by_their_column),
-        cmocka_unit_test(a_value_means_the_same_wherever_it_stands),
+        cmocka_unit_test(a_value_becomes_the_same_wherever_it_stands),
         cmocka_unit_test(without_a_schema_the_column_tells_the_type),
     };
 

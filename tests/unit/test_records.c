@@ -1,4 +1,4 @@
-/* What SQL sees of a record, and the record's own bytes beside it. */
+/* What SQL sees of a record, and the record's raw bytes beside it. */
 #include "protocol/records.h"
 
 #include <stdarg.h>
@@ -35,10 +35,10 @@ static struct translated untyped(struct bytes bytes)
     return (struct translated){.text = bytes};
 }
 
-static void a_translated_record_keeps_its_own_bytes(void **state)
+static void a_translated_record_keeps_its_raw_bytes(void **state)
 {
     struct records records = {0};
-    struct raw_bytes own;
+    struct raw_bytes raw;
 
     (void)state;
     add(&records, 1, "k1", "v1");
@@ -50,18 +50,18 @@ static void a_translated_record_keeps_its_own_bytes(void **state)
     records_sort(&records, 2);
 
     assert_text(records.items[0].value, "v2");
-    own = records_raw(&records, &records.items[0]);
-    assert_text(own.key, NULL);
-    assert_text(own.value, "v2");
-    assert_null(own.fault);
-    own = records_raw(&records, &records.items[1]);
-    assert_text(own.value, "v3");
-    assert_string_equal(own.fault, "is damaged");
+    raw = records_raw(&records, &records.items[0]);
+    assert_text(raw.key, NULL);
+    assert_text(raw.value, "v2");
+    assert_null(raw.fault);
+    raw = records_raw(&records, &records.items[1]);
+    assert_text(raw.value, "v3");
+    assert_string_equal(raw.fault, "is damaged");
     assert_text(records.items[2].key, "k1");
     assert_text(records.items[2].value, "{\"a\":1}");
-    own = records_raw(&records, &records.items[2]);
-    assert_text(own.key, "k1");
-    assert_text(own.value, "v1");
+    raw = records_raw(&records, &records.items[2]);
+    assert_text(raw.key, "k1");
+    assert_text(raw.value, "v1");
     assert_int_equal(records.faults, 1);
     assert_int_equal(records_count_range(&records, 0), 2);
     assert_int_equal(records_count_range(&records, 1), 1);
@@ -70,7 +70,7 @@ static void a_translated_record_keeps_its_own_bytes(void **state)
 }
 
 /* JSON behind a schema's id isn't copied. */
-static void the_end_of_the_own_bytes_needs_no_copy(void **state)
+static void the_end_of_the_raw_bytes_needs_no_copy(void **state)
 {
     static const char VALUE[] = "\0\0\0\0\1{\"a\":1}";
     const struct input_record record = {
@@ -94,8 +94,8 @@ static void the_end_of_the_own_bytes_needs_no_copy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_translated_record_keeps_its_own_bytes),
-        cmocka_unit_test(the_end_of_the_own_bytes_needs_no_copy),
+        cmocka_unit_test(a_translated_record_keeps_its_raw_bytes),
+        cmocka_unit_test(the_end_of_the_raw_bytes_needs_no_copy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

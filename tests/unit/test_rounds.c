@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 enum { DELETE, WRITE, MERGE }; /* statements */
-enum { STEPS_MAX = 24, KEYS = 4, COLUMNS = 2, SEEDS = 30000 };
+enum { ROWS_MAX = 24, KEYS = 4, COLUMNS = 2, SEEDS = 30000 };
 
 /* A capital is another text for the same key. */
 static struct round_row round_row_of(size_t row, const char *key, uint8_t statement)
@@ -30,8 +30,8 @@ static struct round_row round_row_of(size_t row, const char *key, uint8_t statem
 /* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round` and ? `is_needed`. */
 static void assert_plan(const char *rows, enum table_order order, const char *expected)
 {
-    struct round_row items[STEPS_MAX];
-    const char *words[STEPS_MAX];
+    struct round_row items[ROWS_MAX];
+    const char *words[ROWS_MAX];
     struct buffer found = {0};
     char *all = strdup(rows);
     size_t count = 0;
@@ -67,7 +67,7 @@ static void the_rounds_are_as_the_header_draws_them(void **state)
     assert_plan(rows, ORDER_SINGLE, "a1 | b1 | a2 | -b | c1 | a3 | b2");
 }
 
-static void no_row_passes_one_that_is_alone_and_a_needed_one_stays(void **state)
+static void no_row_passes_one_with_its_own_round_and_a_needed_one_stays(void **state)
 {
     (void)state;
     assert_plan("a1 b1! a2 -c a3", ORDER_FREE, "a1 | b1! | -c a3");
@@ -158,12 +158,12 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
     (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         uint64_t random = seed;
-        size_t count = 1 + draw_below(&random, STEPS_MAX);
+        size_t count = 1 + draw_below(&random, ROWS_MAX);
         enum table_order order = seed % 4 == 0 ? draw_below(&random, ORDER_SINGLE + 1) : ORDER_FREE;
         bool has_capitals = draw_below(&random, 3) == 0;
         bool is_version = draw_below(&random, 2) == 0;
         struct stored expected[KEYS] = {0}, found[KEYS] = {0};
-        struct round_row items[STEPS_MAX];
+        struct round_row items[ROWS_MAX];
         struct round_row **plan;
 
         for (size_t i = 0; i < count; i++) {
@@ -189,7 +189,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rounds_are_as_the_header_draws_them),
-        cmocka_unit_test(no_row_passes_one_that_is_alone_and_a_needed_one_stays),
+        cmocka_unit_test(no_row_passes_one_with_its_own_round_and_a_needed_one_stays),
         cmocka_unit_test(keys_with_several_texts_stay_in_order),
         cmocka_unit_test(a_plan_leaves_the_table_that_its_rows_leave_one_by_one),
     };

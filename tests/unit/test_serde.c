@@ -52,16 +52,16 @@ static void fixture_deinit(struct fixture *fixture)
 static void assert_number(const char *format, struct bytes key, const char *text, const char *type)
 {
     struct fixture fixture;
-    struct raw_bytes own;
+    struct raw_bytes raw;
 
     fixture_init(&fixture, format, key);
-    own = fixture_read(&fixture);
-    assert_null(own.fault);
+    raw = fixture_read(&fixture);
+    assert_null(raw.fault);
     assert_text(fixture.records.items[0].key, text);
-    assert_type(own.key_type, type);
-    assert_null(own.value_type);
-    assert_int_equal(own.key.size, key.size);
-    assert_memory_equal(own.key.at, key.at, (size_t)key.size);
+    assert_type(raw.key_type, type);
+    assert_null(raw.value_type);
+    assert_int_equal(raw.key.size, key.size);
+    assert_memory_equal(raw.key.at, key.at, (size_t)key.size);
     fixture_deinit(&fixture);
 }
 

@@ -233,7 +233,7 @@ static void warn_of_framing(const struct batch_run *run)
     for (size_t i = run->forced; !is_said && i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
 
-        if (input->own == 0 && input->value.size > 0 &&
+        if (input->raw == 0 && input->value.size > 0 &&
             framing_is_likely(input->value.at, (size_t)input->value.size)) {
             char *name = bad_records_name(run, run->asides[i].record);
 

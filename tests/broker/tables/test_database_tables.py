@@ -295,10 +295,10 @@ def test_the_statement_for_a_missing_table_is_printed_and_works(new_copy_job, da
     assert case.service.run("--check=brokers") != 0 and statement in case.service.log(), case.service.log()
     assert case.service.run("--check=brokers", "-X", "output.create.tables=true") == 0, case.service.log()
     assert f"will be created: {statement}" in case.service.log()
-    refused, imagined = tried(), tried("-X", "output.create.tables=true")
+    refused, assumed = tried(), tried("-X", "output.create.tables=true")
     assert refused.returncode == 78 and statement in refused.stderr, refused
-    assert f"the job would run: {statement}" in imagined.stderr, imagined
-    assert json.loads(imagined.stdout)["is"] == {"id": "7", "day": "1970-01-02"}
+    assert f"the job would run: {statement}" in assumed.stderr, assumed
+    assert json.loads(assumed.stdout)["is"] == {"id": "7", "day": "1970-01-02"}
     case.until_end(78)
     assert statement in case.service.log()
     assert database.rows("SELECT to_regclass('t')") == [(None,)]
