@@ -20,7 +20,7 @@
  *   -DLAX      only rows and table are judged
  * Removing a rule:
  *   M1 -DSPLIT (rows are committed before the offsets)  -DASIDE_LATE (refused records are stored after COMMIT)
- *   M2 -DGROUP_LEADS (a member goes on at the group's offset, if that is higher)  -DTAKE_READS (a take waits for no standby)
+ *   M2 -DGROUP_LEADS (a member goes on at the group's offset, if that is higher)  -DTAKE_READS (acquiring waits for no standby)
  *      -DNO_END (the holder of the lock isn't ended)
  *   M3 -DNO_OWNER  -DNO_OFFSET (that half of the check is missing)  -DONE_ROW (only the first partition is checked)
  *      -DNO_COUNT (a retry doesn't look whether its entries are still wanted)
@@ -29,7 +29,7 @@
  *   M5 -DNOTE_FIRST (`kept` before Kafka's commit)  -DNO_NOTE (never `kept`)  -DNOTE_ANY (without M3's check)
  *      -DSKIP_UNSENT (without a group offset, the claim has the database's)  -DRETRY_UNSENT (`retry` takes `unsent` ones, too)
  *   M6 -DASSUME (a COMMIT without an answer counts as written)  -DNO_TIMEOUT (a lock is waited for without end)
- *   M7 -DNO_LOOK (an idle member doesn't look at its rows) */
+ *   M7 -DNO_LOOK (an idle member doesn't poll its rows) */
 #ifndef P
 #define P 1
 #endif
@@ -144,7 +144,7 @@ inline note() {
 
 active [2] proctype member() {
     byte me = _pid - 2, p;
-    byte mine, held, taking;                  /* partitions: given by the group, taken over, being taken */
+    byte mine, held, taking;                  /* partitions: given by the group, acquired, being acquired */
     byte sent[2], next[2], until[2], my_era;  /* sent: the group's offset. next: the database's */
     byte batch, refused, retried, unsent;
 
@@ -180,7 +180,7 @@ take:
     do                                                                                     /* M2 */
     :: atomic { FREE(taking) && !T.locks && my_era == era ->
            EACH(taking, db.owner[p] = me; next[p] = db.next[p];
-                if :: old.owner[p] == me -> old.owner[p] = NONE :: else fi;                /* each take draws a new one */
+                if :: old.owner[p] == me -> old.owner[p] = NONE :: else fi;                /* each acquire draws a new one */
 #ifdef GROUP_LEADS
                 if :: sent[p] != NONE && sent[p] > next[p] -> next[p] = sent[p]; db.next[p] = sent[p] :: else fi;
 #endif

@@ -1,4 +1,4 @@
-/* A batch's rows for the database: their lines, their blob, and the comparison of D3. */
+/* A batch's rows for the database: their lines, their blob, and D3, the progress check. */
 #include "protocol/rows.h"
 
 #include "base/mem.h"

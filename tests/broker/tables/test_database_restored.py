@@ -1,4 +1,7 @@
-"""A database or a ledger that was restored from a backup is noticed (D3), and each way out that the log names works."""
+"""A database or a ledger that was restored from a backup is noticed (D3, the progress check).
+
+Each way out that the log names works.
+"""
 
 import contextlib
 import re

@@ -187,7 +187,7 @@ def test_a_restored_database_is_filled_again(new_job, database):
         crew.start()
         database.await_rows(ENTRIES, [(0, 2, "kept")])
         database.restore()
-        job.service.await_log("it was restored")    # no record comes: the look finds it
+        job.service.await_log("it was restored")    # no record comes: the poll finds it
         database.await_rows(ENTRIES, [(0, 2, "kept")])
         crew.stop()
     assert ids(database) == [1, 2] and letters(job) == ["100", "100"]
