@@ -22,8 +22,9 @@ enum err_kind {
     ERR_LEDGER_FULL, /* the ledger's disk is full: wait, then try again */
     ERR_LOCKED,      /* another process owns the ledger */
     ERR_TEMPORARY,   /* a broker is away, slow or not ready yet: try again */
-    ERR_PRODUCER,    /* whether some records arrived is unknown: replace the producer (R2) */
-    ERR_CONTENT,     /* a broker refuses one record for its content */
+    /* whether some records arrived is unknown (R2, replacing a producer) */
+    ERR_PRODUCER,
+    ERR_CONTENT, /* a broker refuses one record for its content */
     /* fenced, stale ledger, lost data: a person must decide before the next start */
     ERR_DECISION,
     ERR_STOPPED, /* asked to stop while waiting */

@@ -171,7 +171,7 @@ static bool check_losses(struct check *check, struct ledger *ledger, struct err 
     return true;
 }
 
-/* G11. Only the start looks whether the outputs have had records. */
+/* G11, the outputs that can't tell. Only the start looks whether the outputs have had records. */
 static void check_first_start(struct check *check)
 {
     const struct config *config = check->config;

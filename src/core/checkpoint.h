@@ -1,5 +1,5 @@
-/* How far a batch is delivered, into the ledger and back from it (R6): so a recovery of a long
- * batch has little to read. Main thread. */
+/* How far a batch is delivered, into the ledger and back from it (R6, the place): so a recovery of
+ * a long batch has little to read. Main thread. */
 #ifndef CHECKPOINT_H
 #define CHECKPOINT_H
 

@@ -219,7 +219,9 @@ static bool make_record(struct delivery *delivery, struct err *err)
         delivered_has(&active->delivered, copying->range, output, message->offset, 0)) {
         return true; /* the recovery has found it */
     }
-    if (to->next < to->there) { /* only in outputs without our headers: it was counted there (R7) */
+    if (to->next < to->there) {
+        /* only in outputs without our headers: it was counted there (R7, records without our
+         * header) */
         return positions_leave_out(delivery->topics, to, message, err) &&
                delivered_add(&active->delivered, copying->range, output, message->offset, 0);
     }

@@ -5,9 +5,9 @@
  *          └── 1,000 of them, then a turn of the loop ──┘
  *
  * Nothing waits for a single record but for these, which travel alone: the first record of an
- * output partition after a recovery (R5), and suspects, which a broker may refuse for their content
- * (C1).
- * Each is handed over, sent and acknowledged before anything else is.
+ * output partition after a recovery (R5, late writes), and suspects, which a broker may refuse for
+ * their content (C1, the refused record). Each is handed over, sent and acknowledged before
+ * anything else is.
  *
  * In transactional mode what is committed is there, slice by slice (delivery_slices.c).
  *
@@ -26,7 +26,7 @@
 #include <stdlib.h>
 
 enum {
-    CHECKPOINT_MS = 5000, /* R6: how often a long batch saves its progress */
+    CHECKPOINT_MS = 5000, /* R6, the place: how often a long batch saves its progress */
     IDLE_STEP_MS = 100,   /* longest wait before the loop turns */
     TURN_RECORDS = 1000,  /* so many are sent before the loop turns */
 };
@@ -40,8 +40,8 @@ static bool has_nothing_to_send(const struct delivery *delivery)
     return active->plan.is_staged && active->outbox.count == 0 && delivery->transaction == NULL;
 }
 
-/* Records wait until the plan is on the disk (R0). In a transactional copy only the commit waits
- * (T8). */
+/* Records wait until the plan is on the disk (R0, the stored definition). In a transactional copy
+ * only the commit waits (T8, the group leads). */
 static bool records_wait_for_disk(const struct delivery *delivery)
 {
     return delivery->unsynced &&
@@ -280,7 +280,7 @@ static bool take_turn(struct delivery *delivery, struct progress_of_turn *turn, 
 
 static bool save_progress(struct delivery *delivery, struct err *err)
 {
-    /* Only an idempotent copy has checkpoints (R6). */
+    /* Only an idempotent copy has checkpoints (R6, the place). */
     if (delivery->transaction != NULL || delivery->active->plan.is_staged) {
         return true;
     }

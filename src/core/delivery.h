@@ -21,7 +21,8 @@ struct delivery_events {
     /* The delivery waits for the brokers, so the job may do other work for a moment. Returns in how
      * many ms it wants the next call at the latest; 0 = at once. */
     int (*meanwhile)(void *arg);
-    /* Something stands between our records: read it before anything else is sent (R5) */
+    /* Something stands between our records: read it before anything else is sent (R5, late
+     * writes) */
     bool (*gap_seen)(void *arg, struct err *err);
     void *arg;
 };
@@ -113,7 +114,8 @@ struct delivery {
     int64_t checkpoint_ms;
     int64_t acknowledged_ms; /* job clock: the last acknowledgement of the last batch */
 
-    /* Records that may have been refused for their content (C1): each travels alone. */
+    /* Records that may have been refused for their content (C1, the refused record): each travels
+     * alone. */
     struct suspect *suspects;
     size_t suspect_count;
 

@@ -1,7 +1,7 @@
 /* The producer of a delivery.
  *
  * A batch that was planned by the settlement before it may be handed over while the disk still
- * writes that plan (R0):
+ * writes that plan (R0, the stored definition):
  *
  *     committed ─► the producer takes records, and holds them ─► on the disk ─► they go out, and
  *                      └ it can't be written: the process ends                the mark may begin */

@@ -19,8 +19,9 @@ void delivery_producer_end(struct delivery *delivery, bool orderly);
  * of earlier ones. Forgetting those would make refusals in several partitions go on without end. */
 void delivery_producer_purge(struct delivery *delivery);
 
-/* R0: once the disk has the plan, `unsynced` ends and what was handed over goes out. Call it while
- * records are handed over, and with `wait` before anything waits for an acknowledgement.
+/* R0, the stored definition: once the disk has the plan, `unsynced` ends and what was handed over
+ * goes out. Call it while records are handed over, and with `wait` before anything waits for an
+ * acknowledgement.
  * ERR_LEDGER: the plan can't be written there, and nothing goes out. */
 MUST_CHECK bool delivery_await_disk(struct delivery *delivery, bool wait, struct err *err);
 

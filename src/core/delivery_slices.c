@@ -49,7 +49,8 @@ bool delivery_slice_full(const struct delivery *delivery)
     if (delivery->transaction == NULL) {
         return false;
     }
-    /* G10: a part of a member's outbox has no input offsets, from which others could go on. */
+    /* G10, the batch in memory: a part of a member's outbox has no input offsets, from which others
+     * could go on. */
     if (delivery->active->plan.is_staged && delivery->topics->keeper->shares_inputs) {
         return false;
     }
@@ -94,7 +95,7 @@ static int64_t records_of(const struct delivery *delivery, int64_t range)
     return range >= 0 ? active_batch_records(active, (size_t)range) : 0;
 }
 
-/* The offsets of our input partitions of the definition (T1, the order in a transaction). `gone`:
+/* The offsets of our input partitions of the definition (T1, the order of a transaction). `gone`:
  * also of those that brokers said aren't there. */
 static size_t add_offsets(const struct delivery *delivery, bool gone, struct group_offset *offsets)
 {
@@ -154,7 +155,7 @@ static bool check_hidden(const struct delivery *delivery, struct err *err)
 }
 
 /* The commit was the first to meet a forbidden input, and `err` doesn't name it. If it is hidden,
- * `err` is about it afterwards, so that the others can go on (C5). */
+ * `err` is about it afterwards, so that the others can go on (C5, the paused topic). */
 static void name_hidden(struct delivery *delivery, struct err *err)
 {
     struct topics *topics = delivery->topics;

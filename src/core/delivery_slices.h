@@ -6,7 +6,7 @@
 #include "core/delivery.h"
 
 /* Before records are added: a transaction is open. ERR_PRODUCER: a request of the slice before had
- * no clean answer (T2). */
+ * no clean answer (T2, the unclean answer). */
 MUST_CHECK bool delivery_slice_open(struct delivery *delivery, struct err *err);
 
 /* The slice is as large as one may be, or has lasted as long: end it before anything is added. */

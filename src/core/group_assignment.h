@@ -8,7 +8,9 @@
 
 enum assignment_state {
     PARTITION_ELSEWHERE, /* another process has it, or nobody */
-    PARTITION_ASSIGNED, /* the group has given it to us: it must be taken over before it is read (G2) */
+    /* the group has given it to us: it must be taken over before it is read (G2, ending the last
+     * owner's transaction) */
+    PARTITION_ASSIGNED,
     PARTITION_OWNED,
 };
 
@@ -36,7 +38,7 @@ void group_assignment_set(struct group_assignment *assignment, const char *topic
 /* Is there a partition in that state? */
 bool group_assignment_any(const struct group_assignment *assignment, enum assignment_state state);
 
-/* There is a new producer: each partition that is ours must be taken over again (G4). */
+/* There is a new producer: each partition that is ours must be taken over again (G4, the claim). */
 void group_assignment_reassign(struct group_assignment *assignment);
 
 #endif

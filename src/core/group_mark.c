@@ -9,8 +9,9 @@
 
 enum {
     MARK_MS = 100,
-    OCCUPIED_MS = 5000,  /* how often a mark is tried while consumers are in the group */
-    FIRST_MS = 500,      /* the same for the first mark, which the job waits for (O5) */
+    OCCUPIED_MS = 5000, /* how often a mark is tried while consumers are in the group */
+    /* the same for the first mark, which the job waits for (O5, the mark before the mode) */
+    FIRST_MS = 500,
     FIRST_MS_MAX = 3000, /* the end of that wait, if the job may go on without it */
 };
 

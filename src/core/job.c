@@ -212,8 +212,8 @@ static void close_job(struct job *job)
 
 /* ---- a batch ---- */
 
-/* True: the error concerns one topic, which is paused now, and the batch goes on without it (C5). A
- * SQL batch can't: its SQL has already seen all its records. */
+/* True: the error concerns one topic, which is paused now, and the batch goes on without it (C5,
+ * the paused topic). A SQL batch can't: its SQL has already seen all its records. */
 static bool hold_topic(struct job *job, const struct err *err)
 {
     return !job_kind_of(&job->active.plan.definition)->stages_batches &&
@@ -366,7 +366,7 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
 /* ---- the loop ---- */
 
 /* The batch that was in doubt was finished in the mode that it was planned in; what follows is in
- * today's. A mark on its way must not arrive after the first transaction (T7). */
+ * today's. A mark on its way must not arrive after the first transaction (T7, the first mark). */
 static bool change_keeper(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;

@@ -38,7 +38,7 @@ struct job {
     int64_t member_looked_ms; /* CLOCK_MONOTONIC: the last check whether we are in the group */
     int64_t outside_ms;       /* CLOCK_MONOTONIC: since when we aren't in it; 0 = we are */
     int64_t outside_told_ms;  /* CLOCK_MONOTONIC: when the log last said so */
-    int64_t drops;            /* SQL batches that were given up in a row (M6), */
+    int64_t drops;            /* SQL batches that were given up in a row (M6, reacquire), */
     int64_t dropped_ms;       /* … CLOCK_MONOTONIC: when the last one was, */
     char dropped_for[ERR_TEXT_MAX]; /* … and why */
 

@@ -19,8 +19,8 @@ struct keeper {
     const char *mode; /* the setting's word */
     const char *asks; /* what is read after trouble, for the log */
 
-    /* The plan is in the ledger before its batch's first record goes out (R0). Otherwise it comes
-     * there with its outcome. */
+    /* The plan is in the ledger before its batch's first record goes out (R0, the stored
+     * definition). Otherwise it comes there with its outcome. */
     bool stores_plans;
     bool shares_inputs; /* other processes have some of them */
     bool reads_outputs; /* the outputs tell what has arrived */

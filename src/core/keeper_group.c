@@ -1,6 +1,7 @@
 /* The group's keeper: delivery.mode=transactional.
  *
- *     no producer, a broken one, or a tainted one: an answer of its got lost (T2)
+ *     no producer, a broken one, or a tainted one: an answer of its got lost
+ *        │                                  (T2, the unclean answer)
  *        │ destroy                          (its requests may still be on the wire)
  *        ▼
  *     new incarnation stored → new producer → init: earlier epochs are refused, what they left open
@@ -8,8 +9,9 @@
  *                                                          (resume.c; parts/members)
  *
  * Whatever fails here with a producer that is of no use begins again at the top, after a pause. A
- * producer that the brokers fenced (T6) has lost to an unknown incarnation, which ends the job, or
- * to its own expired transaction or delayed request: then it begins again, but not for ever. */
+ * producer that the brokers fenced (T6, fenced by ourselves) has lost to an unknown incarnation,
+ * which ends the job, or to its own expired transaction or delayed request: then it begins again,
+ * but not for ever. */
 #include "core/keeper_group.h"
 
 #include "base/failpoint.h"
@@ -27,7 +29,7 @@
 #include <assert.h>
 
 /* The producer was fenced. If the marks name another incarnation, that one is the owner: stop. Else
- * it was ourselves (T6). */
+ * it was ourselves (T6, fenced by ourselves). */
 static bool judge_fenced(struct recovery *recovery, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;
@@ -139,7 +141,8 @@ static bool replace_and_resume(struct recovery *recovery, struct err *err)
     return keeper_group_ready(recovery, err) && acls_check_again(recovery->topics, err);
 }
 
-/* A group without members forgets old offsets, so an idle job commits them again (T4). */
+/* A group without members forgets old offsets, so an idle job commits them again (T4, the mark of a
+ * slice). */
 static bool renew_marks(struct recovery *recovery, struct err *err)
 {
     bool ok;

@@ -1,5 +1,6 @@
-/* Transactional mode: a producer that may begin a transaction, and what the group says then (T2 to
- * T7). Main thread. */
+/* Transactional mode: a producer that may begin a transaction, and what the group says then (T2,
+ * the unclean answer; T3, the abort; T5, two readings of the mark; T6, fenced by ourselves; T7, the
+ * first mark). Main thread. */
 #ifndef KEEPER_GROUP_H
 #define KEEPER_GROUP_H
 

@@ -2,16 +2,19 @@
  * group has no mark.
  *
  *     at start                          in the running process
- *     the ledger's places               the producer is purged and destroyed (R2)
+ *     the ledger's places               the producer is purged and destroyed
+ *                                       (R2, replacing a producer)
  *            └──────────────┬───────────────────┘
- *                   outputs judged (R8)
+ *                   outputs judged (R8, an output that lost records)
  *                           │
  *             ┌─► log ends asked → read to there ─┐   until the settle wait has passed since the
- *             └───────────────────────────────────┘   beginning and our last record (R3, R4)
+ *             └───────────────────────────────────┘   beginning and our last record
+ *                                                     (R3, the settle wait; R4, reading back)
  *                           │
  *            delivered: per source and output partition the highest offset found
  *                           │
- *            the rest is sent, each partition's first record alone; late_writes.c watches (R5) */
+ *            the rest is sent, each partition's first record alone;
+ *            late_writes.c checks the outputs (R5, late writes) */
 #include "core/keeper_ledger.h"
 
 #include "base/failpoint.h"
@@ -74,8 +77,8 @@ static void tell_slow_replica(const struct output_scan *scan, bool *told)
 }
 
 /* Look at the clock before asking for the end offsets: then the last read covers everything that
- * arrived until the settle wait (R3) was over. Time in which the machine was suspended doesn't
- * count: the kernel sends a dead process' last requests only after it has woken up. */
+ * arrived until the wait was over (R3, the settle wait). Time in which the machine was suspended
+ * doesn't count: the kernel sends a dead process' last requests only after it has woken up. */
 static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err *err)
 {
     struct recovery *recovery = scan->recovery;
@@ -109,7 +112,8 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
 }
 
 /* The outputs were looked through, or the mark tells what they have. `recovered`: requests of the
- * dead producer may still arrive, so the first record of each partition travels alone (R5). */
+ * dead producer may still arrive, so the first record of each partition travels alone (R5, late
+ * writes). */
 static void after_look(const struct output_scan *scan, bool recovered)
 {
     struct recovery *recovery = scan->recovery;
@@ -312,9 +316,9 @@ static bool store_places(void *arg, struct err *err)
     return topics_outputs_store(arg, err);
 }
 
-/* O5, the first mark. The job may have been transactional so far, even with other ledgers. Their
- * records lie before the outputs' places. Store the places first: once the mark is replaced, only
- * the ledger knows that these records need no judging. */
+/* O5, the mark before the mode. The job may have been transactional so far, even with other
+ * ledgers. Their records lie before the outputs' places. Store the places first: once the mark is
+ * replaced, only the ledger knows that these records need no judging. */
 static bool write_first_mark(struct recovery *recovery, struct err *err)
 {
     if (!recovery->delivery->mark->is_first) {
@@ -347,7 +351,7 @@ const struct keeper KEEPER_LEDGER = {
     .marks_later = true,
     .start = connect_reader,
     .check = ownership_check,
-    .inherit = keeper_nothing, /* R0: by its own definition */
+    .inherit = keeper_nothing, /* R0, the stored definition */
     .begin = write_first_mark,
     .ready = keeper_nothing,
     .replace = replace_and_read_back,

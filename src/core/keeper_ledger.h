@@ -1,4 +1,7 @@
-/* Idempotent mode: the outputs tell what has arrived (R2 to R5, R8, O3, O4). Main thread. */
+/* Idempotent mode: the outputs tell what has arrived (R2, replacing a producer; R3, the settle
+ * wait; R4, reading back; R5, late writes; R8, an output that lost records). They also tell an
+ * outdated or a new ledger (O3, the look at the outputs' ends; O4, the missing mark). Main
+ * thread. */
 #ifndef KEEPER_LEDGER_H
 #define KEEPER_LEDGER_H
 
@@ -6,14 +9,15 @@
 
 /* At start, the outputs being arranged and the ledger's rows known: looks through the tail of every
  * output that this process hasn't looked at (transactional: learns its end only, the mark tells the
- * rest). With an unsettled batch it waits as R3 says and reads the batch back: phase READ_BACK.
+ * rest). With an unsettled batch it waits (R3, the settle wait) and reads the batch back: phase
+ * READ_BACK.
  * ERR_DECISION: a stale ledger, a copy, another ledger, an output shorter than expected. */
 MUST_CHECK bool recovery_look(struct recovery *recovery, struct err *err);
 
-/* Transactional, and the group carries no mark: asks the outputs, read_committed (O3, O4). With a
- * batch in doubt `delivered` learns what of it is there. ERR_DECISION as above, and when a batch is
- * in doubt and the outputs hold no record of this job that would show that its records can be
- * told. */
+/* Transactional, and the group carries no mark: asks the outputs, read_committed (O3, the look at
+ * the outputs' ends; O4, the missing mark). With a batch in doubt `delivered` learns what of it is
+ * there. ERR_DECISION as above, and when a batch is in doubt and the outputs hold no record of this
+ * job that would show that its records can be told. */
 MUST_CHECK bool recovery_ask_outputs(struct recovery *recovery, struct err *err);
 
 #endif

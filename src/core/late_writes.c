@@ -82,7 +82,7 @@ bool late_writes_step(struct recovery *recovery, bool now, struct err *err)
             return false;
         }
         /* The next look at the topics waits for the brokers that are away, and finds out which
-         * output isn't there (C5). */
+         * output isn't there (C5, the paused topic). */
         topics_recheck_soon(recovery->topics);
         return true;
     }

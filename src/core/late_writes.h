@@ -1,10 +1,10 @@
-/* Late writes: requests of a dead process or producer that arrive after the settle wait (R5). They
- * can only be noticed, not prevented. Main thread.
+/* Requests of a dead process or producer that arrive after the settle wait (R5, late
+ * writes). They can only be noticed, not prevented. Main thread.
  *
  * For some minutes after a start or a recovery, what stands in the outputs besides our own records
  * is read. A record of ours that a dead producer wrote there is there twice, and becomes an event.
  * A record of a batch that the ledger doesn't know ends the job: another process works for it
- * (O3). */
+ * (O3, the look at the outputs' ends). */
 #ifndef LATE_WRITES_H
 #define LATE_WRITES_H
 
@@ -23,16 +23,16 @@ MUST_CHECK bool late_writes_look(struct recovery *recovery, bool ends, struct er
 /* Nothing is on its way: the same with `ends`, if it is due, or if `now`. */
 MUST_CHECK bool late_writes_step(struct recovery *recovery, bool now, struct err *err);
 
-/* Do the outputs keep our headers (C3)? Something between the job and the brokers could remove
- * them. Then a recovery would find nothing of its batch, and send it a second time.
+/* Do the outputs keep our headers (C3, the lost header)? Something between the job and the brokers
+ * could remove them. Then a recovery would find nothing of its batch, and send it a second time.
  *
  * Every record of the batch under way is acknowledged. The first time that a definition is used in
  * this process, reads back one record of each output topic that hasn't shown one yet. ERR_DECISION:
  * it has no header of ours; settle the batch, then stop. A broker that takes more than two seconds
  * for it is asked again with the next batch.
  *
- * With output.provenance=positions there are no headers (R7). Then it looks in each batch whether
- * others stand between its records. */
+ * With output.provenance=positions there are no headers (R7, records without our header). Then it
+ * looks in each batch whether others stand between its records. */
 MUST_CHECK bool late_writes_check_headers(struct recovery *recovery, struct err *err);
 
 #endif

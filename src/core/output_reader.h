@@ -1,5 +1,5 @@
 /* The outputs, read back: from an offset to an end, every record there is, read_uncommitted, from
- * the leader (R4).
+ * the leader (R4, reading back).
  *
  * A reader of its own consumer; made for a recovery, a tail look or a gap, and freed after it. The
  * position ends a read, never a count. Main thread. */

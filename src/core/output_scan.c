@@ -247,7 +247,7 @@ static bool find_left_over(const struct output_scan *scan, size_t span, bool *ov
            ledger_has_begun_anew(recovery->runtime->ledger, over_out, err);
 }
 
-/* R7: the span's records have no headers, and are those of the batch in doubt. */
+/* R7, records without our header: the span's records are those of the batch in doubt. */
 static bool is_counted(const struct output_scan *scan, size_t span)
 {
     const struct recovery *recovery = scan->recovery;
@@ -494,7 +494,8 @@ bool output_scan_read(struct output_scan *scan, struct err *err)
            tell_doubles(scan, err);
 }
 
-/* R3: looks whether readers see all that the leaders have now. Without replicas they do. */
+/* R3, the settle wait: looks whether readers see all that the leaders have now. Without replicas
+ * they do. */
 static bool find_hidden(struct output_scan *scan, const struct listed_offset *ends, struct err *err)
 {
     struct recovery *recovery = scan->recovery;

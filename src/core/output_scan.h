@@ -13,7 +13,8 @@ enum output_scan_purpose {
     SCAN_LATE,  /* what a dead producer has written since the last look */
 };
 
-enum { TAIL_OFFSETS = 1000 }; /* O4: so many offsets of an output that the ledger doesn't know */
+/* O4, the missing mark: so many offsets of an output that the ledger doesn't know */
+enum { TAIL_OFFSETS = 1000 };
 
 /* Records of a span that are there twice. */
 struct output_doubles {
@@ -58,13 +59,14 @@ void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int6
 
 /* Adds each output that the batch in doubt can have records in, and, unless `again`, those that
  * this process hasn't looked at: from its place to its end. ERR_DECISION: an output isn't what the
- * ledger knows (R8). */
+ * ledger knows (R8, an output that lost records). */
 MUST_CHECK bool output_scan_choose(struct output_scan *scan, bool again, struct err *err);
 
-/* Moves every span's end to where readers see the log end now (R3). */
+/* Moves every span's end to where readers see the log end now (R3, the settle wait). */
 MUST_CHECK bool output_scan_extend(struct output_scan *scan, struct err *err);
 
-/* R4: compaction may have deleted records by which one sees how far the batch is delivered.
+/* R4, reading back: compaction may have deleted records by which one sees how far the batch is
+ * delivered.
  * ERR_DECISION: that can't be told. */
 MUST_CHECK bool output_scan_check_compaction(const struct output_scan *scan, struct err *err);
 

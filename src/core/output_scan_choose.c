@@ -110,7 +110,9 @@ bool output_scan_choose(struct output_scan *scan, bool again, struct err *err)
 
         if (!needed &&
             (again || output->looked || (in_doubt && positions_apply(topics, output->topic)))) {
-            continue; /* R7: what others have written there is judged by today's settings */
+            /* R7, records without our header: what others have written there is judged by today's
+             * settings */
+            continue;
         }
         if (info != NULL && output->partition >= info->partitions) {
             ok = !needed || choose_one(scan, i, 0, 0, err);

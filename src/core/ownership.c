@@ -1,8 +1,8 @@
 /* The group's mark at start.
  *
- * This reading is early: a stale ledger must not fence the live owner (T5), so what is pending in a
- * transaction isn't waited for. In transactional mode resume.c reads once more,
- * after its producer has fenced all others, and that reading decides.
+ * This reading is early: a stale ledger must not fence the live owner (T5, two readings of the
+ * mark), so what is pending in a transaction isn't waited for. In transactional mode resume.c reads
+ * once more, after its producer has fenced all others, and that reading decides.
  *
  * The offsets of every input partition are read; of the marks among them one counts: another
  * ledger's before ours, then the highest batch. What is concluded is verdict_on_mark's. A mark that

@@ -1,4 +1,4 @@
-/* The group's mark at start: read and judged (O2, O4). Main thread. */
+/* The group's mark at start: read and judged (O2, the mark; O4, the missing mark). Main thread. */
 #ifndef OWNERSHIP_H
 #define OWNERSHIP_H
 

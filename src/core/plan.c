@@ -1,4 +1,5 @@
-/* The next plan: how far each input is read, cut by the limits; and the outputs' places (R0, R6).
+/* The next plan: how far each input is read, cut by the limits; and the outputs' places (R0, the
+ * stored definition; R6, the place).
  *
  *     is it due? → where do the inputs end? → how much may be taken? → the ranges
  *     → committed in the ledger → under way
@@ -29,7 +30,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { PLACE_AGE_MS = 240000 }; /* R6: an older place is refreshed from the log's end */
+enum { PLACE_AGE_MS = 240000 }; /* R6, the place: an older one is refreshed from the log's end */
 
 /* ---- is it due? ---- */
 
@@ -279,8 +280,8 @@ void plan_adopt(struct planner *planner, struct batch *batch)
     }
 }
 
-/* R6: places that have grown old move to the end of the log, so that they don't fall behind
- * retention. */
+/* Old places (R6, the place) move to the end of the log, so that they don't fall
+ * behind retention. */
 static bool refresh_places(struct planner *planner, struct err *err)
 {
     struct outputs *outputs = &planner->topics->outputs;
@@ -327,7 +328,8 @@ static bool store_steps(void *arg, struct err *err)
     return plan_store(storing->planner, storing->batch, err);
 }
 
-/* Nobody sees a transaction's records before its commit. So only that waits for the disk (T8). */
+/* Nobody sees a transaction's records before its commit. So only that waits for the disk (T8, the
+ * group leads). */
 static bool store_first(struct planner *planner, struct batch *batch, bool *unsynced,
                         struct err *err)
 {

@@ -33,7 +33,7 @@ struct planner {
     int64_t quiet_ms;   /* job clock: since when no record has come; −1 = SQL has run since */
     bool found_nothing; /* to read, when the ends were last looked at */
     /* A member's SQL batch took too long for one transaction: so many records at most; 0 = none
-     * did (G10). */
+     * did (G10, the batch in memory). */
     int64_t records_max;
 
     /* plan_ends.c */
@@ -87,8 +87,9 @@ bool plan_ranges(const struct planner *planner, const struct rate_split *split,
 /* [txn] Stores the plan, and the outputs' places from which a recovery reads. */
 MUST_CHECK bool plan_store(struct planner *planner, struct batch *batch, struct err *err);
 
-/* A plan is stored before its batch begins (R0), with two exceptions. A SQL pipeline's is stored
- * when its SQL has run. A shared job's is stored when it is settled, since Kafka has the truth. */
+/* A plan is stored before its batch begins (R0, the stored definition), with two exceptions. A SQL
+ * pipeline's is stored when its SQL has run. A shared job's is stored when it is settled, since
+ * Kafka has the truth. */
 bool plan_is_stored_first(const struct planner *planner);
 
 /* Makes `batch` the batch under way, and takes over what it holds. If the plan is stored later,

@@ -80,7 +80,7 @@ static bool ends_are_current(const struct planner *planner, const struct ends *e
            ends->assignment_changes == planner->topics->assignment.changes;
 }
 
-/* A lower end than our offset isn't truncation until a newer leader says so (rule I2). */
+/* A lower end than our offset isn't truncation until a newer leader says so (I2, the lower end). */
 static bool ends_check(struct planner *planner, size_t input, const struct listed_offset *end,
                        struct err *err)
 {

@@ -57,7 +57,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
         .batch_bytes_max = options->batch_bytes_max,
         .codec = options->codec,
         .delivered = producer_on_delivered,
-        /* R9: brokers don't forget a producer whose transaction is open. */
+        /* R9, the forgotten producer: brokers don't forget a producer whose transaction is open. */
         .hear = options->transactional ? NULL : producer_on_log,
         .opaque = producer,
         .transactional_id = options->transactional_id,

@@ -132,7 +132,7 @@ MUST_CHECK bool producer_drain(struct producer *producer, const struct patience 
 bool producer_is_broken_by_content(const struct producer *producer);
 
 /* Was every record acknowledged, refused or never sent? Then nothing can arrive later, and a broken
- * producer is replaced without the settle wait (R3). */
+ * producer is replaced without waiting (R3, the settle wait). */
 bool producer_is_drained(const struct producer *producer);
 
 /* A copy of the suspects. The caller frees it. */

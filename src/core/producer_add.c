@@ -3,7 +3,7 @@
  *     is there room for it? ─► its topic's handle ─► into a bundle, or given alone ─► in flight
  *
  * There is no room while the send window is full, while the record would run too far ahead of
- * others, or while its partition's first record is under way (R1). */
+ * others, or while its partition's first record is under way (R1, one request at a time). */
 #include "core/producer_internal.h"
 
 #include "base/clock.h"
@@ -16,8 +16,9 @@
 #include <string.h>
 
 enum {
-    /* R1: brokers forget a producer that is silent for a day (producer.id.expiration.ms). After old
-     * records they may forget it at any moment (R9, the forgotten producer). */
+    /* R1, one request at a time: brokers forget a producer that is silent for a day
+     * (producer.id.expiration.ms). After old records they may forget it at any moment (R9, the
+     * forgotten producer). */
     FORGOTTEN_MS = 12 * 3600 * 1000,
     FORGOTTEN_OLD_MS = 2000,
 };
@@ -140,9 +141,10 @@ static struct producer_topic *topic_of(struct producer *producer, size_t output)
     return producer->topic_of[output];
 }
 
-/* R1, with a librdkafka that keeps a partition's requests in order only while its leader stays. A
- * new leader could get the second request before the first, and would accept it from a producer
- * that it doesn't know. So the first record is acknowledged before the partition gets another. */
+/* R1, one request at a time. An unpatched librdkafka keeps a partition's requests in order only
+ * while its leader stays. A new leader could get the second request before the first, and would
+ * accept it from a producer that it doesn't know. So the first record is acknowledged before the
+ * partition gets another. */
 static void note_first(struct producer *producer, int64_t *heard_ms)
 {
     int64_t silence_ms_max = producer->has_sent_old ? FORGOTTEN_OLD_MS : FORGOTTEN_MS;

@@ -19,8 +19,9 @@ struct producer_topic {
 };
 
 /* Of heard_ms. */
-#define NEVER_HEARD     INT64_MIN
-#define FIRST_UNDER_WAY INT64_MAX /* the partition takes no other record (R1) */
+#define NEVER_HEARD INT64_MIN
+/* the partition takes no other record (R1, one request at a time) */
+#define FIRST_UNDER_WAY INT64_MAX
 
 struct producer {
     rd_kafka_t *handle;
@@ -41,8 +42,9 @@ struct producer {
     uint64_t in_lap_before;    /* records in flight that are of the lap before */
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
-    bool first_alone;          /* R1: a partition's first record travels alone */
-    bool has_sent_old;         /* then: brokers may forget this producer at any time (R9) */
+    bool first_alone; /* R1, one request at a time: a partition's first record travels alone */
+    /* then: brokers may forget this producer at any time (R9, the forgotten producer) */
+    bool has_sent_old;
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */

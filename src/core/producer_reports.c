@@ -4,16 +4,18 @@
  * about a record is one of these, and all but the first break the producer:
  *
  *     success with an offset    delivered; but one below our last record means that the output has
- *                               lost records (R8)
+ *                               lost records (R8, an output that lost records)
  *     success without offset    unknown: a duplicate for Kafka, or librdkafka took a later record's
- *                               success for this one's (R1)
+ *                               success for this one's (R1, one request at a time)
  *     refused for content       the broker refuses the whole request: its records become suspects
- *     purged, never sent        known: it isn't there, unless a request is in doubt (R9)
+ *     purged, never sent        known: it isn't there, unless a request is in doubt
+ *                               (R9, the forgotten producer)
  *     anything else             unknown: fatal error, purged, …
  *     any, after an unknown     unknown: there may be a hole before it
  *
- * What arrived of the unknown ones is found by reading the outputs back (R4). A broken producer
- * takes no further record. A bundle's report (kafka/bundles.h) is that of each of its records. */
+ * What arrived of the unknown ones is found by reading the outputs back (R4, reading back). A
+ * broken producer takes no further record. A bundle's report (kafka/bundles.h) is that of each of
+ * its records. */
 #include "core/producer_internal.h"
 
 #include "base/clock.h"
@@ -141,7 +143,7 @@ static void note_failure(struct producer *producer, const struct producer_report
                    words_of(report->code));
 }
 
-/* R8: the outputs know it now, and the job stores it and stops. */
+/* R8, an output that lost records: the outputs know it now, and the job stores it and stops. */
 static void note_loss(struct producer *producer, const struct producer_report *report)
 {
     producer->unknown++;

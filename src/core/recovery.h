@@ -21,7 +21,8 @@ struct recovery {
     struct database *database;       /* the job's; NULL = it has none */
     const struct pipeline *pipeline; /* the same */
     struct output_reader *reader;    /* made when it is needed, ended when it isn't */
-    struct fencings fencings;        /* job clock: when we were last fenced by ourselves (T6) */
+    /* job clock: when we were last fenced (T6, fenced by ourselves) */
+    struct fencings fencings;
     int64_t headers_checked; /* late_writes.c: the definition that was checked last; 0 = none */
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */

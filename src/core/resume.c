@@ -1,9 +1,11 @@
 /* Where a transactional job goes on, by its group's offsets.
  *
- *     offsets read, pending ones waited for (T5): nothing of ours can change them any more
+ *     offsets read, pending ones waited for (T5, two readings of the mark):
+ *     nothing of ours can change them any more
  *        │
  *        ├ our mark   on from there
- *        ├ no mark    the outputs are asked (O4), or the ledger decides; the marks are written (T7)
+ *        ├ no mark    the outputs are asked (O4, the missing mark), or the ledger decides;
+ *        │            the marks are written (T7, the first mark)
  *        └ else       refused: another ledger, an old one, a copy, a person */
 #include "core/resume.h"
 
@@ -238,7 +240,8 @@ static bool are_marks_fresh(const struct resume *resume)
 
         are_fresh = resume->answers[i] == TAKEOVER_KNOWN && text->slices > 0 &&
                     text->batch == resume->recovery->runtime->identity->settled &&
-                    text->hold == MARK_ALONE; /* others must know whom to end (G2) */
+                    /* others must know whom to end (G2, ending the last owner's transaction) */
+                    text->hold == MARK_ALONE;
     }
     return are_fresh;
 }

@@ -1,4 +1,5 @@
-/* Where a transactional job goes on, by its group's offsets (T4, T5, T7, O4). Main thread. */
+/* Where a transactional job goes on, by its group's offsets (T4, the mark of a slice; T5, two
+ * readings of the mark; T7, the first mark; O4, the missing mark). Main thread. */
 #ifndef RESUME_H
 #define RESUME_H
 

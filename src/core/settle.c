@@ -167,8 +167,8 @@ static bool may_sync_later(const struct settling *settling)
     if (settling->next.range_count == 0) {
         return false; /* there is nothing to do meanwhile */
     }
-    /* The next batch waits for the disk: a transaction with its commit (T8), an idempotent producer
-     * with its first record (R0). */
+    /* The next batch waits for the disk: a transaction with its commit (T8, the group leads), an
+     * idempotent producer with its first record (R0, the stored definition). */
     return !keeper->reads_outputs || client_can_hold_sending();
 }
 
@@ -212,8 +212,8 @@ void settle_nothing(struct job *job)
 {
     if (job->pipeline != NULL && job->topics.keeper->shares_inputs) {
         stage_give_up(job);
-        group_assignment_reassign(
-            &job->topics.assignment); /* some of the batch may be committed (G7) */
+        /* Some of the batch may be committed (G7, going on from the group). */
+        group_assignment_reassign(&job->topics.assignment);
     }
     end_batch(job, MOVE_DROP);
 }

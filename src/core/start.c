@@ -4,8 +4,8 @@
  *     partitions of every topic → is the group's mark this ledger's? → inputs
  *     → outputs, their last records, read-back → first plan
  *
- * With a batch in doubt its own definition says which outputs it has (R0). Today's definition is
- * used after it. */
+ * With a batch in doubt its own definition says which outputs it has (R0, the stored definition).
+ * Today's definition is used after it. */
 #include "core/job_internal.h"
 
 #include "base/failpoint.h"
@@ -157,6 +157,7 @@ bool start_refresh(struct job *job, struct err *err)
     if (counted && job->topics.definition.id == 0) { /* it is another one */
         producer_learn_partitions(job->delivery.producer);
     }
-    /* What was added to the outputs has to have a place before the next plan (C4). */
+    /* What was added to the outputs has to have a place before the next plan (C4, new output
+     * partitions). */
     return !counted || recovery_look(&job->recovery, err);
 }

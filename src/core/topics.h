@@ -122,7 +122,7 @@ bool topics_has_output(const struct topics *topics, const struct output *output)
  * seem to be missing, this asks again until they are there, or were missing for TOPIC_GONE_MS. */
 MUST_CHECK bool topics_make_sure(struct topics *topics, struct err *err);
 
-/* ── the definition: today's settings, with the topics as they are (R0) ──────────────────────── */
+/* ── the definition: today's settings and topics (R0, the stored definition) ─────────────────── */
 
 /* The definition of the batch under way, or else of the next one. */
 const struct definition *topics_definition_in_force(const struct topics *topics);

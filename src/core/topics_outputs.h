@@ -1,5 +1,5 @@
-/* The output partitions: the place of each in the ledger (R6), and whether one has lost records
- * (R8). Main thread. */
+/* The output partitions: the place of each in the ledger (R6, the place), and whether one has lost
+ * records (R8, an output that lost records). Main thread. */
 #ifndef TOPICS_OUTPUTS_H
 #define TOPICS_OUTPUTS_H
 
@@ -9,9 +9,9 @@
 MUST_CHECK bool topics_outputs_arrange(struct topics *topics, const struct definition *definition,
                                        struct err *err);
 
-/* [txn] The ledger learns the place of one output, or of each whose place has moved (R6). All of
- * the job's records below them must be accounted for in the same transaction or before it: settled,
- * or in the progress of the batch under way. */
+/* [txn] The ledger learns the place of one output, or of each whose place has moved (R6, the
+ * place). All of the job's records below them must be accounted for in the same transaction or
+ * before it: settled, or in the progress of the batch under way. */
 MUST_CHECK bool topics_outputs_store_one(const struct topics *topics, const struct output *output,
                                          struct err *err);
 MUST_CHECK bool topics_outputs_store(const struct topics *topics, struct err *err);

@@ -66,7 +66,8 @@ bool transaction_is_open(const struct transaction *transaction)
 static enum err_kind kind_of(rd_kafka_resp_err_t code)
 {
     switch ((int)code) {
-    case RD_KAFKA_RESP_ERR_PRODUCER_FENCED: /* maybe by a late request of our own (T6) */
+    /* maybe by a late request of our own (T6, fenced by ourselves) */
+    case RD_KAFKA_RESP_ERR_PRODUCER_FENCED:
     case RD_KAFKA_RESP_ERR__FENCED:
         return ERR_PRODUCER;
     case RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE:

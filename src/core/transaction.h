@@ -33,7 +33,8 @@ void transaction_free(struct transaction *transaction); /* accepts NULL; sends n
 MUST_CHECK bool transaction_init(struct transaction *transaction, const struct patience *patience,
                                  struct err *err);
 
-/* The same for the id of another process (G2). Its producer can't commit any more then. */
+/* The same for the id of another process (G2, ending the last owner's transaction). Its producer
+ * can't commit any more then. */
 MUST_CHECK bool transaction_end_of(const struct config *config, const char *transactional_id,
                                    const struct patience *patience, struct err *err);
 

@@ -156,8 +156,8 @@ static bool writes(int16_t api)
     return api == 0 || api == 8 || api == 22 || api == 24 || api == 25 || api == 26 || api == 28;
 }
 
-/* T2 and G5, the unclean answer: notes a request that writes and got no answer. An error code of
- * the broker is an answer. On a broker's thread, at times twice for one response. */
+/* Notes a request that writes and got no answer (T2, the unclean answer; G5, joining anew). An
+ * error code of the broker is an answer. On a broker's thread, at times twice for one response. */
 static rd_kafka_resp_err_t on_response(rd_kafka_t *client, int fd, const char *broker,
                                        int32_t broker_id, int16_t api, int16_t version,
                                        int32_t correlation, size_t size, int64_t round_trip,

@@ -34,7 +34,7 @@ bool client_sends_in_order(void)
 
 /* Without our patch coordinator-given-up, a call that librdkafka has ended kills the process when
  * the coordinator is back. So there it has as long as a call can have. A mark that was given up may
- * be written late then, like that of a killed process (O2). */
+ * be written late then, like that of a killed process (O2, the mark). */
 rd_kafka_AdminOptions_t *client_group_options(rd_kafka_t *admin, rd_kafka_admin_op_t call)
 {
 #ifdef ONCESINK_RDKAFKA_STOCK

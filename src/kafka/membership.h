@@ -1,5 +1,6 @@
 /* This process as a member of the job's Kafka group, when several processes share the job: which
- * input partitions the group gives to it (G1), and the marks that it commits as a member (G4, G8).
+ * input partitions the group gives to it (G1, membership), and the marks that it commits as a
+ * member (G4, the claim; G8, saying goodbye).
  *
  *     membership_new → membership_step … ─► a change waits ─► the job does what it asks for
  *                            ▲                                        │
@@ -15,9 +16,12 @@
 #include "kafka/group_offsets.h"
 
 enum membership_change {
-    MEMBERSHIP_SAME,  /* nothing waits */
-    MEMBERSHIP_GIVEN, /* accept, then take these partitions over (G2 to G4) */
-    /* The group wants these back: end the transaction, say goodbye (G8), accept. */
+    MEMBERSHIP_SAME, /* nothing waits */
+    /* accept, then take these partitions over (G2, ending the last owner's transaction; G3, reading
+     * after that; G4, the claim) */
+    MEMBERSHIP_GIVEN,
+    /* The group wants these back: end the transaction, commit `free` (G8, saying goodbye),
+     * accept. */
     MEMBERSHIP_ASKED_BACK,
     /* All partitions; they may be somebody else's already: write nothing of them, accept. */
     MEMBERSHIP_LOST,
@@ -28,7 +32,8 @@ enum membership_answer {
     /* Not written, and nothing will arrive later. ERR_TEMPORARY: the group is changing; try again
      * after the next steps, if they tell of no loss. Any other error: a person has to act. */
     MEMBERSHIP_REFUSED,
-    /* G5: nobody knows, and a copy may arrive later: membership_rejoin before the next commit */
+    /* G5, joining anew: nobody knows, and a copy may arrive later: membership_rejoin before the
+     * next commit */
     MEMBERSHIP_UNCLEAR,
 };
 
@@ -69,8 +74,8 @@ enum membership_answer membership_commit(struct membership *membership,
                                          const struct group_offset *items, size_t count,
                                          const struct patience *patience, struct err *err);
 
-/* G5: joins the group anew, so that late copies of earlier commits are refused. All partitions are
- * lost at once, and no change waits. */
+/* G5, joining anew: leaves and rejoins, so that late copies of earlier commits are refused. All
+ * partitions are lost at once, and no change waits. */
 MUST_CHECK bool membership_rejoin(struct membership *membership, struct err *err);
 
 /* Leaves the group, which deals all partitions out anew, and joins again. Otherwise as

@@ -1,4 +1,5 @@
-/* A member's commit of offsets. It is written, or refused, or nobody knows which (G5). */
+/* A member's commit of offsets. It is written, or refused, or nobody knows which (G5, joining
+ * anew). */
 #include "kafka/membership_internal.h"
 
 #include "base/mem.h"

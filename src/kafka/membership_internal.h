@@ -13,7 +13,7 @@ struct membership {
     rd_kafka_t *client;      /* NULL = it couldn't be made, or we have stepped aside */
     rd_kafka_queue_t *queue; /* the client's events */
     int fd;
-    atomic_bool tainted; /* an OffsetCommit got no clean answer (G5) */
+    atomic_bool tainted; /* an OffsetCommit got no clean answer (G5, joining anew) */
     bool fenced;         /* another member took the client's place */
     int64_t fenced_ms;   /* CLOCK_MONOTONIC: when that last happened; 0 = never */
     char *id;            /* our member id when the first of `held` was given to us; NULL = none */

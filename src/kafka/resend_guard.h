@@ -9,7 +9,7 @@
  *       └───────────── nothing is on its way ───────────┘
  *
  * An ended producer has a fatal error and sends nothing more. The job replaces it, and reads the
- * outputs back (R2). Main thread, if nothing else is said. */
+ * outputs back (R2, replacing a producer). Main thread, if nothing else is said. */
 #ifndef RESEND_GUARD_H
 #define RESEND_GUARD_H
 

@@ -36,7 +36,7 @@ void ledger_refused_error_record(const struct ledger_refused_row *row, int64_t w
                        });
 }
 
-/* What the stored outbox names of the inputs (S3) stays as it is. */
+/* What the stored outbox names of the inputs (S3, references to the input) stays as it is. */
 static bool outbox_extend(struct ledger *ledger, const struct batch *batch,
                           const struct ledger_refused_row *rows, size_t count, int64_t wall_ms,
                           struct err *err)

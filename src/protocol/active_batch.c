@@ -16,9 +16,9 @@
  * arrived.
  *
  * A transactional batch goes the same way. It is DELIVERING through all its slices. Whatever goes
- * wrong in a transaction, an abort or an unclean answer included, is `fail` (T2, T3): the producer
- * is destroyed, a new one fences it and aborts what was open, and the mark tells which slices are
- * there (`read back`).
+ * wrong in a transaction, an abort or an unclean answer included, is `fail` (T2, the unclean
+ * answer; T3, the abort): the producer is destroyed, a new one fences it and aborts what was open,
+ * and the mark tells which slices are there (`read back`).
  *
  * A SQL pipeline's batch is staged between PLANNED and DELIVERING. Before that only memory knows
  * it: a crash leaves no trace of it.
@@ -26,7 +26,7 @@
  * When several processes share the job, a batch can lose its partitions to others. One that has
  * lost all of them before anything of it was committed is dropped. A member's SQL batch is dropped
  * when it has lost one. It is also dropped after trouble with the database, from PLANNED or STAGED
- * (M6).
+ * (M6, reacquire).
  *
  * There is no other way from one phase to another. A crash is no move: the next process begins with
  * `find`. */
@@ -107,7 +107,8 @@ size_t active_batch_sources(const struct active_batch *active)
     return active->plan.is_staged ? 1 : active->plan.range_count;
 }
 
-/* Acknowledged isn't committed: the marks, or else the outputs, tell what is there (T5). */
+/* Acknowledged isn't committed: the marks, or else the outputs, tell what is there (T5, two
+ * readings of the mark). */
 static void forget_delivered(struct active_batch *active)
 {
     size_t outputs = active->delivered.outputs;

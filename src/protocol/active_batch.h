@@ -44,8 +44,9 @@ enum batch_move {
     MOVE_DELIVER, /* the first record may go out */
     MOVE_FAIL,    /* a delivery failed, or its outcome is unknown */
     MOVE_DESTROY, /* the old producer is purged and destroyed (R2, replacing a producer) */
-    /* What arrived is known: from the outputs (R3, R4), or from the mark that was read after a new
-     * producer had fenced the old one (T5) */
+    /* What arrived is known: from the outputs (R3, the settle wait; R4, reading back), or from the
+     * mark that was read after a new producer had fenced the old one (T5, two readings of the
+     * mark) */
     MOVE_READ_BACK,
     MOVE_ACKNOWLEDGE, /* the last acknowledgement came */
     MOVE_SETTLE,      /* the settlement was committed */
@@ -81,8 +82,8 @@ void active_batch_deinit(struct active_batch *active); /* accepts zero */
 void active_batch_find(struct active_batch *active);
 
 /* The plan becomes the batch under way. The disk may still be writing it: the delivery waits for
- * that (R0). Takes what `plan` holds and leaves it zero. `outputs`: how many output
- * partitions there are. */
+ * that (R0, the stored definition). Takes what `plan` holds and leaves it zero. `outputs`: how many
+ * output partitions there are. */
 void active_batch_plan(struct active_batch *active, struct batch *plan, size_t outputs);
 
 /* The SQL has run, and what it left is committed. The outbox is filled. */

@@ -94,8 +94,10 @@ struct range {
     int64_t from;  /* first offset */
     int64_t until; /* first offset that isn't in it; ≥ from */
     int64_t end;   /* the log's end at planning, for the view `lag`; below `until` = unknown */
-    int32_t leader_epoch; /* of the last record before `from`, −1 = unknown (I1) */
-    int32_t end_epoch;    /* the leader's when it told `end`, −1 = unknown; not stored (I2) */
+    /* of the last record before `from`, −1 = unknown (I1, the leader epoch) */
+    int32_t leader_epoch;
+    /* the leader's when it told `end`, −1 = unknown; not stored (I2, the lower end) */
+    int32_t end_epoch;
 };
 
 /* Why the batch didn't take more records. The ledger stores the words. */

@@ -1,7 +1,7 @@
 /* What a batch of a SQL pipeline sends: its output records, in order. Plain data; main thread.
  *
  * A record's *position* is its index here. It stands in the record's header, and recovery goes on
- * behind the highest one that it finds in an output partition (R4).
+ * behind the highest one that it finds in an output partition (R4, reading back).
  *
  * The ledger keeps the outbox until the batch is settled, packed into one blob. Bytes that come
  * unchanged from an input record aren't in it: it names that record, and recovery reads the input

@@ -186,8 +186,8 @@ enum rows_verdict {
     ROWS_OTHER_LEDGER,
 };
 
-/* D3, the comparison. `found`: in the database. `written`: by the ledger. `staged`: the stamp of
- * the batch under way; "" = there is none. */
+/* D3, the progress check. `found`: in the database. `written`: by the ledger. `staged`: the stamp
+ * of the batch under way; "" = there is none. */
 enum rows_verdict rows_judge(const struct rows_written *found, const struct rows_written *written,
                              const char *staged);
 

@@ -1,5 +1,6 @@
 /* How far a shared job has filled its database, for each input partition: the rows of the table
- * oncesink_offset. Also the decisions about them (M1 to M7). Pure; any thread. */
+ * oncesink_offset. Also the decisions about them (M2, acquire; M3, the fence; M5, acknowledge; M8,
+ * the first rows). Pure; any thread. */
 #ifndef SHARED_OFFSETS_H
 #define SHARED_OFFSETS_H
 
@@ -11,7 +12,7 @@ struct shared_offset {
     int32_t partition;
     char topic_id[TOPIC_ID_SIZE]; /* "" = unknown */
     int64_t next_offset;
-    char owner[STAMP_SIZE]; /* drawn by the last take (M2); "" = nobody has taken it */
+    char owner[STAMP_SIZE]; /* drawn by the last member to get it (M2, acquire); "" = nobody yet */
 
     /* Of the partition's entries in oncesink_set_aside: */
     int64_t first_unsent; /* the lowest offset whose dead letter may be missing; −1 = none is */
@@ -41,11 +42,11 @@ struct shared_offset *shared_offsets_put(struct shared_offsets *offsets,
 /* Both topic ids are known, and they differ. */
 bool shared_offset_is_of_other_topic(const struct shared_offset *offset, const char *topic_id);
 
-/* M5: the offset that the group gets when the partition is claimed. `group`: what it has; −1 =
- * none. The dead letters from that offset on are sent next (M4). */
+/* M5, acknowledge: the offset that the group gets when the partition is claimed. `group`: what it
+ * has; −1 = none. The dead letters from that offset on are sent next (M4, Kafka follows). */
 int64_t shared_offset_claim(const struct shared_offset *offset, int64_t group);
 
-/* ---- M8: a partition that has no row yet ---- */
+/* ---- M8, the first rows: a partition that has no row yet ---- */
 
 struct shared_first {
     struct takeover_found group;

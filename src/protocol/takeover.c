@@ -36,12 +36,12 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
     }
     if (!place->ours) {
         /* A consumer was in the job's group. It commits what it has read, however long ago: where
-         * the job can be, the offset says as little as none (O4). */
+         * the job can be, the offset says as little as none (O4, the missing mark). */
         return place->offset >= place->from && place->offset <= place->until ? TAKEOVER_UNTOLD
                                                                              : TAKEOVER_MOVED;
     }
-    /* Before its first transactional batch a job writes marks in a transaction (T7). So an
-     * idempotent mark can only be one that arrived late: it says nothing. */
+    /* Before its first transactional batch a job writes marks in a transaction (T7, the first
+     * mark). So an idempotent mark can only be one that arrived late: it says nothing. */
     if (text->delivery == DELIVERY_IDEMPOTENT) {
         return TAKEOVER_UNTOLD;
     }

@@ -30,7 +30,7 @@ struct takeover_offset {
 enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_transaction,
                                     const struct takeover_offset *place);
 
-/* ── a partition that the group has just given to this process (G2) ──────────────────────────── */
+/* ── a partition just assigned to this process (G2, ending the last owner's transaction) ─────── */
 
 enum takeover {
     TAKEOVER_CLAIM,      /* nobody can have a transaction open there */
@@ -68,7 +68,7 @@ struct takeover_unmarked {
 /* Where to begin. False: it can't be told. */
 bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out);
 
-/* ── a member's SQL batch, after its producer was replaced (G10) ─────────────────────────────── */
+/* ── a member's SQL batch, after its producer was replaced (G10, the batch in memory) ────────── */
 
 enum takeover_range {
     RANGE_UNSENT,    /* the group's offset is at its beginning */

@@ -28,7 +28,7 @@ struct runtime {
     int64_t idle_since_wall_ms;         /* producers since then have delivered nothing */
     bool ledger_is_full;                /* a ledger transaction has tried again in vain */
     int64_t clock_began_ms;             /* job clock: this process began */
-    int64_t began_ms;                   /* CLOCK_MONOTONIC: this process began (R3) */
+    int64_t began_ms; /* CLOCK_MONOTONIC: this process began (R3, the settle wait) */
 };
 
 /* Runs `steps` in a ledger transaction. While the disk is full it waits, tries again, and says so

@@ -12,7 +12,8 @@
  * reads the output back from there, and sends what isn't there of that batch. What the batch's last
  * checkpoint had accounted for is lost, too.
  *
- * The database lacks batches: its last one counts as the last that was written (D3). */
+ * The database lacks batches: its last one counts as the last that was written (D3, the progress
+ * check). */
 #include "recover/losses.h"
 #include "recover/moved_inputs.h"
 

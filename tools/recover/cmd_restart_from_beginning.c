@@ -3,13 +3,13 @@
  * in the output topics stays.
  *
  * The ledger is still the same one, so nobody takes the earlier records for those of the new
- * batches: these have new numbers, and the outputs' places (R6) move behind all that is there. A
- * batch in doubt counts as settled. For what of it may still arrive, the settle wait (R3) comes
- * first.
+ * batches: these have new numbers, and the outputs' places (R6, the place) move behind all that is
+ * there. A batch in doubt counts as settled. For what of it may still arrive, a wait (R3, the
+ * settle wait) comes first.
  *
  * If the ledger was lost, a new one takes the job over: it writes its mark over the other one's
- * (O2). That comes last. If we are killed before it, the next start writes the marks of the same
- * ledger itself, and refuses a new one as before: the same command does it then. */
+ * (O2, the mark). That comes last. If we are killed before it, the next start writes the marks of
+ * the same ledger itself, and refuses a new one as before: the same command does it then. */
 #include "recover/moved_inputs.h"
 
 #include "core/topics_inputs.h"

@@ -14,8 +14,8 @@
  * doubt was planned behind them, so it doesn't read the partition any more.
  *
  * A SQL pipeline can go back to a batch if it fills nothing but a database. That is the way out
- * when the database lacks batches (D3). A staged batch is given up then: the database hasn't got
- * it. */
+ * when the database lacks batches (D3, the progress check). A staged batch is given up then: the
+ * database hasn't got it. */
 #include "recover/moved_inputs.h"
 
 #include "ledger/ledger_database.h"

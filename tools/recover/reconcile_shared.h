@@ -5,10 +5,10 @@
 
 #include "recover/survey.h"
 
-/* Gives each offset without a mark one, which says that nobody holds the partition (G8). With
- * --to-last-copied it first sets these offsets, and those that the group has lost, to behind the
- * last record that was copied. No process of the job may run. Prints what it does, or would do
- * without --yes. */
+/* Gives each offset without a mark one, which says that nobody holds the partition (G8, saying
+ * goodbye). With --to-last-copied it first sets these offsets, and those that the group has lost,
+ * to behind the last record that was copied. No process of the job may run. Prints what it does, or
+ * would do without --yes. */
 MUST_CHECK bool reconcile_shared(struct survey *survey, struct err *err);
 
 #endif

@@ -201,7 +201,7 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
 
 /* ---- reconcile ---- */
 
-/* A member would stop at the partition: G6, or M8. */
+/* A member would stop at the partition (G6, the offset without a mark; M8, the first rows). */
 static bool needs_person(const struct survey *survey, const struct survey_partition *partition)
 {
     if (partition->mark.offset < 0) {

@@ -6,7 +6,7 @@
  *     survey_open_ledger  the ledger as its owner, with the batch in doubt
  *     survey_ask_database which batch output.database has
  *     survey_ask_topics   each partition that the ledger or the settings name
- *     survey_keep         only the partitions that the command is about; the calls below ask for these
+ *     survey_keep         only those that the command is about; the calls below ask for these
  *     survey_ask_log      where their logs begin, end, or were at a time
  *     survey_ask_marks    what the job's group has committed for them
  *     survey_read         their records, forwards or backwards
@@ -140,7 +140,7 @@ MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 /* ---- topics and clusters ---- */
 
 /* Asks for partitions, ids, replicas and configs of all topics in the settings, in the ledger's
- * outputs and in the batch in doubt, and makes the partitions. ERR_DECISION: an address leads to
+ * outputs and in the batch in doubt, and fills `partitions`. ERR_DECISION: an address leads to
  * another cluster than the ledger's, and the command doesn't take others. */
 MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
 
@@ -190,8 +190,8 @@ MUST_CHECK bool survey_has_moved(const struct survey *survey, enum side side, bo
 /* [txn] That side is on the cluster of today from now on. */
 MUST_CHECK bool survey_take_cluster(const struct survey *survey, enum side side, struct err *err);
 
-/* The settle wait: a request of a process that has just died may still take effect for so long
- * (R3). */
+/* Waits: a request of a process that has just died may still take effect for so long
+ * (R3, the settle wait). */
 void survey_settle(const struct survey *survey);
 
 /* ---- logs and records ---- */

@@ -1,7 +1,8 @@
 /* A record that its output refuses for what it is.
  *
  * The order matters: the decision is durable, and the error partition's place with it, before the
- * record goes there and before any later record of its source goes anywhere (C1).
+ * record goes there and before any later record of its source goes anywhere (C1, the refused
+ * record).
  *
  * A topic's settings may change at any time. Before a record is set aside unsent, they are asked
  * for again if they are older than SETTINGS_AGE_MS; without an answer the record is a suspect. A

@@ -1,4 +1,5 @@
-/* A record that its output refuses for what it is (C1; setting on.bad.record). Main thread.
+/* A record that its output refuses for what it is (C1, the refused record; setting on.bad.record).
+ * Main thread.
  *
  * The output topic's settings tell what to do with a record:
  *

@@ -9,8 +9,8 @@
 bool codec_is_refused(const struct err *err);
 
 /* `err` has ended a delivery. If the ledger's codec may be why, the ledger gets the next one, and
- * `err` becomes ERR_PRODUCER: a new producer has that codec (R2). Or it becomes the ledger's
- * error. Any other error stays as it is. */
+ * `err` becomes ERR_PRODUCER: a new producer has that codec (R2, replacing a producer). Or it
+ * becomes the ledger's error. Any other error stays as it is. */
 void codec_give_way(struct runtime *runtime, struct err *err);
 
 #endif

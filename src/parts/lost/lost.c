@@ -19,9 +19,9 @@ void lost_warn_of_compaction(const char *output)
         output);
 }
 
-/* R8: what an output may lose while a batch is in doubt. Relayed records keep their timestamps, so
- * that an output with a shorter retention than its input may delete them minutes after they
- * came. */
+/* R8, an output that lost records: what an output may lose while a batch is in doubt. Relayed
+ * records keep their timestamps, so that an output with a shorter retention than its input may
+ * delete them minutes after they came. */
 void lost_warn(const struct topics *topics)
 {
     const struct definition *definition = &topics->definition;

@@ -1,9 +1,9 @@
 /* Records that an input or an output has lost. Main thread.
  *
- * Those of an output (R8): Kafka had acknowledged them, and then the log was cut by an unclean
- * leader election, or the topic was deleted and created again. Such a loss is stored in the ledger
- * before the job stops. No later start goes on before a person has decided: oncesink-recover
- * accept-loss, or replay. */
+ * Those of an output (R8, an output that lost records): Kafka had acknowledged them, and then the
+ * log was cut by an unclean leader election, or the topic was deleted and created again. Such a
+ * loss is stored in the ledger before the job stops. No later start goes on before a person has
+ * decided: oncesink-recover accept-loss, or replay. */
 #ifndef LOST_H
 #define LOST_H
 
@@ -14,8 +14,8 @@
 MUST_CHECK bool lost_judge_input(struct reader *reader, struct source_reading *reading,
                                  enum source_trouble trouble, struct err *err);
 
-/* Warns of outputs that may lose records of a batch in doubt (R8): compacted, or with a shorter
- * retention than their input. */
+/* Warns of outputs that may lose records of a batch in doubt (R8, an output that lost records):
+ * compacted, or with a shorter retention than their input. */
 void lost_warn(const struct topics *topics);
 void lost_warn_of_compaction(const char *output);
 

@@ -10,8 +10,9 @@
  * Recovery asks for the end, `there`, and reads the last record only. The delivery reads the input
  * from the last checkpoint on, and leaves out a record for each one that is there. The last one
  * that it leaves out must be the one that recovery has read. If it isn't, the number is wrong: a
- * dead producer's request came late (R5) and the job was killed again, somebody else writes there,
- * or the input has lost records. The job stops then, since it would leave out too many. */
+ * dead producer's request came late (R5, late writes) and the job was killed again, somebody else
+ * writes there, or the input has lost records. The job stops then, since it would leave out too
+ * many. */
 #ifndef POSITIONS_H
 #define POSITIONS_H
 

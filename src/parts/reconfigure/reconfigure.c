@@ -25,11 +25,13 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
     for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
         const struct config_row *row = &CONFIG_ROWS[i];
 
-        /* Keep the last start's transactional.id until what it left open is finished (T9). */
+        /* Keep the last start's transactional.id until what it left open is finished (T9, the last
+         * id). */
         if (!ready && strcmp(row->name, SETTING_PRODUCER) == 0) {
             continue;
         }
-        /* Keep its group.id, too, while that group knows of a batch in doubt (O4). */
+        /* Keep its group.id, too, while that group knows of a batch in doubt (O4, the missing
+         * mark). */
         if (!ready && strcmp(row->name, SETTING_GROUP) == 0 &&
             job->active.phase == PHASE_IN_DOUBT) {
             continue;
@@ -75,7 +77,7 @@ bool reconfigure_apply_policies(struct job *job, struct err *err)
 }
 
 /* Today's definition makes the same copies of the batch's records. A topic that it leaves out is
- * still in the settings, and paused (C5). */
+ * still in the settings, and paused (C5, the paused topic). */
 static bool reconfigure_copies_alike(const struct batch *batch, const struct topics *topics)
 {
     const struct definition *today = &topics->definition;
@@ -137,7 +139,7 @@ bool reconfigure_end_batch(struct recovery *recovery, struct err *err)
     return runtime_transaction(recovery->runtime, reconfigure_store_batch, recovery, err);
 }
 
-/* ---- another transactional.id than at the last start (T9) ---- */
+/* ---- another transactional.id than at the last start (T9, the last id) ---- */
 
 bool reconfigure_keep_last_id(struct recovery *recovery, struct err *err)
 {

@@ -18,11 +18,11 @@ MUST_CHECK bool reconfigure_note_settings(struct job *job, bool ready, struct er
 MUST_CHECK bool reconfigure_apply_policies(struct job *job, struct err *err);
 
 /* Phase READ_BACK, and the group has told what is committed. If today's settings would copy the
- * rest of the batch otherwise, the batch ends there (T8). A SQL pipeline's stays as it is: its SQL
- * has run. */
+ * rest of the batch otherwise, the batch ends there (T8, the group leads). A SQL pipeline's stays
+ * as it is: its SQL has run. */
 MUST_CHECK bool reconfigure_end_batch(struct recovery *recovery, struct err *err);
 
-/* ── another transactional.id (T9) ───────────────────────────────────────────────────────────── */
+/* ── another transactional.id (T9, the last id) ──────────────────────────────────────────────── */
 
 /* Until what the last start has left is finished, our producer has its id. */
 MUST_CHECK bool reconfigure_keep_last_id(struct recovery *recovery, struct err *err);
