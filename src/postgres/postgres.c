@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TELL_AFTER_MS = 5000, FLUSH_BYTES = 64 << 10 };
+enum { WARN_AFTER_MS = 5000, FLUSH_BYTES = 64 << 10 };
 
 #define NO_ANSWER                                                                                  \
     "PostgreSQL doesn't answer: the job waits for a lock or a synchronous standby (wait_event in " \
@@ -19,8 +19,8 @@ enum { TELL_AFTER_MS = 5000, FLUSH_BYTES = 64 << 10 };
 
 struct libpq pq;
 
-/* It brings Kerberos, LDAP and GnuTLS into the process, which nobody else shall pay for. It stays
- * until the process ends. */
+/* libpq is loaded on demand: it brings Kerberos, LDAP and GnuTLS into the process, which a job
+ * without a database doesn't need. It stays loaded until the process ends. */
 bool postgres_load(struct err *err)
 {
     void *file = pq.is_loaded ? NULL : dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
@@ -66,26 +66,26 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
 {
     struct pollfd socket = {.fd = pq.PQsocket(postgres->connection), .events = events};
     int wait_ms = 0;
-    bool is_told = false;
+    bool is_logged = false;
 
     while (socket.fd >= 0 && poll(&socket, 1, wait_ms) <= 0) {
         if (!wait_check(wait, err)) {
             return err->kind == ERR_TEMPORARY && err_wrap(err, "PostgreSQL");
         }
         wait_ms = postgres->meanwhile != NULL ? postgres->meanwhile(postgres->arg) : WAIT_STEP_MS;
-        if (wait_now_ms() - wait->begun_ms >= TELL_AFTER_MS) {
+        if (wait_now_ms() - wait->begun_ms >= WARN_AFTER_MS) {
             wait_tell("%s",
                       pq.PQstatus(postgres->connection) == CONNECTION_OK
                           ? NO_ANSWER
                           : "PostgreSQL doesn't answer during authentication: the job gives each "
                             "server connect_timeout, and then tries the next");
-            if (!is_told) {
+            if (!is_logged) {
                 log_warning("%s; waiting", wait_reason());
             }
-            is_told = true;
+            is_logged = true;
         }
     }
-    if (is_told) {
+    if (is_logged) {
         wait_over();
     }
     return true;
@@ -125,8 +125,8 @@ static bool postgres_next_result(struct postgres *postgres, const struct wait *w
     return true;
 }
 
-/* Takes all results, or those up to the beginning of a COPY. The first error counts. */
-static bool postgres_take_results(struct postgres *postgres, struct err *err)
+/* Reads all results, or those up to the beginning of a COPY. Reports the first error. */
+static bool postgres_read_results(struct postgres *postgres, struct err *err)
 {
     struct wait wait;
     bool ok = postgres_flush(postgres, err);
@@ -174,14 +174,14 @@ bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
 
     free(sql);
     postgres_forget_rows(postgres);
-    postgres->lacks_standby = false;
+    postgres->is_unreplicated = false;
     if (!is_sent) {
         return postgres_lost(postgres, err);
     }
-    if (!postgres_take_results(postgres, err)) {
+    if (!postgres_read_results(postgres, err)) {
         return false;
     }
-    return !postgres->lacks_standby ||
+    return !postgres->is_unreplicated ||
            err_set(err, ERR_TEMPORARY, 0,
                    "PostgreSQL: a COMMIT was cancelled while it waited for a synchronous standby");
 }
@@ -224,7 +224,8 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
     return postgres_flush(postgres, err);
 }
 
-/* A null result stands behind each statement's. After an error the other statements are skipped. */
+/* libpq ends each statement's results with a null one. After an error the other statements are
+ * skipped. */
 bool postgres_finish(struct postgres *postgres, struct err *err)
 {
     ExecStatusType status = PGRES_COMMAND_OK;
@@ -301,7 +302,7 @@ bool postgres_copy_put(struct postgres *postgres, const char *lines, size_t size
 
 bool postgres_copy_end(struct postgres *postgres, struct err *err)
 {
-    return pq.PQputCopyEnd(postgres->connection, NULL) == 1 ? postgres_take_results(postgres, err)
+    return pq.PQputCopyEnd(postgres->connection, NULL) == 1 ? postgres_read_results(postgres, err)
                                                             : postgres_lost(postgres, err);
 }
 

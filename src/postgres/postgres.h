@@ -6,14 +6,15 @@
  * No call blocks: each waits as postgres_wait_with has said. Errors have PostgreSQL's own words,
  * and never the password:
  *
- *     ERR_TEMPORARY   The server is away, is only a standby, or has a deadlock. Try again.
+ *     ERR_TEMPORARY   The server is down, is only a standby, or has a deadlock. Try again.
  *     ERR_CONTENT     A row is refused. The transaction can go on from a savepoint.
  *     ERR_SETTINGS    libpq is missing, the address is wrong, or the first log-in is refused.
  *                     A pooler allows no transactions.
- *     ERR_DECISION    Anything else, such as a missing permission. The same holds.
+ *     ERR_DECISION    Anything else, such as a missing permission. Here, too, the transaction can
+ *                     go on from a savepoint.
  *
- * After any other error call postgres_disconnect, which also ends the transaction. Main
- * thread. */
+ * After an error that no savepoint undoes, call postgres_disconnect, which also ends the
+ * transaction. Main thread. */
 #ifndef POSTGRES_H
 #define POSTGRES_H
 
@@ -27,8 +28,8 @@ struct postgres;
 struct postgres *postgres_new(const struct config *config);
 void postgres_free(struct postgres *postgres); /* accepts NULL */
 
-/* How each call waits from now on. `meanwhile` does other work for a moment, and returns after how
- * many ms it wants to go on with that; NULL = there is none. */
+/* How each call waits from now on. During a wait, `meanwhile` is called to do a little other work,
+ * and returns after how many ms it wants the next call; NULL = there is no such work. */
 void postgres_wait_with(struct postgres *postgres, struct patience patience,
                         int (*meanwhile)(void *arg), void *arg);
 
@@ -47,30 +48,32 @@ const char *postgres_text(const struct postgres *postgres, int row, int column);
 int64_t postgres_number(const struct postgres *postgres, int row, int column);   /* null is 0 */
 bool postgres_is_true(const struct postgres *postgres, int row, int column);
 
-/* After postgres_run with a COPY … FROM STDIN as its last statement: the lines, and their end. */
+/* After postgres_run with a COPY … FROM STDIN as its last statement: these send the lines, and end
+ * the COPY. */
 MUST_CHECK bool postgres_copy_put(struct postgres *postgres, const char *lines, size_t size,
                                   struct err *err);
 MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 
-/* Sends a statement, and doesn't wait for it. Its parameters are in PostgreSQL's binary form. Until
- * postgres_finish only further ones may be sent. The same text again isn't planned again. */
+/* Sends a statement in pipeline mode, and doesn't wait for it. Its parameters are in PostgreSQL's
+ * binary form. Until postgres_finish, only postgres_send may use the connection. A statement with
+ * the same text as the one before it isn't parsed again. */
 MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql,
                               const struct buffer *parameters, size_t count, struct err *err);
 
-/* Waits for those that were sent; none runs after one has failed. The rows that stay are those of
- * the first that has given some. */
+/* Waits for the statements of postgres_send. After one has failed, the rest are skipped. Keeps the
+ * rows of the first statement that has returned any. */
 MUST_CHECK bool postgres_finish(struct postgres *postgres, struct err *err);
 
 /* After an error: the line of the COPY that PostgreSQL seems to name. After postgres_finish: the
  * statement that has failed, or else has given the rows. From 1 on; 0 = none. */
 size_t postgres_refused_line(const struct postgres *postgres);
 
-/* The last error may be that of a value which its column can't take, and doesn't name the
+/* The last error may come from a value that is invalid for its column, but doesn't name the
  * column. */
 bool postgres_may_be_value(const struct postgres *postgres);
 
-/* The last error was ERR_DECISION, but has the code for all that has no other: XX000. Poolers use
- * it for trouble that passes. */
+/* The last error had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it
+ * for transient errors. */
 bool postgres_may_be_transient(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */

@@ -11,7 +11,8 @@
 
 /* ---- an entry is added ---- */
 
-/* A database in another encoding may lack a letter of the reason. Then no batch could commit. */
+/* A database that isn't in UTF-8 may have no code for a character of the reason, and then no batch
+ * could commit. So there the reason is stored with escapes. */
 #define ADD_SQL                                                                                    \
     "INSERT INTO oncesink_set_aside (job, topic, partition, record_offset, state, reason, "        \
     "timestamp_ms, key, value, headers, refused_row, packed_row) VALUES ($1, $2, "                 \
@@ -19,7 +20,7 @@
     "convert_from($6, 'UTF8') ELSE encode($6, 'escape') END, $7::text::bigint, $8, $9, $10, $11, " \
     "$12)"
 
-/* Borrows them. A size of −1 is null. */
+/* Borrows the bytes. A size of −1 is null. */
 static struct buffer parameter_of_bytes(const void *at, int64_t size)
 {
     if (size < 0) {
@@ -79,7 +80,7 @@ bool postgres_aside_send(struct postgres *postgres, const char *job, const char 
 
 enum { ID, TOPIC, PARTITION, OFFSET, REASON, TIMESTAMP, KEY, VALUE, HEADERS, ROW, PACKED, COLUMNS };
 
-/* An x stands before the hex digits, since postgres_text gives "" for null. */
+/* The hex digits get the prefix x, to tell empty from null: postgres_text gives "" for null. */
 #define LOAD_SQL                                                                                   \
     "SELECT id, topic, partition, record_offset, reason, timestamp_ms, "                           \
     "'x' || encode(key, 'hex'), 'x' || encode(value, 'hex'), 'x' || encode(headers, 'hex'), "      \
@@ -131,10 +132,10 @@ static struct bytes entry_bytes(const char *text, struct buffer *room)
 static struct aside_entry entry_read(const struct postgres *postgres, int row,
                                      struct buffer rooms[COLUMNS])
 {
-    struct bytes parts[COLUMNS] = {0};
+    struct bytes fields[COLUMNS] = {0};
 
     for (int column = KEY; column < COLUMNS; column++) {
-        parts[column] = entry_bytes(postgres_text(postgres, row, column), &rooms[column]);
+        fields[column] = entry_bytes(postgres_text(postgres, row, column), &rooms[column]);
     }
     return (struct aside_entry){
         .id = postgres_number(postgres, row, ID),
@@ -142,22 +143,22 @@ static struct aside_entry entry_read(const struct postgres *postgres, int row,
                    .partition = (int32_t)postgres_number(postgres, row, PARTITION),
                    .offset = postgres_number(postgres, row, OFFSET),
                    .timestamp_ms = postgres_number(postgres, row, TIMESTAMP),
-                   .key = parts[KEY].at,
-                   .key_size = parts[KEY].size,
-                   .value = parts[VALUE].at,
-                   .value_size = parts[VALUE].size,
-                   .headers = parts[HEADERS].at,
-                   .headers_size = parts[HEADERS].size},
+                   .key = fields[KEY].at,
+                   .key_size = fields[KEY].size,
+                   .value = fields[VALUE].at,
+                   .value_size = fields[VALUE].size,
+                   .headers = fields[HEADERS].at,
+                   .headers_size = fields[HEADERS].size},
         .has_record = postgres_text(postgres, row, TIMESTAMP)[0] != '\0',
         .reason = postgres_text(postgres, row, REASON),
-        .refused_row = parts[ROW],
-        .packed_row = parts[PACKED],
+        .refused_row = fields[ROW],
+        .packed_row = fields[PACKED],
     };
 }
 
 bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_choice choice,
                          const struct shared_offsets *partitions,
-                         bool (*take)(void *arg, const struct aside_entry *entry), void *arg,
+                         bool (*each)(void *arg, const struct aside_entry *entry), void *arg,
                          struct err *err)
 {
     struct buffer rooms[COLUMNS] = {0};
@@ -172,7 +173,7 @@ bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_
     for (int row = 0; wants_more && row < postgres_row_count(postgres); row++) {
         const struct aside_entry entry = entry_read(postgres, row, rooms);
 
-        wants_more = take(arg, &entry);
+        wants_more = each(arg, &entry);
     }
     for (int column = 0; column < COLUMNS; column++) {
         buffer_deinit(&rooms[column]);
@@ -240,7 +241,7 @@ bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
 
 bool postgres_aside_choose(struct postgres *postgres, const char *job,
                            const struct ledger_record *which, bool want,
-                           void (*take)(void *arg, const char *reason, int64_t count), void *arg,
+                           void (*each)(void *arg, const char *reason, int64_t count), void *arg,
                            struct err *err)
 {
     struct buffer rest = {0};
@@ -263,7 +264,7 @@ bool postgres_aside_choose(struct postgres *postgres, const char *job,
                                : "WITH chosen AS (SELECT reason FROM oncesink_set_aside",
                           job, strbuf_text(&rest), err);
     for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
-        take(arg, postgres_text(postgres, row, 0), postgres_number(postgres, row, 1));
+        each(arg, postgres_text(postgres, row, 0), postgres_number(postgres, row, 1));
     }
     buffer_deinit(&rest);
     return ok;

@@ -1,13 +1,14 @@
 /* The table oncesink_set_aside, which only shared jobs have: an *entry* for each record or row that
  * was set aside. Its column `state` goes this way:
  *
- *     the batch commits (M1) ─► unsent ─ Kafka has its dead letter (M5) ─► kept ◄─┐
+ *     the batch commits ─────► unsent ───── Kafka has its dead letter ───► kept ◄─┐
  *                                                                           │     │ refused
  *                                                    oncesink-recover retry ▼     │ again
  *                                                        deleted ◄─ written ─ wanted
  *
- * An entry in the state `skip` has no record. It only says that a person has given that one up.
- * Main thread. */
+ * An entry is added with its batch (M1, one transaction), and becomes `kept` in a later transaction
+ * (M5, acknowledge). An entry in the state `skip` has no record: it only says that a person wants
+ * the record at that offset skipped. Main thread. */
 #ifndef POSTGRES_ASIDE_H
 #define POSTGRES_ASIDE_H
 
@@ -37,12 +38,12 @@ enum aside_choice {
     ASIDE_WANTED_RECORDS, /* by topic, partition and offset */
 };
 
-/* Calls `take` for such entries of these partitions, until it returns false. It must not use the
- * connection. Of the wanted ones it gets only the first few MiB. */
+/* Calls `each` for such entries of these partitions, until it returns false. `each` must not use
+ * the connection. Of the wanted entries only the first few MiB are loaded. */
 MUST_CHECK bool postgres_aside_load(struct postgres *postgres, const char *job,
                                     enum aside_choice choice,
                                     const struct shared_offsets *partitions,
-                                    bool (*take)(void *arg, const struct aside_entry *entry),
+                                    bool (*each)(void *arg, const struct aside_entry *entry),
                                     void *arg, struct err *err);
 
 struct aside_counts {
@@ -56,24 +57,27 @@ MUST_CHECK bool postgres_aside_count(struct postgres *postgres, const char *job,
 
 /* ---- inside a transaction of postgres_offset_begin ---- */
 
-/* Deletes the entries that a batch retries. ERR_TEMPORARY: one isn't wanted any more (M3). */
+/* Deletes the entries that a batch retries. ERR_TEMPORARY: one isn't wanted any more (M3, the
+ * fence). */
 MUST_CHECK bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job,
                                              const int64_t *ids, size_t count, struct err *err);
 
-/* M5, the note: Kafka has the dead letters below each partition's `until`. */
+/* M5, acknowledge: Kafka has the dead letters below each partition's `until`, so their entries
+ * become `kept`. The `skip` entries below it are deleted. */
 MUST_CHECK bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
                                         const struct shared_offsets *partitions, struct err *err);
 
 /* ---- for oncesink-recover ---- */
 
 /* `which`: as in ledger_retry_reasons. With `want` the kept entries are wanted from now on. Calls
- * `take` for each of their reasons, the most frequent one first. */
+ * `each` for each of their reasons, the most frequent one first. */
 MUST_CHECK bool postgres_aside_choose(struct postgres *postgres, const char *job,
                                       const struct ledger_record *which, bool want,
-                                      void (*take)(void *arg, const char *reason, int64_t count),
+                                      void (*each)(void *arg, const char *reason, int64_t count),
                                       void *arg, struct err *err);
 
-/* The job will read the records from each partition's next_offset on again: their entries go. */
+/* The job will read the records from each partition's next_offset on again: deletes their
+ * entries. */
 MUST_CHECK bool postgres_aside_delete_from(struct postgres *postgres, const char *job,
                                            const struct shared_offsets *partitions,
                                            struct err *err);

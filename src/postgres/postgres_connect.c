@@ -1,4 +1,4 @@
-/* libpq goes through the servers of the address, and takes the first one that can write. But a
+/* libpq goes through the servers of the address, and uses the first one that can write. But a
  * connection that doesn't block has no connect_timeout, so libpq would wait for ever for a server
  * that hangs. We keep the time ourselves:
  *
@@ -49,7 +49,7 @@ static bool server_is(const struct server *server, const struct server *other)
            strcmp(server->address, other->address) == 0;
 }
 
-/* The one that libpq is talking to. */
+/* The server that libpq is talking to. */
 static struct server server_of(const PGconn *connection)
 {
     const char *port = pq.PQport(connection);
@@ -105,7 +105,8 @@ static const char *option_text(const PQconninfoOption *options, const char *name
     return "";
 }
 
-/* Copies a list's first item, and returns the rest. The last item stays: one port is for all. */
+/* Copies a list's first item, and returns the rest. The last item repeats: a single port applies to
+ * all hosts. */
 static const char *option_take_item(const char *list, char *item, size_t item_size)
 {
     size_t size = strcspn(list, ",");
@@ -153,7 +154,7 @@ static struct servers servers_without_silent(PGconn *connection)
 
 /* ---- the log-in ---- */
 
-/* libpq's words about an address would show the password. */
+/* libpq's own message about a bad address would show the password. */
 static bool postgres_check_address(const char *address, struct err *err)
 {
     PQconninfoOption *options = pq.PQconninfoParse(address, NULL);
@@ -167,7 +168,8 @@ static bool postgres_check_address(const char *address, struct err *err)
     return true;
 }
 
-/* What the address says wins over what stands before it. */
+/* libpq expands the address (dbname) in order: it overrides the settings before it, and those after
+ * it override the address unless they are empty. */
 static PGconn *postgres_start(const struct config *config, const struct servers *servers)
 {
     const char *const settings[][2] = {
@@ -194,7 +196,7 @@ static PGconn *postgres_start(const struct config *config, const struct servers 
     return pq.PQconnectStartParams(names, values, 1);
 }
 
-/* The line tells of a mistake in the settings, and not of a server that is away. */
+/* The line reports a mistake in the settings, and not a server that is down. */
 static bool line_is_refusal(const char *line)
 {
     static const char *const SIGNS[] = {
@@ -318,7 +320,7 @@ static bool postgres_find_server(struct postgres *postgres, struct err *err)
 
 bool postgres_connect(struct postgres *postgres, struct err *err)
 {
-    postgres->may_pass = false;
+    postgres->may_be_transient = false;
     if (!postgres_load(err) || !postgres_check_address(postgres->config->database, err)) {
         return false;
     }

@@ -1,6 +1,7 @@
-/* An error of PostgreSQL passes by itself, is the fault of a row, or needs a person. Its SQLSTATE
- * mostly tells which. Some codes have several meanings: then the place in the server's source that
- * has raised the error tells. Unlike the message, that is the same in each language. */
+/* An error of PostgreSQL is transient, is the fault of a row, or needs a person. Its SQLSTATE
+ * mostly tells which. Where one code has several causes, the file or function of the server's
+ * source that raised the error decides. Unlike the message, these names are the same in each
+ * language. */
 #include "postgres/postgres_internal.h"
 
 #include "base/log.h"
@@ -28,8 +29,8 @@ bool postgres_lost(const struct postgres *postgres, struct err *err)
     return false;
 }
 
-/* Triggers and functions may raise any code, also one of their own. So the list has what is not
- * a row's fault, and all else is. The first line that fits counts. */
+/* Triggers and functions may raise any code, also one of their own. So the list has the codes that
+ * are not a row's fault, and any other code refuses the row. The first line that matches counts. */
 static enum err_kind error_kind_of_code(const PGresult *result)
 {
     static const struct {
@@ -59,10 +60,10 @@ static enum err_kind error_kind_of_code(const PGresult *result)
         {"53", ERR_TEMPORARY},    /* disk, memory, connections */
         {"55P03", ERR_TEMPORARY}, /* lock_timeout */
         {"55", ERR_DECISION},     /* an object's state */
-        {"57", ERR_TEMPORARY},    /* it ends, or somebody has cancelled the statement */
-        {"58", ERR_TEMPORARY},    /* its files */
+        {"57", ERR_TEMPORARY},    /* a shutdown, or a cancelled statement */
+        {"58", ERR_TEMPORARY},    /* the server's file I/O */
         {"72", ERR_TEMPORARY},    /* the snapshot is too old */
-        {"F0", ERR_DECISION},     /* its settings */
+        {"F0", ERR_DECISION},     /* the server's configuration file */
         {"HV", ERR_DECISION},     /* a foreign table */
         {"XX", ERR_DECISION},     /* an internal error, or damage */
     };
@@ -101,7 +102,7 @@ static enum err_kind error_kind(const PGresult *result, bool names_column)
     if (field_begins(result, PG_DIAG_SOURCE_FUNCTION, "ExecWithCheckOptions")) {
         return ERR_CONTENT;
     }
-    /* A trigger's RAISE is its verdict on the row. An internal error is none. */
+    /* A trigger's RAISE refuses the row, unless it has the code of an internal error. */
     if (field_begins(result, PG_DIAG_SOURCE_FUNCTION, "exec_stmt_raise") &&
         !field_begins(result, PG_DIAG_SQLSTATE, "XX")) {
         return ERR_CONTENT;
@@ -138,7 +139,7 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
         return postgres_lost(postgres, err);
     }
     kind = error_kind(result, column[0] != '\0');
-    postgres->may_pass = strcmp(state, "XX000") == 0;
+    postgres->may_be_transient = strcmp(state, "XX000") == 0;
     postgres->may_be_value =
         column[0] == '\0' &&
         (kind == ERR_DECISION || strncmp(state, "22", 2) == 0 || strcmp(state, "42601") == 0);
@@ -167,7 +168,7 @@ bool postgres_may_be_value(const struct postgres *postgres)
 
 bool postgres_may_be_transient(const struct postgres *postgres)
 {
-    return postgres->may_pass;
+    return postgres->may_be_transient;
 }
 
 /* A COMMIT that is cancelled while it waits for a standby succeeds, with only this warning. */
@@ -177,7 +178,7 @@ void postgres_on_notice(void *arg, const PGresult *notice)
     const char *words = pq.PQresultErrorField(notice, PG_DIAG_MESSAGE_PRIMARY);
 
     if (field_begins(notice, PG_DIAG_SOURCE_FUNCTION, "SyncRepWaitForLSN")) {
-        postgres->lacks_standby = true;
+        postgres->is_unreplicated = true;
     }
     if (words != NULL) {
         log_debug("PostgreSQL: %.*s", (int)strcspn(words, "\n"), words);

@@ -1,7 +1,7 @@
 /* What the files behind postgres.h share:
  *
  *     postgres.c           libpq, waiting, statements
- *     postgres_connect.c   which server is taken, and the log-in
+ *     postgres_connect.c   the choice of a server, and the log-in
  *     postgres_error.c     what the server's errors mean
  *
  * Main thread. */
@@ -43,11 +43,11 @@ struct postgres {
     PGconn *connection; /* NULL = none */
     PGresult *rows;
     size_t refused_line;
-    bool may_be_value;  /* of the last error */
-    bool may_pass;      /* the same */
-    bool lacks_standby; /* the last statement has committed, but no standby has confirmed it */
-    char *prepared;     /* the text of the last postgres_send; NULL = all are finished */
-    size_t unflushed;   /* bytes of them */
+    bool may_be_value;     /* of the last error */
+    bool may_be_transient; /* of the last error */
+    bool is_unreplicated;  /* the last statement has committed, but no standby has confirmed it */
+    char *prepared;        /* the text of the last postgres_send; NULL = all are finished */
+    size_t unflushed;      /* bytes of parameters since the last flush */
     char name[POSTGRES_NAME_SIZE];
 };
 
@@ -62,7 +62,8 @@ MUST_CHECK bool postgres_await(struct postgres *postgres, short events, const st
 
 /* ---- postgres_error.c ---- */
 
-/* Both fill `err`, and return false: for a connection that is lost, and for an error's result. */
+/* Both fill `err`, and return false: the first for a lost connection, the second for a result that
+ * is an error. */
 bool postgres_lost(const struct postgres *postgres, struct err *err);
 bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct err *err);
 

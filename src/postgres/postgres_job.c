@@ -11,14 +11,14 @@
     "stamp text NOT NULL DEFAULT '', incarnation text NOT NULL DEFAULT '', "                       \
     "offsets jsonb NOT NULL DEFAULT '[]', written timestamptz NOT NULL DEFAULT now())"
 
-#define SHARED "shared" /* in place of a ledger's uuid */
-#define PLACE  "ledger, batch, stamp, incarnation"
+#define SHARED          "shared" /* instead of a ledger's uuid */
+#define WRITTEN_COLUMNS "ledger, batch, stamp, incarnation"
 
 #define LOCK_SQL                                                                                   \
     "INSERT INTO oncesink_job (job) VALUES (%s) "                                                  \
-    "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE
+    "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " WRITTEN_COLUMNS
 
-static void job_take_row(const struct postgres *postgres, struct postgres_job *found)
+static void job_from_row(const struct postgres *postgres, struct postgres_job *found)
 {
     enum { LEDGER, BATCH, STAMP, INCARNATION };
     struct rows_written *written = &found->written;
@@ -55,11 +55,11 @@ bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
     if (!postgres_is_true(postgres, 0, 0)) {
         return true;
     }
-    if (!postgres_job_run(postgres, "SELECT " PLACE " FROM oncesink_job", job,
+    if (!postgres_job_run(postgres, "SELECT " WRITTEN_COLUMNS " FROM oncesink_job", job,
                           wait ? " FOR UPDATE" : "", err)) {
         return false;
     }
-    job_take_row(postgres, found_out);
+    job_from_row(postgres, found_out);
     return true;
 }
 
@@ -112,7 +112,7 @@ bool postgres_job_try(struct postgres *postgres, struct err *err)
     return postgres_run(
         postgres,
         mem_text("INSERT INTO oncesink_job (job) SELECT '' WHERE false "
-                 "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " PLACE),
+                 "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " WRITTEN_COLUMNS),
         err);
 }
 
@@ -126,13 +126,14 @@ bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_memb
 
     free(name);
     if (ok) {
-        job_take_row(postgres, found_out);
+        job_from_row(postgres, found_out);
     }
     return ok;
 }
 
-/* Names and ids of topics have nothing that needs quoting. The repeats stand in the first input:
- * the job may not be allowed to add a column, and readers expect an input in each item. */
+/* Names and ids of topics have nothing that needs quoting. The repeats are stored in the first
+ * input's item: the job may not be allowed to add a column, and readers expect an input in each
+ * item. */
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
                          const struct ledger_inputs *inputs, struct err *err)
 {
@@ -145,7 +146,7 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
         return err_set(err, ERR_FAILED, 0, "no memory for a statement");
     }
     fprintf(out,
-            "UPDATE oncesink_job SET (" PLACE ") = ('%s', %" PRId64 ", '%s', '%s'), "
+            "UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64 ", '%s', '%s'), "
             "written = now(), offsets = '[",
             now->written.ledger, now->written.batch, now->written.stamp, now->incarnation);
     for (size_t i = 0; i < inputs->count; i++) {

@@ -1,5 +1,5 @@
 /* The job's row in the table oncesink_job of the database: which batch was written last. It changes
- * in the transaction that has the batch's rows (D1). Main thread. */
+ * in the transaction that has the batch's rows (D1, one transaction). Main thread. */
 #ifndef POSTGRES_JOB_H
 #define POSTGRES_JOB_H
 
@@ -20,12 +20,12 @@
     "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
     "SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "
 
-/* M6: a member of a shared job must not wait for ever for one that hangs, and that it should
- * replace. */
+/* A member of a shared job must not wait for ever for the locks of a hung member that it should
+ * replace (M6, reacquire). */
 #define POSTGRES_MEMBER_LOCKS "SET LOCAL lock_timeout = '5s'; "
 
-/* Two processes may create a table at the same moment, and IF NOT EXISTS alone doesn't cope with
- * that. */
+/* Two processes may create a table at the same moment, and IF NOT EXISTS doesn't prevent that
+ * race. */
 #define POSTGRES_CREATE_LOCK "SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"
 
 /* What the row says. Without a row, all is zero. */
@@ -37,12 +37,13 @@ struct postgres_job {
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
 
-/* `wait`: for a transaction that is still changing it. */
+/* Reads the job's row. `wait`: first waits for a transaction that is still changing it. */
 MUST_CHECK bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
                                   struct postgres_job *found_out, struct err *err);
 
-/* Where the inputs went on after that batch. Of each, topic, partition, topic_id, next_offset and
- * began_offset are set. Adds the repeats to `found`, which is of postgres_job_read. */
+/* The inputs' next offsets after the row's batch. Of each input, topic, partition, topic_id,
+ * next_offset and began_offset are set. Adds the repeats to `found`, which postgres_job_read has
+ * filled. */
 MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                                          struct postgres_job *found,
                                          struct ledger_inputs *inputs_out, struct err *err);
@@ -53,7 +54,8 @@ MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *e
 MUST_CHECK bool postgres_job_try(struct postgres *postgres, struct err *err);
 
 /* Begins a batch's transaction: locks the row, and then reads it. So it waits for an earlier
- * transaction, even if that one's process is gone. `is_member`: as POSTGRES_MEMBER_LOCKS allows. */
+ * transaction, even if that one's process is gone. `is_member`: it waits only as long as
+ * POSTGRES_MEMBER_LOCKS allows. */
 MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_member,
                                    struct postgres_job *found_out, struct err *err);
 
@@ -63,11 +65,12 @@ MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);
 
-/* Instead of that: the job is shared from now on. A process that runs alone stops at the row. */
+/* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
+ * that runs alone stops when it reads the row. */
 MUST_CHECK bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
                                            struct err *err);
 
-/* The job begins anew: its row goes, if there is one. */
+/* The job starts over: deletes its row, if there is one. */
 MUST_CHECK bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err);
 
 /* Runs `sql`, then " WHERE job = " with the job's name, then `rest`. */

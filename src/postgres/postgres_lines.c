@@ -118,14 +118,14 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         struct column *column = table_def_column(writer->def, name, strlen(name), i);
         bool is_key = rows->roles != NULL && rows->roles[i] == ROWS_KEY;
 
-        /* A table that follows a topic takes those columns that it still has. */
+        /* A table that follows a topic gets only the columns that it still has. */
         if (column == NULL && (is_key || !rows_follow_topic(rows))) {
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writer->def->name, name);
         }
         writer->slots[i] =
             (struct slot){.column = column, .size_max = column_size_max(column), .is_key = is_key};
-        writer->slots[i].is_plain = column == NULL || !coerce_applies_to(column);
+        writer->slots[i].skips_coercion = column == NULL || !coerce_applies_to(column);
         writer->is_keyed |= is_key;
         has_column |= column != NULL;
         if (column != NULL && column->source != FROM_FIELD && rows_follow_topic(rows)) {
@@ -152,7 +152,7 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
 
 /* ---- the rows ---- */
 
-/* Takes the mark off a value of the slot. */
+/* Removes the flag from a value of the slot, and returns the flag's letter for PostgreSQL. */
 static char writer_take_flag(const struct postgres_writer *writer, const struct slot *slot,
                              struct bytes *value, bool *is_text_out)
 {
@@ -179,9 +179,10 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
     return FLAG_VALUE;
 }
 
-/* What version_guard.h compares, as far as it can be compared here. */
-static void round_row_note_rank(const struct postgres_writer *writer, struct round_row *item,
-                                const struct column *column, struct bytes value, bool is_text)
+/* Sets the row's rank and source: what the version guard compares, as far as that can be compared
+ * without PostgreSQL. */
+static void round_row_set_rank(const struct postgres_writer *writer, struct round_row *planned,
+                               const struct column *column, struct bytes value, bool is_text)
 {
     const struct version_guard *guard = &writer->guard;
     const struct column *ranks = guard->version;
@@ -194,13 +195,13 @@ static void round_row_note_rank(const struct postgres_writer *writer, struct rou
         return;
     }
     if (column == ranks) {
-        /* A tab or the line's end stands behind it. 18 digits have room. */
-        item->rank = value.size > 0 ? strtoll(value.at, &end, 10) : 0;
-        item->has_rank = value.size > 0 && value.size <= 18 && end == value.at + value.size &&
-                         !is_text && column->kind != COLUMN_TEXT;
+        /* `strtoll` stops at the tab or newline. 18 digits fit an int64. */
+        planned->rank = value.size > 0 ? strtoll(value.at, &end, 10) : 0;
+        planned->has_rank = value.size > 0 && value.size <= 18 && end == value.at + value.size &&
+                            !is_text && column->kind != COLUMN_TEXT;
     } else if (guard->version == NULL &&
                (column->source == FROM_TOPIC || column->source == FROM_PARTITION)) {
-        item->source = rounds_hash(item->source * 31, value);
+        planned->source = rounds_hash(planned->source * 31, value);
     }
 }
 
@@ -212,8 +213,8 @@ static bool slot_may_refuse(const struct slot *slot, struct bytes value, char fl
     return slot->column->is_required && (flag == FLAG_VALUE || slot->column->default_expr == NULL);
 }
 
-static void round_row_note_value(struct postgres_writer *writer, struct round_row *item, size_t at,
-                                 struct bytes value)
+static void round_row_add_value(struct postgres_writer *writer, struct round_row *planned,
+                                size_t at, struct bytes value)
 {
     struct slot *slot = &writer->slots[at];
     bool is_text;
@@ -223,64 +224,65 @@ static void round_row_note_value(struct postgres_writer *writer, struct round_ro
     if (slot->column == NULL) {
         return;
     }
-    item->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
+    planned->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
         slot->is_kept |= is_kept;
         slot->has_defaults |= !is_kept;
         if (is_kept) {
-            item->kept = (item->kept + 2 * at + (flag == FLAG_KEPT) + 1) * UINT64_C(1099511628211);
+            planned->kept =
+                (planned->kept + 2 * at + (flag == FLAG_KEPT) + 1) * UINT64_C(1099511628211);
         }
     }
     if (slot->is_key) {
-        item->key_is_exact &= column_tells_apart(slot->column, value);
+        planned->key_is_exact &= column_tells_apart(slot->column, value);
         buffer_put(&writer->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
-        buffer_put(&writer->unescaped, is_text ? "\t" : "\n", item->key_is_exact ? 0 : 1);
+        buffer_put(&writer->unescaped, is_text ? "\t" : "\n", planned->key_is_exact ? 0 : 1);
         buffer_put(&writer->unescaped, "\t", 1);
     }
-    round_row_note_rank(writer, item, slot->column, value, is_text);
+    round_row_set_rank(writer, planned, slot->column, value, is_text);
 }
 
-static void round_row_init(struct postgres_writer *writer, struct round_row *item, size_t row)
+static void round_row_init(struct postgres_writer *writer, struct round_row *planned, size_t row)
 {
     struct bytes rest = writer->lines[row];
     enum rows_op op = rows_op(writer->from->rows, rest);
     bool is_plain_delete = op == ROWS_DELETE && writer->is_keyed;
 
-    *item = (struct round_row){.row = (uint32_t)row,
-                               .writes = op == ROWS_WRITE,
-                               .is_needed = writer->def->has_row_checks,
-                               .key_is_exact = writer->is_keyed,
-                               .key.size = -1,
-                               .has_rank = true};
+    *planned = (struct round_row){.row = (uint32_t)row,
+                                  .writes = op == ROWS_WRITE,
+                                  .is_needed = writer->def->has_row_checks,
+                                  .key_is_exact = writer->is_keyed,
+                                  .key.size = -1,
+                                  .has_rank = true};
     writer->unescaped.size = 0;
     (void)rows_take_value(&rest); /* where it comes from */
     for (size_t i = 0; i < writer->width; i++) {
-        round_row_note_value(writer, item, i, rows_take_value(&rest));
+        round_row_add_value(writer, planned, i, rows_take_value(&rest));
     }
     if (writer->is_keyed) {
-        item->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
-        item->key.size = (int64_t)writer->unescaped.size;
+        planned->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
+        planned->key.size = (int64_t)writer->unescaped.size;
     }
-    item->has_rank &= !writer->guard.is_retry;
-    item->erases =
+    planned->has_rank &= !writer->guard.is_retry;
+    planned->erases =
         is_plain_delete && !writer->guard.is_retry && writer->guard.parts[FROM_DELETED] == NULL;
-    item->statement = STATEMENT_WRITE;
+    planned->statement = STATEMENT_WRITE;
     if (op == ROWS_DELETE) {
-        item->statement = STATEMENT_DELETE;
-    } else if (writer->is_keyed && (writer->needs_merge || item->kept != 0)) {
-        item->statement = STATEMENT_MERGE;
+        planned->statement = STATEMENT_DELETE;
+    } else if (writer->is_keyed && (writer->needs_merge || planned->kept != 0)) {
+        planned->statement = STATEMENT_MERGE;
     }
-    /* A row that may be refused is still left out if it can be tried instead. A merge can't be:
-     * its verdict depends on the old row. */
-    writer->needs_trying |= item->is_needed && item->statement == STATEMENT_WRITE;
-    item->is_needed &= item->statement == STATEMENT_MERGE;
-    item->may_need_row = item->statement == STATEMENT_MERGE;
-    item->has_own_round = op != ROWS_WRITE && !is_plain_delete;
+    /* An overwritten row that may be refused can still be left out, if STATEMENT_TRY can check it.
+     * A merge can't be checked so: its result depends on the old row. */
+    writer->needs_trying |= planned->is_needed && planned->statement == STATEMENT_WRITE;
+    planned->is_needed &= planned->statement == STATEMENT_MERGE;
+    planned->may_need_row = planned->statement == STATEMENT_MERGE;
+    planned->has_own_round = op != ROWS_WRITE && !is_plain_delete;
     /* A merge doesn't keep the order of its rows, and doesn't notice a key that is there twice. */
-    item->has_own_round |= item->statement == STATEMENT_MERGE &&
-                           (writer->def->order != ORDER_FREE || !item->key_is_exact);
-    /* The values of `others` have marks, too. */
+    planned->has_own_round |= planned->statement == STATEMENT_MERGE &&
+                              (writer->def->order != ORDER_FREE || !planned->key_is_exact);
+    /* The values of `others` have flags, too. */
     writer->has_flags |= op == ROWS_REPLACE;
     writer->only_writes &= op == ROWS_WRITE;
 }
@@ -301,14 +303,14 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     }
     writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
     writer->lines = rows_lines(rows);
-    writer->items = mem_grow(NULL, rows->count + 1, sizeof(*writer->items));
+    writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {
         /* Release 0.3 has staged deletes that can find no row. */
         bool is_void = rows->roles == NULL && !writer->is_keyed &&
                        rows_op(rows, writer->lines[row]) == ROWS_DELETE;
 
         if (!is_void && (writer->from->left_out == NULL || !writer->from->left_out[row])) {
-            round_row_init(writer, &writer->items[writer->count++], row);
+            round_row_init(writer, &writer->rows[writer->count++], row);
         }
     }
     return true;
@@ -325,7 +327,7 @@ void postgres_writer_deinit(struct postgres_writer *writer)
     free(writer->arrays.items);
     free(writer->slots);
     free(writer->lines);
-    free(writer->items);
+    free(writer->rows);
     arena_free(&writer->keys);
     buffer_deinit(&writer->unescaped);
     buffer_deinit(&writer->converted);
@@ -346,7 +348,7 @@ struct bytes postgres_writer_take_value(struct postgres_writer *writer, const st
         rows_unescape(&writer->unescaped, value);
         value = (struct bytes){.at = writer->unescaped.at, .size = (int64_t)writer->unescaped.size};
     }
-    if (value.size < 0 || slot->is_plain) {
+    if (value.size < 0 || slot->skips_coercion) {
         return value;
     }
     return coerce_value(writer->def, slot->column, value, is_text, &writer->converted);
@@ -419,7 +421,7 @@ void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes li
         struct bytes value;
         char flag;
 
-        if (slot->is_plain) { /* its escapes are those of COPY */
+        if (slot->skips_coercion) { /* its escapes are those of COPY */
             value = rows_take_value(&line);
             (void)rows_take_flag(&value);
         } else {
@@ -430,7 +432,7 @@ void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes li
         }
         if (value.size < 0) {
             buffer_put(text, "\\N", 2);
-        } else if (slot->is_plain) {
+        } else if (slot->skips_coercion) {
             buffer_put(text, value.at, (size_t)value.size);
         } else {
             rows_escape(text, value.at, (size_t)value.size);

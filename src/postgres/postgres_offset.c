@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A living owner has ended its batch before it gives a partition up. So a take only waits for a
- * process that hangs, or whose machine is gone. */
-enum { TAKE_LOCK_MS = 1000 };
+/* A living owner has ended its batch before it gives a partition up. So postgres_offset_acquire
+ * only waits for a process that hangs, or whose machine is gone. */
+enum { ACQUIRE_LOCK_MS = 1000 };
 
 /* oncesink-sharing(7) has the same statements, for roles that may not create tables. */
 #define TABLES_SQL                                                                                 \
@@ -96,7 +96,7 @@ char *postgres_offset_values(const struct shared_offsets *partitions)
 }
 
 /* After READ_SQL. */
-static void offsets_take_rows(const struct postgres *postgres, struct shared_offsets *offsets)
+static void offsets_add_rows(const struct postgres *postgres, struct shared_offsets *offsets)
 {
     enum { TOPIC, PARTITION, TOPIC_ID, NEXT_OFFSET, OWNER, FIRST_UNSENT, HAS_WANTED };
 
@@ -123,13 +123,13 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
 
     free(name);
     if (ok) {
-        offsets_take_rows(postgres, offsets);
+        offsets_add_rows(postgres, offsets);
     }
     return ok;
 }
 
-/* The rows are read by a statement of its own: only that sees the entries of a transaction that the
- * UPDATE has waited for. */
+/* A separate statement reads the rows: only its new snapshot has the entries of a transaction that
+ * the UPDATE has waited for. */
 bool postgres_offset_acquire(struct postgres *postgres, const char *job,
                              const struct shared_offsets *partitions, const char *owner,
                              struct shared_offsets *offsets, struct err *err)
@@ -142,13 +142,13 @@ bool postgres_offset_acquire(struct postgres *postgres, const char *job,
                                      "UPDATE oncesink_offset o SET owner = '%s', topic_id = "
                                      "coalesce(nullif(o.topic_id, ''), p.topic_id) FROM %s "
                                      "WHERE " IS_LISTED "; " READ_SQL "; COMMIT",
-                                     TAKE_LOCK_MS, owner, values, name, name),
+                                     ACQUIRE_LOCK_MS, owner, values, name, name),
                            err);
 
     free(name);
     free(values);
     if (ok) {
-        offsets_take_rows(postgres, offsets);
+        offsets_add_rows(postgres, offsets);
     }
     return ok;
 }

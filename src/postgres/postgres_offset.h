@@ -1,17 +1,17 @@
 /* The table oncesink_offset, which only shared jobs have: a row for each input partition. It
- * changes in the transaction that has the partition's rows (M1). Main thread. */
+ * changes in the transaction that has the partition's rows (M1, one transaction). Main thread. */
 #ifndef POSTGRES_OFFSET_H
 #define POSTGRES_OFFSET_H
 
 #include "postgres/postgres.h"
 #include "protocol/shared_offsets.h"
 
-/* The text of an error when a row isn't as its member knows it (M3, M7). */
+/* The text of an error when a row isn't as its member left it (M3, the fence; M7, poll). */
 #define POSTGRES_OFFSET_MOVED                                                                      \
     "the database has another owner or offset for a partition: another process has taken it "      \
     "over, or the database was restored"
 
-/* *are_there_out: this table and oncesink_set_aside. */
+/* *are_there_out: oncesink_offset and oncesink_set_aside both exist. */
 MUST_CHECK bool postgres_offset_find_tables(struct postgres *postgres, bool *are_there_out,
                                             struct err *err);
 
@@ -25,13 +25,14 @@ MUST_CHECK bool postgres_offset_try(struct postgres *postgres, struct err *err);
 MUST_CHECK bool postgres_offset_read(struct postgres *postgres, const char *job,
                                      struct shared_offsets *offsets, struct err *err);
 
-/* M2, the take, in a transaction of its own: the partitions get that owner. Then as
+/* M2, acquire, in a transaction of its own: the partitions get that owner. Then as
  * postgres_offset_read. ERR_TEMPORARY: another transaction has held one of them for a second. */
 MUST_CHECK bool postgres_offset_acquire(struct postgres *postgres, const char *job,
                                         const struct shared_offsets *partitions, const char *owner,
                                         struct shared_offsets *offsets, struct err *err);
 
-/* Ends the sessions of the job's other processes that hold one of the partitions. */
+/* Terminates the sessions of the job's other processes that have locked one of the partitions'
+ * rows. */
 MUST_CHECK bool postgres_offset_terminate_holders(struct postgres *postgres, const char *job,
                                                   const struct shared_offsets *partitions,
                                                   struct err *err);

@@ -1,5 +1,5 @@
 /* Rows come as parameters: an array of texts for each column, and before these one with the rows'
- * marks. So the job needs no table of its own for them, and leaves nothing in the session:
+ * flags. So the job needs no table of its own for them, and leaves nothing in the session:
  *
  *     INSERT INTO orders AS t (id, cents) SELECT s.id, s.cents
  *     FROM (SELECT m AS oncesink_marks, c1::bigint AS id, c2::integer AS cents
@@ -9,17 +9,17 @@
 
 #include "table/strbuf.h"
 
-#define MARKS "oncesink_marks"
+#define FLAGS "oncesink_marks"
 
-/* Lists for SQL, each grown by every column that it is about. */
+/* The lists that the statements are made of. Each column adds itself to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
     struct buffer excluded, updates, equal, deleted, filled;
     bool overrides; /* an identity gets values */
 };
 
-/* `at`: its place among the arrays. For an `interval day`, 3 is three days. A cast would read three
- * seconds, and cut them off; json_to_record reads a text as COPY does. */
+/* `at`: the number in the value's name, as in c1. For an `interval day`, 3 is three days. A cast
+ * would read three seconds, and cut them off; json_to_record reads a text as COPY does. */
 static void add_cast(struct buffer *text, const struct column *column, size_t at)
 {
     if (column->kind == COLUMN_INTERVAL && strchr(column->cast, ' ') != NULL) {
@@ -37,7 +37,7 @@ static void add_source(struct buffer *text, const struct postgres_writer *writer
     size_t parameter = first;
 
     strbuf_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
-    strbuf_add(text, "(SELECT m AS " MARKS);
+    strbuf_add(text, "(SELECT m AS " FLAGS);
     for (size_t i = 0; i < writer->width; i++) {
         const struct column *column = writer->slots[i].column;
 
@@ -52,18 +52,19 @@ static void add_source(struct buffer *text, const struct postgres_writer *writer
     buffer_deinit(&arrays);
 }
 
-/* Some types have no equality, and some take different values for equal. */
+/* Most columns are compared as text: some types have no equality operator, and some treat different
+ * values as equal. */
 static void lists_add_equal(struct lists *lists, const struct column *column, size_t at)
 {
     bool is_exact = !column->is_list && (column->kind == COLUMN_INTEGER || column->is_literal);
     const char *cast = is_exact ? "" : "::text";
 
     strbuf_list(&lists->equal, " AND ",
-                "(substr(" MARKS ", %zu, 1) = '%c' OR t.%s%s IS NOT DISTINCT FROM s.%s%s)", at,
+                "(substr(" FLAGS ", %zu, 1) = '%c' OR t.%s%s IS NOT DISTINCT FROM s.%s%s)", at,
                 FLAG_KEPT, column->sql_name, cast, column->sql_name, cast);
 }
 
-/* `at`: its place among the marks, from 1 on. */
+/* `at`: the position of the slot's flag, from 1 on. */
 static void lists_add_value(struct lists *lists, const struct slot *slot, size_t at)
 {
     const struct column *column = slot->column;
@@ -71,7 +72,7 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
     char *value;
 
     if ((slot->has_defaults || slot->is_kept) && column->default_expr != NULL) {
-        value = mem_print("CASE WHEN substr(" MARKS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
+        value = mem_print("CASE WHEN substr(" FLAGS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
                           at, FLAG_VALUE, name, column->default_expr, column->cast);
     } else {
         value = mem_print("s.%s", name);
@@ -81,7 +82,7 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
         strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         if (slot->is_kept) {
             strbuf_list(&lists->updates, ", ",
-                        "%s = CASE WHEN substr(" MARKS
+                        "%s = CASE WHEN substr(" FLAGS
                         ", %zu, 1) IN ('%c', '%c') THEN t.%s ELSE %s END",
                         name, at, FLAG_KEPT, FLAG_NEEDED, name, value);
         } else {
@@ -134,7 +135,7 @@ static void lists_deinit(struct lists *lists)
     }
 }
 
-/* Takes the condition, which may be NULL. */
+/* Frees the condition, which may be NULL. */
 static void add_condition(struct buffer *text, const char *before, char *condition)
 {
     if (condition != NULL) {
@@ -165,8 +166,9 @@ static void add_write(struct buffer *text, const struct postgres_writer *writer,
     }
 }
 
-/* ON CONFLICT checks the new row before it looks for an old one, and takes no key that is
- * deferrable. This gives a row if a new row lacks a value that only an old one could have. */
+/* ON CONFLICT checks the new row before it searches for an old one, and doesn't work with a
+ * deferrable key. This statement returns a row if a new row needs a value that only an old row
+ * could have (FLAG_NEEDED). */
 static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists)
 {
@@ -193,8 +195,8 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
     free(table);
     add_insert(text, writer, lists);
     strbuf_add(text,
-               "oncesink_new s WHERE strpos(coalesce(" MARKS ", ''), '%c') = 0) "
-               "SELECT " MARKS " FROM oncesink_new WHERE strpos(" MARKS ", '%c') > 0 LIMIT 1",
+               "oncesink_new s WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
+               "SELECT " FLAGS " FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0 LIMIT 1",
                FLAG_NEEDED, FLAG_NEEDED);
 }
 
@@ -219,7 +221,8 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
-/* Of one row without a key. It gives a row if the table has no equal one. */
+/* Deletes one row of a table without a key. The statement returns a row if the table has no equal
+ * one. */
 static void add_deletion_of_equal(struct buffer *text, const struct postgres_writer *writer,
                                   const struct lists *lists)
 {
@@ -287,9 +290,9 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
     case STATEMENT_TRUNCATE: /* TRUNCATE needs a permission of its own, and locks readers out */
         add_deletion(&text, writer, &lists, NULL);
         break;
-    case STATEMENT_LOOK:
+    case STATEMENT_OLD_VALUES:
     case STATEMENTS:
-        strbuf_add(&text, "SELECT " MARKS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
+        strbuf_add(&text, "SELECT " FLAGS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
                    lists.filled.at, writer->def->name);
         add_source(&text, writer, 1);
         strbuf_add(&text, " s WHERE %s", lists.same_key.at);

@@ -8,12 +8,12 @@ enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a mes
 struct postgres_table {
     char *asked;           /* the name that it is found by */
     struct table_def *def; /* NULL = there is none */
-    int64_t asked_ms;      /* 0 = it must be asked for */
-    bool is_used;          /* since then */
-    bool is_unsafe;        /* the log has said so */
+    int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
+    bool is_used;          /* it was needed since then */
+    bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
 
-/* Goes from each column's type through domains and arrays, to the type that all is made of.
+/* Follows each column's type through domains and arrays, down to its base type.
  *
  * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut
  * a value off where an assignment refuses it, so these go without their length. */
@@ -44,7 +44,7 @@ struct postgres_table {
     "FROM way JOIN pg_attribute a ON attrelid = c.oid AND a.attnum = way.attnum "                  \
     "JOIN pg_type t ON t.oid = type WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc"
 
-/* Indexes of expressions, or of some rows only, tell no row. */
+/* Expression indexes and partial indexes don't count as keys. */
 #define KEYS_SQL                                                                                   \
     "SELECT json_agg(json_build_object('primary', indisprimary, 'deferrable', NOT indimmediate,"   \
     " 'columns', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute"                      \
@@ -66,28 +66,29 @@ struct postgres_table {
     "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
 
 /* For table_def.has_row_checks. */
-#define JUDGES_SQL                                                                                 \
+#define ROW_CHECKS_SQL                                                                             \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
     " (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"     \
     "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
     "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
     "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)))"
 
-/* The table or a partition of it, if its rows don't share the fate of oncesink_job. */
+/* The table or a partition of it, if it is UNLOGGED or foreign: after a crash its rows may not
+ * agree with oncesink_job. */
 #define UNSAFE_SQL                                                                                 \
     "SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class WHERE "               \
     "oid = ANY (family) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1"
 
-enum { TABLES_JSON, TABLES_UNSAFE_PART, TABLES_IS_FOREIGN };
+enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
 
-/* A row for each name of the array, in its order. COLUMNS_SQL is put in later: a C compiler
- * needn't take so long a text. */
+/* A row for each name of the array, in its order. COLUMNS_SQL is put in later: a C compiler needn't
+ * accept so long a string. */
 #define TABLES_SQL                                                                                 \
     "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
     " 'database', true, 'id', c.oid::bigint, 'columns', (%s),"                                     \
     " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
     " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
-    " 'judges', " JUDGES_SQL ","                                                                   \
+    " 'judges', " ROW_CHECKS_SQL ","                                                               \
     " 'heirs', relkind = 'r' AND relhassubclass,"                                                  \
     " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
@@ -124,7 +125,7 @@ static bool table_is_due(const struct postgres_table *table, int64_t now_ms)
     return table->is_used && (table->asked_ms == 0 || now_ms - table->asked_ms >= TABLE_AGE_MS);
 }
 
-static bool table_take(struct postgres_table *table, const char *json, struct err *err)
+static bool table_update(struct postgres_table *table, const char *json, struct err *err)
 {
     struct table_def *old = table->def;
 
@@ -142,10 +143,10 @@ static bool table_take(struct postgres_table *table, const char *json, struct er
 static void table_warn_of_unsafe(struct postgres_table *table, const struct postgres *postgres,
                                  int row)
 {
-    const char *part = postgres_text(postgres, row, TABLES_UNSAFE_PART);
+    const char *unsafe = postgres_text(postgres, row, TABLES_UNSAFE_NAME);
     bool was_unsafe = table->is_unsafe;
 
-    table->is_unsafe = part[0] != '\0';
+    table->is_unsafe = unsafe[0] != '\0';
     if (!table->is_unsafe || was_unsafe) {
         return;
     }
@@ -153,16 +154,16 @@ static void table_warn_of_unsafe(struct postgres_table *table, const struct post
         log_warning(
             "%s is a foreign table, which commits apart from oncesink_job: after a crash "
             "it may get duplicate rows. Let output.database name the server that has the table",
-            part);
+            unsafe);
     } else {
         log_warning("the table %s is UNLOGGED: a crash or a failover of PostgreSQL empties it, and "
                     "the job won't notice. To keep its rows: ALTER TABLE %s SET LOGGED",
-                    part, part);
+                    unsafe, unsafe);
     }
 }
 
-/* One query asks for all that are in use, since to plan it takes longer than to run it. It reads
- * few rows, however large the planner takes them to be. */
+/* One query describes all tables that are due, since planning it costs more than running it. JIT is
+ * off: the query reads few rows, whatever the planner estimates. */
 static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
                             struct err *err)
 {
@@ -187,7 +188,7 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
 
         if (table_is_due(table, now_ms)) {
             table_warn_of_unsafe(table, postgres, row);
-            ok = table_take(table, postgres_text(postgres, row++, TABLES_JSON), err);
+            ok = table_update(table, postgres_text(postgres, row++, TABLES_JSON), err);
             table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
             table->is_used = false;
         }

@@ -6,7 +6,7 @@
 #include "protocol/rows.h"
 #include "table/table_def.h"
 
-/* Those that were asked for. Zero at first. */
+/* A cache of the definitions of the tables that were asked for. Zero at first. */
 struct postgres_tables {
     struct postgres_table *items;
     size_t count;
@@ -14,7 +14,7 @@ struct postgres_tables {
 
 void postgres_tables_deinit(struct postgres_tables *tables);
 
-/* Each is asked for anew when it is needed next. */
+/* Each definition is read from the catalog again when it is next needed. */
 void postgres_tables_invalidate(struct postgres_tables *tables);
 
 /* The table as it was a second ago at most; NULL = there is none. It is valid until the next call.
@@ -26,7 +26,7 @@ MUST_CHECK bool postgres_tables_find(struct postgres_tables *tables, struct post
 MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *name, struct table_def **def_out, struct err *err);
 
-/* ERR_SETTINGS: the table can't take the rows of that INSERT of the user's. */
+/* ERR_SETTINGS: the rows of an INSERT in the user's SQL don't fit the table's columns or key. */
 MUST_CHECK bool postgres_table_check(const struct table_def *def, const struct rows_table *rows,
                                      struct err *err);
 

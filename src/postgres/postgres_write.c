@@ -1,11 +1,11 @@
 /* New rows without defaults go by COPY. All others go by statements with arrays of values, in the
- * steps of table/rounds.h; these are sent one behind the other, without waiting for each.
+ * rounds of table/rounds.h. These statements are pipelined: none waits for the one before it.
  *
- * All rows are tried first. If PostgreSQL refuses that, parts of them are tried, in their order,
+ * All rows are tried first. If PostgreSQL refuses that, chunks of them are tried, in their order,
  * each under a savepoint:
  *
- *     a part fails ─► its beginning is tried: up to the row that the error names, or half of it
- *     ─► … ─► one row fails alone: it is refused ─► the next part begins behind it
+ *     a chunk fails ─► its beginning is tried: up to the row that the error names, or half of it
+ *     ─► … ─► a chunk of one row fails: the row is refused ─► the next chunk begins after it
  *
  * So a row is refused only by its own error, with the rows before it in the table. */
 #include "postgres/postgres_writer.h"
@@ -18,17 +18,17 @@
 enum {
     COPY_BYTES = 64 << 10,       /* are sent at once */
     STATEMENT_BYTES = 256 << 10, /* PostgreSQL writes these while the next ones are made */
-    LOOKS_MAX = 100,             /* rows of a batch whose old values are looked at */
+    RESET_CHECKS_MAX = 100,      /* only so many rows are checked for values that they reset */
     VALUE_SHOWN = 100,           /* bytes of it in a message */
 };
 
-/* One try of some rows. */
+/* One attempt to write a range of the writer's rows. */
 struct chunk {
     struct postgres_writer *writer;
-    size_t *sent; /* for each statement that was sent, its only step; else SIZE_MAX */
+    size_t *sent; /* for each statement sent: its row's index, if it had just one; else SIZE_MAX */
     size_t sent_count;
     /* After a failure. */
-    size_t named;      /* the step that seems to be the cause; SIZE_MAX = unknown */
+    size_t named;      /* index of the row that seems to be the cause; SIZE_MAX = unknown */
     bool may_be_value; /* postgres_may_be_value */
 };
 
@@ -38,10 +38,10 @@ struct chunk {
     "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
     "SELECT to_json(now()) #>> '{}', CASE WHEN current_setting('transaction_timeout', true) "      \
     "<> '0' THEN set_config('transaction_timeout', '0', true) END; "                               \
-    "SAVEPOINT rows; SAVEPOINT part"
+    "SAVEPOINT rows; SAVEPOINT chunk"
 
-/* Of the role's sessions that are changing oncesink_job, those that fit a condition. */
-#define END_OLD_SQL                                                                                \
+/* Terminates the role's sessions that are changing oncesink_job, and that match a condition. */
+#define TERMINATE_OLD_SQL                                                                          \
     "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "                     \
     "WHERE datname = current_database() AND usename = session_user AND %s = %s AND pid IN "        \
     "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
@@ -57,15 +57,17 @@ bool postgres_write_begin(struct postgres *postgres, struct postgres_xact_start 
     return true;
 }
 
-/* An earlier process's transaction is known by the job's name. That isn't used later on, or two
- * copies of a job could end each other's transactions for ever. */
+/* A transaction of an earlier process is found by the job's name (application_name). Once this
+ * process has begun a transaction, only that one's start time is used. Otherwise two copies of a
+ * job could terminate each other's sessions for ever. */
 bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
                                   const struct postgres_xact_start *begun, struct err *err)
 {
     bool is_own = begun->text[0] != '\0';
     char *value = postgres_quote_text(is_own ? begun->text : job);
     bool ok = postgres_run(
-        postgres, mem_print(END_OLD_SQL, is_own ? "xact_start" : "application_name", value), err);
+        postgres, mem_print(TERMINATE_OLD_SQL, is_own ? "xact_start" : "application_name", value),
+        err);
 
     free(value);
     if (ok && postgres_row_count(postgres) > 0) {
@@ -79,7 +81,8 @@ bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
 bool postgres_write_anew(struct postgres *postgres, struct err *err)
 {
     return postgres_run(
-        postgres, mem_text("ROLLBACK TO rows; SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part"), err);
+        postgres, mem_text("ROLLBACK TO rows; SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT chunk"),
+        err);
 }
 
 bool postgres_write_end(struct postgres *postgres, struct err *err)
@@ -92,14 +95,14 @@ static bool writer_roll_back(struct postgres_writer *writer, struct err *err)
 {
     struct err trouble;
 
-    if (!postgres_run(writer->postgres, mem_text("ROLLBACK TO part"), &trouble)) {
+    if (!postgres_run(writer->postgres, mem_text("ROLLBACK TO chunk"), &trouble)) {
         *err = trouble;
         return false;
     }
     return true;
 }
 
-/* ---- a part by COPY ---- */
+/* ---- a chunk by COPY ---- */
 
 static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
@@ -107,10 +110,10 @@ static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct er
     struct buffer text = {0};
     char *copy = statement_copy(writer);
     bool ok =
-        postgres_run(writer->postgres, mem_print("RELEASE part; SAVEPOINT part; %s", copy), err);
+        postgres_run(writer->postgres, mem_print("RELEASE chunk; SAVEPOINT chunk; %s", copy), err);
 
     for (size_t at = from; ok && at < until; at++) {
-        postgres_writer_add_to_copy(writer, writer->lines[writer->items[at].row], &text);
+        postgres_writer_add_to_copy(writer, writer->lines[writer->rows[at].row], &text);
         if (text.size >= COPY_BYTES || at + 1 == until) {
             ok = postgres_copy_put(writer->postgres, text.at, text.size, err) &&
                  failpoint("database-in-copy", err);
@@ -126,67 +129,69 @@ static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct er
     return ok;
 }
 
-/* ---- a part by statements ---- */
+/* ---- a chunk by statements ---- */
 
-static void chunk_note_sent(struct chunk *chunk, size_t item)
+static void chunk_count_sent(struct chunk *chunk, size_t index)
 {
     if ((chunk->sent_count & (chunk->sent_count - 1)) == 0) { /* 0, or a power of two */
         chunk->sent = mem_grow(chunk->sent, 2 * chunk->sent_count + 1, sizeof(*chunk->sent));
     }
-    chunk->sent[chunk->sent_count++] = item;
+    chunk->sent[chunk->sent_count++] = index;
 }
 
 static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
 {
-    chunk_note_sent(chunk, SIZE_MAX);
-    chunk_note_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "RELEASE part", NULL, 0, err) &&
-           postgres_send(chunk->writer->postgres, "SAVEPOINT part", NULL, 0, err);
+    chunk_count_sent(chunk, SIZE_MAX);
+    chunk_count_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "RELEASE chunk", NULL, 0, err) &&
+           postgres_send(chunk->writer->postgres, "SAVEPOINT chunk", NULL, 0, err);
 }
 
-/* `last`: the step that was added to the arrays last. */
+/* `last`: the row that was added to the arrays last. */
 static bool chunk_send(struct chunk *chunk, enum statement statement, const struct round_row *last,
                        struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
 
-    chunk_note_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->items) : SIZE_MAX);
+    chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
     return postgres_writer_send(writer, statement, err);
 }
 
-/* A row that isn't just written or deleted. */
-static bool chunk_send_special(struct chunk *chunk, const struct round_row *item, enum rows_op op,
-                               struct err *err)
+/* A truncate, a move to another key, or a row that replaces another one. */
+static bool chunk_send_special(struct chunk *chunk, const struct round_row *planned,
+                               enum rows_op op, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
-    struct bytes line = writer->lines[item->row];
+    struct bytes line = writer->lines[planned->row];
     struct buffer text = {0};
     struct bytes others;
     bool ok;
 
     if (op == ROWS_TRUNCATE) {
         postgres_writer_add_to_arrays(writer, line, false);
-        return chunk_send(chunk, STATEMENT_TRUNCATE, item, err);
+        return chunk_send(chunk, STATEMENT_TRUNCATE, planned, err);
     }
     rows_others(line, &text);
     others = (struct bytes){.at = text.at, .size = (int64_t)text.size};
     if (op == ROWS_MOVE) {
         postgres_writer_add_to_arrays(writer, line, false);
         postgres_writer_add_to_arrays(writer, others, true);
-        ok = chunk_send(chunk, STATEMENT_MOVE, item, err);
+        ok = chunk_send(chunk, STATEMENT_MOVE, planned, err);
     } else {
         postgres_writer_add_to_arrays(writer, others, false);
-        ok = chunk_send(chunk, STATEMENT_DELETE, item, err);
+        ok = chunk_send(chunk, STATEMENT_DELETE, planned, err);
     }
     buffer_deinit(&text);
     if (ok) {
         postgres_writer_add_to_arrays(writer, line, false);
     }
-    return ok && chunk_send(chunk, op == ROWS_MOVE ? STATEMENT_DELETE : item->statement, item, err);
+    return ok &&
+           chunk_send(chunk, op == ROWS_MOVE ? STATEMENT_DELETE : planned->statement, planned, err);
 }
 
-/* A row that a later one overwrites is refused as if it came alone. These rows are the first ones
- * behind the part's savepoint. */
+/* A row that a later one overwrites is still checked, so that it is refused as if it came by
+ * itself. These rows come first after the chunk's savepoint, so the rollback undoes nothing
+ * else. */
 static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *last, struct err *err)
 {
     if (last->statement != STATEMENT_WRITE || !chunk->writer->needs_trying) {
@@ -195,38 +200,40 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
     if (!chunk_send(chunk, STATEMENT_TRY, last, err)) {
         return false;
     }
-    chunk_note_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "ROLLBACK TO part", NULL, 0, err);
+    chunk_count_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", NULL, 0, err);
 }
 
-static bool chunk_send_steps(struct chunk *chunk, struct round_row **plan, size_t count,
-                             struct err *err)
+static bool chunk_send_rounds(struct chunk *chunk, struct round_row **plan, size_t count,
+                              struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
     bool ok = true;
 
     for (size_t i = 0; ok && i < count; i++) {
-        const struct round_row *item = plan[i];
-        bool is_last = i + 1 == count || plan[i + 1]->round != item->round ||
-                       plan[i + 1]->statement != item->statement;
-        enum rows_op op = rows_op(writer->from->rows, writer->lines[item->row]);
+        const struct round_row *planned = plan[i];
+        bool is_last = i + 1 == count || plan[i + 1]->round != planned->round ||
+                       plan[i + 1]->statement != planned->statement;
+        enum rows_op op = rows_op(writer->from->rows, writer->lines[planned->row]);
         /* Rows of a table that refers to itself are checked at their statement's end. */
         bool is_full = writer->arrays.size >= STATEMENT_BYTES && writer->def->order == ORDER_FREE;
 
         if (op != ROWS_WRITE && op != ROWS_DELETE) {
-            ok = chunk_send_special(chunk, item, op, err);
+            ok = chunk_send_special(chunk, planned, op, err);
             continue;
         }
-        postgres_writer_add_to_arrays(writer, writer->lines[item->row], false);
+        postgres_writer_add_to_arrays(writer, writer->lines[planned->row], false);
         if (is_last || is_full) {
-            ok = item->round == ROUND_LEFT_OUT ? chunk_send_left_out(chunk, item, err)
-                                               : chunk_send(chunk, item->statement, item, err);
+            ok = planned->round == ROUND_LEFT_OUT
+                     ? chunk_send_left_out(chunk, planned, err)
+                     : chunk_send(chunk, planned->statement, planned, err);
         }
     }
     return ok;
 }
 
-/* A statement has given a row with the marks of one that it couldn't write, or with none. */
+/* A statement has returned a row, so it has failed. A merge returns the flags of the row that it
+ * couldn't write. A delete that has found no equal row returns an empty text. */
 static bool chunk_refuse_found(const struct postgres_writer *writer, struct err *err)
 {
     const char *flags = postgres_text(writer->postgres, 0, 0);
@@ -242,11 +249,11 @@ static bool chunk_refuse_found(const struct postgres_writer *writer, struct err 
 static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
-    struct round_row **plan = rounds_plan(writer->items + from, until - from, writer->def->order);
+    struct round_row **plan = rounds_plan(writer->rows + from, until - from, writer->def->order);
     bool ok;
 
     chunk->sent_count = 0;
-    ok = chunk_send_savepoint(chunk, err) && chunk_send_steps(chunk, plan, until - from, err) &&
+    ok = chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, plan, until - from, err) &&
          postgres_finish(writer->postgres, err);
     free(plan);
     chunk->may_be_value = !ok && postgres_may_be_value(writer->postgres);
@@ -272,7 +279,7 @@ static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err
     return chunk_run(chunk, from, until, err);
 }
 
-/* ---- a row that fails alone ---- */
+/* ---- a single row that fails ---- */
 
 static bool writer_name_column(struct postgres_writer *writer, struct bytes line, size_t culprit,
                                struct err *err)
@@ -296,9 +303,9 @@ static bool writer_name_column(struct postgres_writer *writer, struct bytes line
     return writer_roll_back(writer, err);
 }
 
-/* PostgreSQL doesn't tell which column can't take its value, and some types have the codes of other
- * errors for that. So each value is tried alone. If one fails, `err` names it and is ERR_CONTENT.
- * False: that couldn't be tried. */
+/* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
+ * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names it and is
+ * ERR_CONTENT. False: the values couldn't be tried. */
 static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
     struct buffer array = {0};
@@ -328,7 +335,8 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
            writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
 }
 
-/* PostgreSQL's words for U+0000 name no column, and no way out. False: the error is another one. */
+/* PostgreSQL's message about U+0000 names neither the column nor a remedy: adds both to `err`.
+ * False: the error is another one. */
 static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
     bool is_in_json = strstr(err->text, "\\u0000") != NULL;
@@ -355,27 +363,28 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
     return false;
 }
 
-static bool chunk_refuse(const struct chunk *chunk, const struct round_row *item, struct err *err)
+static bool chunk_refuse(const struct chunk *chunk, const struct round_row *planned,
+                         struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
-    struct bytes line = writer->lines[item->row];
+    struct bytes line = writer->lines[planned->row];
 
     if (!writer_explain_zero(writer, line, err) && chunk->may_be_value &&
         !writer_find_column(writer, line, err)) {
         return false;
     }
     return err->kind == ERR_CONTENT &&
-           writer->from->refused(writer->from->arg, item->row, line, err);
+           writer->from->refused(writer->from->arg, planned->row, line, err);
 }
 
 /* ---- all rows ---- */
 
 struct search {
     size_t at;    /* the rows before it are written, or refused */
-    size_t fails; /* above `at`: a row before it is refused */
-    size_t named; /* … which an error has named so; it may be wrong */
-    size_t size;  /* of the next part, when nothing is known */
-    size_t after; /* the last refused row */
+    size_t fails; /* if above `at`: some row from `at` to before this one is refused */
+    size_t named; /* the row that the error has named; it may be the wrong one */
+    size_t size;  /* of the next chunk, when no failure is known */
+    size_t after; /* the index after the last refused row */
 };
 
 static size_t search_next_end(const struct search *search, size_t count)
@@ -404,7 +413,7 @@ static bool writer_search(struct chunk *chunk, struct err *err)
             search.at = until;
             continue;
         }
-        /* Whether another error is a row's fault shows when that row is alone. */
+        /* ERR_DECISION may be a row's fault, too. That shows once the row is tried by itself. */
         if ((err->kind != ERR_CONTENT && err->kind != ERR_DECISION) ||
             !writer_roll_back(writer, err)) {
             return false;
@@ -414,10 +423,10 @@ static bool writer_search(struct chunk *chunk, struct err *err)
             search.named = chunk->named;
             continue;
         }
-        if (!chunk_refuse(chunk, &writer->items[search.at], err)) {
+        if (!chunk_refuse(chunk, &writer->rows[search.at], err)) {
             return false;
         }
-        /* The next one is mostly as far away. */
+        /* Size the next chunk by the gap between the last two refused rows. */
         search = (struct search){.at = until, .size = until - search.after, .after = until};
     }
     return true;
@@ -439,22 +448,23 @@ static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
     return false;
 }
 
-/* Warns where rows that are there lose values, as their records lack these fields. A key that
- * PostgreSQL can't read is refused later. */
-static bool writer_look(struct chunk *chunk, struct err *err)
+/* Warns if existing rows will lose values because their new records don't have these fields. An
+ * error is ignored here: a row whose key PostgreSQL can't read is refused later. */
+static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
     struct postgres *postgres = writer->postgres;
 
-    for (size_t i = 0; writer->has_flags && i < writer->count && i < LOOKS_MAX; i++) {
-        if (writer_may_reset(writer, writer->lines[writer->items[i].row])) {
-            postgres_writer_add_to_arrays(writer, writer->lines[writer->items[i].row], false);
+    for (size_t i = 0; writer->has_flags && i < writer->count && i < RESET_CHECKS_MAX; i++) {
+        if (writer_may_reset(writer, writer->lines[writer->rows[i].row])) {
+            postgres_writer_add_to_arrays(writer, writer->lines[writer->rows[i].row], false);
         }
     }
     if (writer->arrays.rows == 0) {
         return true;
     }
-    if (!chunk_send_savepoint(chunk, err) || !postgres_writer_send(writer, STATEMENT_LOOK, err)) {
+    if (!chunk_send_savepoint(chunk, err) ||
+        !postgres_writer_send(writer, STATEMENT_OLD_VALUES, err)) {
         return false;
     }
     if (!postgres_finish(postgres, err)) {
@@ -472,7 +482,7 @@ static bool writer_look(struct chunk *chunk, struct err *err)
     return true;
 }
 
-/* The statements that most rows need, without any. */
+/* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
 static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
     bool deletes = writer->is_keyed && rows_follow_topic(writer->from->rows);
@@ -493,7 +503,7 @@ bool postgres_write(struct postgres *postgres, struct table_def *def,
     if (ok && rows->rows->count == 0) {
         ok = writer_try_statements(&writer, err);
     } else if (ok) {
-        ok = writer_look(&chunk, err) && writer_search(&chunk, err);
+        ok = writer_warn_of_resets(&chunk, err) && writer_search(&chunk, err);
     }
     postgres_writer_deinit(&writer);
     free(chunk.sent);

@@ -1,4 +1,4 @@
-/* What the files share that write rows:
+/* Shared by the files that write rows:
  *
  *     postgres_write.c       which rows are refused
  *     postgres_lines.c       what the rows are, and their values for PostgreSQL
@@ -13,18 +13,19 @@
 #include "table/rounds.h"
 
 enum statement {
-    STATEMENT_READ,   /* PostgreSQL only reads the values as their types */
-    STATEMENT_TRY,    /* it checks the rows as new ones; the caller takes that back */
+    STATEMENT_READ,   /* only casts the values to their columns' types */
+    STATEMENT_TRY,    /* inserts the rows to check them; the caller rolls that back */
     STATEMENT_DELETE, /* by the key; without one, of a row that equals the values */
     STATEMENT_WRITE,  /* INSERT, with a key … ON CONFLICT */
     STATEMENT_MERGE,  /* UPDATE, and INSERT where there is no row */
     STATEMENT_MOVE,
     STATEMENT_TRUNCATE,
-    STATEMENT_LOOK, /* which of the old rows' columns have values */
+    STATEMENT_OLD_VALUES, /* which of the old rows' columns have values */
     STATEMENTS,
 };
 
-/* The letters of a row's marks, which go along with its values. */
+/* A row is sent with a text of flags, one letter for each value. They are those of enum rows_flag;
+ * FLAG_NEEDED is ROWS_UNAVAILABLE. */
 enum {
     FLAG_VALUE = 'v',
     FLAG_DEFAULT = 'd',
@@ -33,17 +34,17 @@ enum {
     FLAG_NEEDED = 'u'
 };
 
-/* A value of the lines. */
+/* One column of the staged rows, and the table's column that it goes to. */
 struct slot {
     struct column *column; /* NULL = the table doesn't have it any more */
     int64_t size_max;      /* a longer text may be refused */
     bool is_key;
-    bool is_plain;     /* coerce_value has nothing to do */
-    bool has_defaults; /* in some row it is a default, */
-    bool is_kept;      /* … or stays as it is */
+    bool skips_coercion; /* coerce_value has nothing to do */
+    bool has_defaults;   /* in some row it is a default, */
+    bool is_kept;        /* … or stays as it is */
 };
 
-/* Values on their way to PostgreSQL: an array of texts for the marks, and one for each slot. */
+/* Values on their way to PostgreSQL: an array of texts for the flags, and one for each slot. */
 struct arrays {
     struct buffer *items;
     size_t rows;
@@ -58,19 +59,19 @@ struct postgres_writer {
     struct slot *slots;
     size_t width;
     bool is_keyed;
-    bool needs_merge;        /* INSERT … ON CONFLICT can't do for any row */
+    bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
     bool only_writes;
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
     struct version_guard guard;
 
-    struct bytes *lines;     /* all of them */
-    struct round_row *items; /* of those that are written; a part is a range of these */
+    struct bytes *lines;    /* of all rows, also those that are left out */
+    struct round_row *rows; /* the rows to write; a chunk is a range of these */
     size_t count;
-    struct arena keys; /* of several columns */
+    struct arena keys; /* holds the rows' keys */
 
-    char *statements[STATEMENTS]; /* those that were needed */
+    char *statements[STATEMENTS]; /* each is made at its first use */
     struct arrays arrays;
     struct buffer unescaped, converted, flags;
 };
@@ -82,15 +83,16 @@ struct postgres_writer {
 MUST_CHECK bool postgres_writer_init(struct postgres_writer *writer, struct err *err);
 void postgres_writer_deinit(struct postgres_writer *writer);
 
-/* Takes the slot's value from the rest of a line, as PostgreSQL gets it. It holds until the next
- * call. */
+/* Removes the slot's value from the rest of a line, and returns it as PostgreSQL gets it. It is
+ * valid until the next call. */
 struct bytes postgres_writer_take_value(struct postgres_writer *writer, const struct slot *slot,
                                         struct bytes *rest, char *flag_out);
 
-/* How many arrays a set has. */
+/* How many arrays a set has: one for the flags, and one for each slot that has a column. */
 size_t postgres_writer_array_count(const struct postgres_writer *writer);
 
-/* Adds the line's values to the arrays, or to a second set of them behind the first. */
+/* Adds the line's values to the arrays, or to the second set of them, which STATEMENT_MOVE
+ * needs. */
 void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes line,
                                    bool is_second);
 
@@ -104,12 +106,12 @@ MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statem
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Where a statement gives a row, it has failed; but for
- * STATEMENT_LOOK. */
+/* The caller frees each text. A statement that returns a row has failed, except
+ * STATEMENT_OLD_VALUES. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 
-/* Fails if the column can't take the first text of $1. */
+/* A statement that fails if the first text of $1 is invalid for the column. */
 char *statement_try_column(const struct column *column);
 
 /* ---- an array of texts, in PostgreSQL's binary form ---- */
