@@ -1,10 +1,11 @@
 /* A job that runs alone. One batch is one transaction of PostgreSQL:
  *
- *     the job's row is locked and read (D1)
+ *     the job's row is locked and read (D1, one transaction)
  *       ├─ it has this batch: COMMIT, which waits until the standbys have it, too
  *       ├─ it has the batch before:
- *       │    the rows ─► the ledger's disk has the batch (D2), and the refused rows (D4) ─► COMMIT
- *       └─ anything else: the job stops (D3)
+ *       │    the rows ─► the ledger's disk has the batch (D2, fsync before COMMIT)
+ *       │             ─► and the refused rows (D4, the refused row) ─► COMMIT
+ *       └─ anything else: the job stops (D3, the progress check)
  *
  * Whatever goes wrong, the connection is ended, and all begins again at the top. So a COMMIT
  * without an answer is like a kill: the job's row tells what became of it. */
@@ -24,7 +25,7 @@
 
 enum {
     PAUSE_MS = 200,
-    DOUBTS_MAX = 10, /* tries after an error that may pass (postgres_may_be_transient) */
+    TRANSIENT_TRIES_MAX = 10, /* tries after postgres_may_be_transient */
 };
 
 struct database *database_new(struct job *job)
@@ -56,24 +57,24 @@ void database_free(struct database *database)
 
 /* ---- before a batch ---- */
 
-/* *is_there_out: it has the staged batch. */
+/* D3, the progress check. *is_there_out: the database has the staged batch already. */
 static bool database_check_progress(const struct database *database,
                                     const struct postgres_job *found, bool *is_there_out,
                                     struct err *err)
 {
     const struct runtime *runtime = &database->job->runtime;
-    struct database_progress place = {
+    struct database_progress progress = {
         .found = *found, .fills_only_database = pipeline_is_for_database(database->job->pipeline)};
 
-    if (!database_progress_judge(&place, runtime->ledger, err)) {
+    if (!database_progress_judge(&progress, runtime->ledger, err)) {
         return false;
     }
-    *is_there_out = place.verdict == ROWS_THERE;
-    return database_progress_check(&place, runtime->config, runtime->ledger,
+    *is_there_out = progress.verdict == ROWS_THERE;
+    return database_progress_check(&progress, runtime->config, runtime->ledger,
                                    postgres_name(database->postgres), err);
 }
 
-static bool database_note_name(void *arg, struct err *err)
+static bool database_store_name(void *arg, struct err *err)
 {
     const struct database *database = arg;
 
@@ -81,7 +82,7 @@ static bool database_note_name(void *arg, struct err *err)
                                 err);
 }
 
-/* A member compares nothing here: it does so in each transaction (M3). */
+/* A member doesn't check its progress here: it does so in each transaction (M3, the fence). */
 static bool database_on_connect(struct database *database, struct err *err)
 {
     struct postgres *postgres = database->postgres;
@@ -109,7 +110,7 @@ static bool database_connect(struct database *database, struct err *err)
     bool ok = postgres_connect(postgres, err) && database_on_connect(database, err);
 
     if (ok && strcmp(before, postgres_name(postgres)) != 0) {
-        ok = runtime_transaction(&database->job->runtime, database_note_name, database, err);
+        ok = runtime_transaction(&database->job->runtime, database_store_name, database, err);
     }
     free(before);
     return ok;
@@ -130,7 +131,7 @@ static struct database_columns database_columns(struct database *database)
 }
 
 /* After a failed attempt. */
-static void database_let_go(struct database *database, struct err *err)
+static void database_disconnect(struct database *database, struct err *err)
 {
     postgres_disconnect(database->postgres);
     postgres_tables_invalidate(&database->tables);
@@ -148,14 +149,14 @@ bool database_keep_trying(struct database *database, database_attempt *attempt, 
 
     wait_init(&wait, patience);
     for (; !attempt(database, arg, err); is_stale = false) {
-        database_let_go(database, err);
+        database_disconnect(database, err);
         /* An old connection may be dead, or its columns stale: try once more at once. */
         if (is_stale && (err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION)) {
             continue;
         }
-        /* Only time tells whether such an error passes. */
+        /* Poolers report transient errors as XX000: try ten more times. */
         if (err->kind == ERR_DECISION && postgres_may_be_transient(database->postgres) &&
-            failures++ < DOUBTS_MAX) {
+            failures++ < TRANSIENT_TRIES_MAX) {
             err->kind = ERR_TEMPORARY;
         }
         if (err->kind != ERR_TEMPORARY || !wait_pause(&wait, PAUSE_MS, err)) {
@@ -173,9 +174,10 @@ bool database_try(struct database *database, database_attempt *attempt, void *ar
     if (attempt(database, arg, err)) {
         return true;
     }
-    database_let_go(database, err);
-    /* The rows may be made for columns that have changed since. Then the next batch succeeds. */
-    failures_max = postgres_may_be_transient(database->postgres) ? DOUBTS_MAX : 1;
+    database_disconnect(database, err);
+    /* The rows may have been made for columns that have changed since. So the first failure only
+     * gives the batch up: the next batch is made for the new columns. */
+    failures_max = postgres_may_be_transient(database->postgres) ? TRANSIENT_TRIES_MAX : 1;
     if ((err->kind == ERR_DECISION || err->kind == ERR_SETTINGS) &&
         database->failures++ < failures_max) {
         err->kind = ERR_TEMPORARY;
@@ -241,17 +243,17 @@ const struct retry_source *database_retry_source(const struct database *database
 /* ---- a batch ---- */
 
 /* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
- * lacks their columns. */
-static bool database_write_table(struct database *database, const struct postgres_rows *part,
+ * no longer has their columns. */
+static bool database_write_table(struct database *database, const struct postgres_rows *table,
                                  struct database_refused *refused, struct err *err)
 {
     struct table_def *def;
 
-    if (postgres_tables_need(&database->tables, database->postgres, part->rows->name, &def, err) &&
-        postgres_write(database->postgres, def, part, err)) {
+    if (postgres_tables_need(&database->tables, database->postgres, table->rows->name, &def, err) &&
+        postgres_write(database->postgres, def, table, err)) {
         return true;
     }
-    return err->kind == ERR_SETTINGS && database_refused_add_table(refused, part->left_out, err);
+    return err->kind == ERR_SETTINGS && database_refused_add_table(refused, table->left_out, err);
 }
 
 static bool database_write_tables(struct database *database, struct database_refused *refused,
@@ -264,20 +266,20 @@ static bool database_write_tables(struct database *database, struct database_ref
               ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
 
     for (size_t i = 0; ok && i < rows->table_count; i++) {
-        const struct postgres_rows part = {.rows = &rows->tables[i],
-                                           .left_out = left_out + refused->first,
-                                           .refused = database_refused_add,
-                                           .arg = refused};
+        const struct postgres_rows table = {.rows = &rows->tables[i],
+                                            .left_out = left_out + refused->first,
+                                            .refused = database_refused_add,
+                                            .arg = refused};
 
-        refused->table = part.rows;
-        ok = part.rows->count == 0 || database_write_table(database, &part, refused, err);
+        refused->table = table.rows;
+        ok = table.rows->count == 0 || database_write_table(database, &table, refused, err);
         /* These rows were made for the table as it was. A member can make them again. */
         if (!ok && err->kind == ERR_SETTINGS && !database->is_shared) {
             err->kind = ERR_DECISION;
             err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
                      database->job->active.plan.number);
         }
-        refused->first += part.rows->count;
+        refused->first += table.rows->count;
     }
     free(left_out);
     return ok;
@@ -303,8 +305,8 @@ int database_read_next(void *job)
     return stage_read_next(job);
 }
 
-/* Deferred constraints are checked after the last row. If one is broken, nobody knows by which
- * row: so the batch is written once more, and then they are checked at once. */
+/* Deferred constraints are checked after the last row. If one is broken, the error doesn't tell by
+ * which row. So the batch is written once more, with immediate constraints. */
 bool database_write_rows(struct database *database, struct database_refused *refused,
                          struct err *err)
 {
@@ -323,8 +325,9 @@ bool database_write_rows(struct database *database, struct database_refused *ref
     return postgres_write_anew(postgres, err) && database_write_tables(database, refused, err);
 }
 
-/* Rows and stamp in one transaction, unless the stamp is there. It commits once the ledger's disk
- * has them (delivery_await_disk). The next batch is read while PostgreSQL is at work. */
+/* Writes the rows and the stamp in one transaction, unless the database has the stamp already.
+ * Commits once the staged batch is on the ledger's disk (delivery_await_disk). The next batch is
+ * read while PostgreSQL is at work. */
 static bool database_write(struct database *database, void *arg, struct err *err)
 {
     struct job *job = database->job;

@@ -9,9 +9,10 @@
  *     database_begin_inputs → database_acquire → database_plan_follow
  *                                               └─► each batch as above → database_ack_sent
  *
- * All wait for a database that is away. ERR_DECISION: it has other batches than the ledger says
- * (D3), or a permission is missing. ERR_SETTINGS: log-in, tables or columns aren't as the job needs
- * them. But a member's batch doesn't wait: after ERR_TEMPORARY it is given up (M6). */
+ * All calls wait for a database that is down. Only a member's batch doesn't: after ERR_TEMPORARY it
+ * is given up (M6, reacquire). ERR_DECISION: the database has other batches than the ledger says
+ * (D3, the progress check), or a permission is missing. ERR_SETTINGS: log-in, tables or columns
+ * aren't as the job needs them. */
 #ifndef DATABASE_H
 #define DATABASE_H
 
@@ -26,16 +27,15 @@ struct retry_source;
 struct database *database_new(struct job *job);
 void database_free(struct database *database); /* accepts NULL */
 
-/* Before a batch's SQL runs: what can be known of the database is looked at now, so that no batch
- * is staged which it can't take. output.table goes on with the columns that its tables have
- * now. */
+/* Before a batch's rows are made: connects, and checks the tables, so that no batch is staged that
+ * the database can't accept. output.table goes on with the columns that its tables have now. */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
 
 /* After output_table_needs_ddl: creates the tables and columns that the records ask for. */
 MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,
- * and the outbox has a record for each that it refuses. */
+ * and the outbox has a dead letter for each row that the database has refused. */
 MUST_CHECK bool database_deliver(struct job *job, struct err *err);
 
 /* Where records wait for a retry. Accepts NULL. */
@@ -43,28 +43,31 @@ const struct retry_source *database_retry_source(const struct database *database
 
 /* ── a member of a shared job ────────────────────────────────────────────────────────────────── */
 
-/* M8: before a take, gives each input partition its row, if one lacks it. ERR_DECISION: the job
- * must finish a batch alone first, or this may be another database. */
+/* M8, the first rows: before database_acquire, adds the input partitions that are missing in
+ * oncesink_offset. ERR_DECISION: the job must finish a batch alone first, or this may be another
+ * database. */
 MUST_CHECK bool database_begin_inputs(struct database *database, struct err *err);
 
-/* M2, the take. `items`: what the group has, by a stable reading. Each gets the offset to claim. */
+/* M2, acquire. `items`: the group's offsets, read with OFFSETS_STABLE. Each item gets the offset to
+ * claim. */
 MUST_CHECK bool database_acquire(struct database *database, struct group_offset *items,
                                  size_t count, struct err *err);
 
-/* M7, the look, if it is due. Between two batches. Sets job->retries if some are wanted. */
+/* M7, poll, if it is due. Between two batches. Sets job->retries if a person has asked for
+ * retries. */
 MUST_CHECK bool database_poll(struct database *database, struct err *err);
 
-/* M9: the ledger's last process was a member, and this one runs alone. ERR_DECISION: the ledger
- * isn't level with the database. */
+/* M9, alone again: the ledger's last process was a member, and this one runs alone. ERR_DECISION:
+ * the ledger's offsets aren't the database's, or dead letters are unsent. */
 MUST_CHECK bool database_end_sharing(struct database *database, struct err *err);
 
 /* The next four also accept a job that runs alone, and have nothing to do then. */
 
-/* M4: the tick is due. If the group is behind the database, plans the batch that lets it follow:
- * phase PLANNED. */
+/* M4, Kafka follows. Call it when the tick is due. If the group's offsets are behind the
+ * database's, plans a batch that reads nothing and commits them: phase PLANNED. */
 void database_plan_follow(struct database *database);
 
-/* M5, the note: after a batch. */
+/* M5, acknowledge: after a batch, stores in the database that Kafka has its dead letters. */
 MUST_CHECK bool database_ack_sent(struct database *database, struct err *err);
 
 /* --until-end: the database has all that the job shall read, and nothing waits for a dead letter or

@@ -74,10 +74,10 @@ bool database_admin_ask_shared(struct database_admin *admin, struct database_sha
 }
 
 bool database_admin_choose(struct database_admin *admin, const struct ledger_record *which,
-                           bool want, void (*take)(void *arg, const char *reason, int64_t count),
+                           bool want, void (*each)(void *arg, const char *reason, int64_t count),
                            void *arg, struct err *err)
 {
-    return postgres_aside_choose(admin->postgres, admin->config->job_name, which, want, take, arg,
+    return postgres_aside_choose(admin->postgres, admin->config->job_name, which, want, each, arg,
                                  err);
 }
 
@@ -131,7 +131,7 @@ bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipel
     return database_columns_find_foreign_keys(&columns, warn, arg, err);
 }
 
-/* ---- a rehearsal ---- */
+/* ---- a dry run ---- */
 
 bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
                             const struct database_progress *progress, struct err *err)

@@ -3,7 +3,7 @@
  *
  *     database_admin_new → database_admin_ask or …_ask_shared → the others → database_admin_free
  *
- * Unlike the job, a visit doesn't wait for a database that is away. */
+ * Unlike the job, these calls don't wait for a database that is down. */
 #ifndef DATABASE_ADMIN_H
 #define DATABASE_ADMIN_H
 
@@ -22,10 +22,10 @@ void database_admin_free(struct database_admin *admin); /* accepts NULL */
 MUST_CHECK bool database_admin_ask(struct database_admin *admin, struct ledger *ledger, bool beside,
                                    struct database_progress *progress, struct err *err);
 
-/* How messages call the database. */
+/* The database's name in messages. */
 const char *database_admin_name(const struct database_admin *admin);
 
-/* Where the inputs went on after the database's last batch: as postgres_job_read_inputs. */
+/* The inputs' next offsets after the database's last batch: as postgres_job_read_inputs. */
 MUST_CHECK bool database_admin_read_inputs(struct database_admin *admin,
                                            struct database_progress *progress,
                                            struct ledger_inputs *inputs_out, struct err *err);
@@ -54,17 +54,18 @@ MUST_CHECK bool database_admin_ask_shared(struct database_admin *admin,
 /* As postgres_aside_choose. The tables must be there. */
 MUST_CHECK bool database_admin_choose(struct database_admin *admin,
                                       const struct ledger_record *which, bool want,
-                                      void (*take)(void *arg, const char *reason, int64_t count),
+                                      void (*each)(void *arg, const char *reason, int64_t count),
                                       void *arg, struct err *err);
 
-/* A person gives the record up. Of `record`, topic, partition and offset count. */
+/* Adds a `skip` entry: a person wants the record skipped. Only its topic, partition and offset
+ * count. */
 MUST_CHECK bool database_admin_skip(struct database_admin *admin,
                                     const struct ledger_record *record, const char *reason,
                                     struct err *err);
 
 /* The partitions go on at these offsets, in one transaction. Entries of records that the job will
- * read again are deleted. `forgotten`: a topic that was created again, whose old rows go and whose
- * entries stay; NULL = none. ERR_DECISION: the job runs alone. */
+ * read again are deleted. `forgotten`: a topic that was created again, whose old offsets are
+ * deleted and whose entries stay; NULL = none. ERR_DECISION: the job runs alone. */
 MUST_CHECK bool database_admin_move(struct database_admin *admin,
                                     const struct shared_offsets *offsets, const char *forgotten,
                                     struct err *err);
@@ -75,17 +76,17 @@ MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
                                                  void (*warn)(void *arg, const char *text),
                                                  void *arg, struct err *err);
 
-/* ---- a rehearsal ----
+/* ---- a dry run ----
  *
  * The job's own statements run without any row, in a transaction that is never committed. So
  * PostgreSQL itself tells of each permission that is missing. */
 
-/* Defines the tables of `sql` as they are now, begins the transaction, and tries the job's own
+/* Defines the tables of `pipeline` as they are now, begins the transaction, and tries the job's own
  * tables. */
 MUST_CHECK bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
                                        const struct database_progress *progress, struct err *err);
 
-/* *def_out belongs to the visit. ERR_SETTINGS: there is no such table. */
+/* *def_out belongs to `admin`. ERR_SETTINGS: there is no such table. */
 MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const char *name,
                                           struct table_def **def_out, struct err *err);
 

@@ -86,9 +86,10 @@ bool database_columns_load(const struct database_columns *columns, const struct 
     return ok;
 }
 
-/* ---- what needs one order ---- */
+/* ---- foreign keys between the job's tables ---- */
 
-/* Adds copies of the job's tables that are there. `defs` has room for all. */
+/* Adds a copy of the definition of each of the job's tables that exists. `defs` has room for
+ * all. */
 static bool columns_copy_defs(const struct database_columns *columns, struct table_def **defs,
                               size_t *count, struct err *err)
 {
@@ -145,7 +146,7 @@ bool database_columns_find_foreign_keys(const struct database_columns *columns,
     return ok;
 }
 
-/* ---- what they lack ---- */
+/* ---- missing tables and columns ---- */
 
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err)
@@ -157,7 +158,7 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
             "name%s%s",
             target->name,
             statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);
-    /* A statement that has lost its end is of no use. */
+    /* A statement that is cut off is of no use: log it whole instead. */
     if (statement != NULL && strlen(err->text) + 1 >= sizeof(err->text)) {
         log_notice("the records of the missing table ask for: %s", statement);
         *strstr(err->text, ". The records") = '\0';
@@ -184,8 +185,8 @@ bool database_columns_run(struct postgres *postgres, const struct target *target
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
 
-/* Begins the transaction. *is_done_out: another member has changed the table since this one looked,
- * so the records must be held against it again. Then the transaction has ended. */
+/* Begins the transaction. *is_done_out: another member has changed the table since this one read
+ * its definition, so the records must be compared with it again. Then the transaction has ended. */
 static bool columns_begin_creating(const struct database_columns *columns,
                                    const struct target *target, bool *is_done_out, struct err *err)
 {

@@ -1,4 +1,5 @@
-/* The database's tables, beside those that the SQL or output.table needs. Main thread. */
+/* Compares the database's tables with what the SQL or output.table needs, and creates what is
+ * missing. Main thread. */
 #ifndef DATABASE_COLUMNS_H
 #define DATABASE_COLUMNS_H
 
@@ -25,12 +26,12 @@ MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns
                                                    void (*warn)(void *arg, const char *text),
                                                    void *arg, struct err *err);
 
-/* After output_table_needs_ddl: creates what is lacking, and commits that. ERR_SETTINGS: a table is
- * missing, and output.create.tables isn't set. */
+/* After output_table_needs_ddl: creates the missing tables and columns, and commits that.
+ * ERR_SETTINGS: a table is missing, and output.create.tables isn't set. */
 MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
 
-/* Inside a transaction: runs the statement that gives the target what it lacks. A missing schema is
- * created before. */
+/* Inside a transaction: runs the statement that creates or alters the target's table. A missing
+ * schema is created before. */
 MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct target *target,
                                      const char *statement, struct err *err);
 
@@ -43,7 +44,7 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
 MUST_CHECK bool database_columns_learn(const struct config *config, struct pipeline *pipeline,
                                        struct err *err);
 
-/* For --try, after output_table_needs_ddl: goes on as if that was created, and logs the statements. */
+/* For --try, after output_table_needs_ddl: logs the DDL, and goes on as if it had run. */
 MUST_CHECK bool database_columns_assume_created(struct pipeline *pipeline, struct err *err);
 
 #endif

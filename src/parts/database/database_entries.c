@@ -1,6 +1,6 @@
 /* What a member sets aside waits in the database, since its ledger may be lost at any time.
  *
- *     what is set aside           its entry has              its dead letter    a retry takes
+ *     what is set aside           its entry has              its dead letter    a retry uses
  *     a record, by the SQL or     the record                 the record         the record
  *       because it fits no table
  *     a row of output.table       the record, and the row    the row, as JSON   the record
@@ -42,7 +42,7 @@ static struct aside_entry entry_of_row(const struct database_refused *refused,
     };
 
     if (!entry.has_record) {
-        entry.record = database_refused_place(refused, row);
+        entry.record = database_refused_origin(refused, row);
         entry.packed_row = (struct bytes){.at = row->packed, .size = (int64_t)row->packed_size};
     }
     return entry;
@@ -54,7 +54,7 @@ bool database_entries_put(struct database *database, struct database_refused *re
     const struct batch_run *run = stage_last_run(database->job);
     const char *job = database->job->runtime.config->job_name;
     struct postgres *postgres = database->postgres;
-    /* What fails again has had its dead letter. */
+    /* A failed retry gets no second dead letter: store it as `kept`. */
     const char *state = run->is_retry ? "kept" : "unsent";
     size_t count;
     const int64_t *ids = stage_retried(database->job, &count);
@@ -68,7 +68,7 @@ bool database_entries_put(struct database *database, struct database_refused *re
 
         ok = postgres_aside_send(postgres, job, state, &entry, err);
     }
-    database_refused_take_records(refused, run->batch, run->records);
+    database_refused_attach_records(refused, run->batch, run->records);
     for (size_t i = 0; ok && i < refused->count; i++) {
         const struct aside_entry entry = entry_of_row(refused, &refused->rows[i]);
 
@@ -105,7 +105,7 @@ static void sending_add_record(struct outbox *outbox, const struct aside_entry *
     free((void *)(uintptr_t)headers.at);
 }
 
-static bool sending_take(void *arg, const struct aside_entry *entry)
+static bool sending_add_entry(void *arg, const struct aside_entry *entry)
 {
     struct sending *sending = arg;
     struct job *job = sending->job;
@@ -141,11 +141,11 @@ bool database_entries_send(struct database *database, const struct shared_offset
     struct sending sending = {.job = database->job, .err = err, .ok = true};
 
     return postgres_aside_load(database->postgres, database->job->runtime.config->job_name,
-                               ASIDE_UNSENT, ranges, sending_take, &sending, err) &&
+                               ASIDE_UNSENT, ranges, sending_add_entry, &sending, err) &&
            sending.ok;
 }
 
-/* ---- records that a person has given up ---- */
+/* ---- records that a person wants skipped ---- */
 
 struct skipping {
     struct runtime *runtime;
@@ -162,7 +162,7 @@ static bool skipping_store(void *arg, struct err *err)
                            skipping->entry->reason, clock_wall_ms(&skipping->runtime->clock), err);
 }
 
-static bool skipping_take(void *arg, const struct aside_entry *entry)
+static bool skipping_add_entry(void *arg, const struct aside_entry *entry)
 {
     struct skipping *skipping = arg;
     struct runtime *runtime = skipping->runtime;
@@ -181,7 +181,7 @@ bool database_entries_skip(struct database *database, const struct shared_offset
     struct skipping skipping = {.runtime = &database->job->runtime, .err = err, .ok = true};
 
     return postgres_aside_load(database->postgres, database->job->runtime.config->job_name,
-                               ASIDE_SKIPPED, partitions, skipping_take, &skipping, err) &&
+                               ASIDE_SKIPPED, partitions, skipping_add_entry, &skipping, err) &&
            skipping.ok;
 }
 
@@ -190,8 +190,8 @@ bool database_entries_skip(struct database *database, const struct shared_offset
 struct retrying {
     struct database *database;
     enum aside_choice choice;
-    bool (*take_row)(void *arg, int64_t id, struct rows *one);
-    bool (*take_record)(void *arg, int64_t id, const struct ledger_record *record);
+    bool (*each_row)(void *arg, int64_t id, struct rows *one);
+    bool (*each_record)(void *arg, int64_t id, const struct ledger_record *record);
     void *arg;
     int64_t damaged; /* id of an entry; 0 = none is */
 };
@@ -222,20 +222,20 @@ static void retrying_keep_origin(struct database *database, const struct aside_e
     };
 }
 
-static bool retrying_take(void *arg, const struct aside_entry *entry)
+static bool retrying_add_entry(void *arg, const struct aside_entry *entry)
 {
     struct retrying *retrying = arg;
     struct rows one = {0};
     bool wants_more = false;
 
     if (entry->has_record) {
-        return retrying->take_record(retrying->arg, entry->id, &entry->record);
+        return retrying->each_record(retrying->arg, entry->id, &entry->record);
     }
     if (entry->packed_row.size > 0 &&
         rows_unpack(entry->packed_row.at, (size_t)entry->packed_row.size, &one) &&
         one.table_count == 1 && rows_count(&one) == 1) {
         retrying_keep_origin(retrying->database, entry);
-        wants_more = retrying->take_row(retrying->arg, entry->id, &one);
+        wants_more = retrying->each_row(retrying->arg, entry->id, &one);
     } else {
         retrying->damaged = entry->id;
     }
@@ -253,7 +253,7 @@ static bool retrying_attempt(struct database *database, void *arg, struct err *e
     ok = held.count == 0 ||
          (database_reach(database, err) &&
           postgres_aside_load(database->postgres, database->job->runtime.config->job_name,
-                              retrying->choice, &held, retrying_take, retrying, err));
+                              retrying->choice, &held, retrying_add_entry, retrying, err));
     shared_offsets_deinit(&held);
     return ok;
 }
@@ -274,23 +274,23 @@ static bool retrying_load(struct retrying *retrying, struct err *err)
                    retrying->damaged);
 }
 
-static bool load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+static bool load_rows(struct job *job, bool (*each)(void *arg, int64_t id, struct rows *one),
                       void *arg, struct err *err)
 {
     database_entries_forget_retried(job->database);
     return retrying_load(
         &(struct retrying){
-            .database = job->database, .choice = ASIDE_WANTED_ROWS, .take_row = take, .arg = arg},
+            .database = job->database, .choice = ASIDE_WANTED_ROWS, .each_row = each, .arg = arg},
         err);
 }
 
 static bool load_records(struct job *job,
-                         bool (*take)(void *arg, int64_t id, const struct ledger_record *record),
+                         bool (*each)(void *arg, int64_t id, const struct ledger_record *record),
                          void *arg, struct err *err)
 {
     return retrying_load(&(struct retrying){.database = job->database,
                                             .choice = ASIDE_WANTED_RECORDS,
-                                            .take_record = take,
+                                            .each_record = each,
                                             .arg = arg},
                          err);
 }

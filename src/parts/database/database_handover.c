@@ -1,14 +1,15 @@
-/* Who tells how far the job is: its row in oncesink_job while it runs alone, or its rows in
- * oncesink_offset while it is shared.
+/* Where the database keeps the job's progress: in its row of oncesink_job while it runs alone, or
+ * in its rows of oncesink_offset while it is shared.
  *
- *     no row ──┐    M8: the partitions get their rows, and the job's row says `shared`
+ *     no row ──┐    sharing_start: the partitions get rows, and the job's row says `shared`
  *              ├──────────────────────────────────────────────────────────────────► shared
  *     alone ───┘                                                                      │
- *       ▲           M9: the ledger is level with the rows, which are deleted          │
+ *       ▲           sharing_end: the ledger has the rows' offsets; they are deleted   │
  *       └─────────────────────────────────────────────────────────────────────────────┘
  *
- * Each is one transaction, which locks the job's row first. A process of the other mode fails at
- * its next batch: at the comparison (D3), or at the fence (M3). */
+ * Each of the two (M8, the first rows; M9, alone again) is one transaction, which locks the job's
+ * row first. A process of the other mode fails at its next batch: one that runs alone by D3, the
+ * progress check, and a member by M3, the fence. */
 #include "parts/database/database_internal.h"
 
 #include "base/log.h"
@@ -20,7 +21,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* ---- M8: the first rows ---- */
+/* ---- M8, the first rows ---- */
 
 struct sharing_start {
     /* For each input partition that the job reads. Kafka is asked before the database: a partition
@@ -78,7 +79,7 @@ static struct shared_first sharing_start_facts(const struct sharing_start *start
                               ledger_inputs_count(&start->alone, mark->topic) > 0,
     };
 
-    /* A topic's partitions stand together, from 0 on. */
+    /* A topic's partitions are adjacent in the array, from 0 on. */
     for (size_t i = index - (size_t)mark->partition; i < start->count && !first.group_has_topic;
          i++) {
         if (strcmp(start->marks[i].topic, mark->topic) != 0) {
@@ -133,7 +134,7 @@ static bool sharing_start_choose(const struct database *database, struct sharing
     int64_t log_start = start->starts[index].offset;
 
     switch (where) {
-    case BEGIN_AT_ALONE: /* it is added, with the id of the topic that was read */
+    case BEGIN_AT_ALONE: /* added already, with the id of the topic that was read */
         return true;
     case BEGIN_AT_GROUP:
         sharing_start_add(start, input, first.group_offset);
@@ -198,7 +199,7 @@ static bool sharing_start_attempt(struct database *database, void *arg, struct e
            postgres_job_commit_shared(database->postgres, job, err);
 }
 
-static bool sharing_start_look(struct database *database, void *arg, struct err *err)
+static bool sharing_start_read_offsets(struct database *database, void *arg, struct err *err)
 {
     struct sharing_start *start = arg;
 
@@ -229,7 +230,7 @@ bool database_begin_inputs(struct database *database, struct err *err)
 
     sharing_start_list(&start, &database->job->topics);
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    ok = database_keep_trying(database, sharing_start_look, &start, &patience, err);
+    ok = database_keep_trying(database, sharing_start_read_offsets, &start, &patience, err);
     if (ok && sharing_start_is_needed(&start)) {
         ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, start.marks, start.count, err) &&
              runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, start.starts, start.count,
@@ -249,7 +250,7 @@ bool database_begin_inputs(struct database *database, struct err *err)
     return ok;
 }
 
-/* ---- M9: alone again ---- */
+/* ---- M9, alone again ---- */
 
 struct sharing_end {
     struct job *job;
@@ -288,9 +289,9 @@ static bool sharing_end_check(const struct database *database, const struct shar
     return true;
 }
 
-/* The ledger gets the offsets of topics that aren't read now, since their rows go. Dead letters of
- * the shared time may have been retried since, so they are unsure (D5). If the database's
- * transaction fails after this, all is done again. */
+/* The ledger gets the offsets of topics that aren't read now, since their rows are deleted. Dead
+ * letters of the shared time may have been retried since, so they are unsure (D5, the state beside
+ * the offsets). If the database's transaction fails after this, all is done again. */
 static bool sharing_end_store(void *arg, struct err *err)
 {
     struct sharing_end *end = arg;
@@ -350,7 +351,8 @@ static bool sharing_end_commit(struct database *database, struct sharing_end *en
     return true;
 }
 
-/* It doesn't call database_reach, whose comparison (D3) would refuse the row. */
+/* Connects without database_reach, which would refuse the row of a shared job (D3, the progress
+ * check). */
 static bool sharing_end_attempt(struct database *database, void *arg, struct err *err)
 {
     struct postgres *postgres = database->postgres;

@@ -1,11 +1,12 @@
 /* What the files behind database.h share:
  *
- *     database.c          the connection, and a batch of a job that runs alone
- *     database_shared.c   a member's partitions, and its batch (M1 to M7)
- *     database_entries.c  what a member sets aside, sends as dead letters, and retries
- *     database_handover.c    a partition's first row; from alone to shared, and back (M8, M9)
+ *     database.c           the connection, and a batch of a job that runs alone
+ *     database_shared.c    a member's partitions, and its batch
+ *     database_entries.c   what a member sets aside, sends as dead letters, and retries
+ *     database_handover.c  a partition's first row; from alone to shared, and back
  *
- * Main thread. */
+ * The rules are in protocol/README.md: "Rows in PostgreSQL", and "Members and PostgreSQL". Main
+ * thread. */
 #ifndef DATABASE_INTERNAL_H
 #define DATABASE_INTERNAL_H
 
@@ -23,14 +24,14 @@ struct database {
     bool is_shared;
 
     /* The rest is a member's. */
-    struct shared_offsets held; /* the rows as it left them; only those of PARTITION_OWNED count */
-    struct shared_offsets sent; /* ranges whose dead letters Kafka gets now, until they are noted */
-    bool follows;               /* the batch that is planned only lets Kafka follow (M4) */
-    struct ledger_row_origin *retried; /* beside the rows that the batch retries as rows */
+    struct shared_offsets held; /* its rows of oncesink_offset; only PARTITION_OWNED ones count */
+    struct shared_offsets sent; /* ranges whose dead letters go to Kafka, until database_ack_sent */
+    bool follows;               /* the planned batch only brings the group up to the database */
+    struct ledger_row_origin *retried; /* one for each row that the batch retries as a row */
     size_t retried_count;
-    int failures;     /* failures since the last commit that a person may have to mend */
-    bool has_warned;  /* of tables that need one order */
-    int64_t poll_ms;  /* CLOCK_MONOTONIC: when to look next (M7), */
+    int failures;     /* since the last commit, of the kinds that may need a person */
+    bool has_warned;  /* of foreign keys between the job's tables */
+    int64_t poll_ms;  /* CLOCK_MONOTONIC: when database_poll is due next, */
     int64_t count_ms; /* … and to count the entries */
     int64_t waiting;  /* their last count; −1 = there was none */
 };
@@ -42,12 +43,13 @@ typedef bool database_attempt(struct database *database, void *arg, struct err *
 /* Connects, unless it is connected. */
 MUST_CHECK bool database_reach(struct database *database, struct err *err);
 
-/* Until the attempt succeeds, or fails for a reason that doesn't pass. After each failure the
- * connection is ended. */
+/* Repeats the attempt until it succeeds, or fails with an error that isn't transient. Disconnects
+ * after each failure. */
 MUST_CHECK bool database_keep_trying(struct database *database, database_attempt *attempt,
                                      void *arg, const struct patience *patience, struct err *err);
 
-/* M6: a member tries once. ERR_TEMPORARY: it gives its batch up, and begins again. */
+/* A member tries once. After ERR_TEMPORARY it gives its batch up, and acquires its partitions again
+ * (M6, reacquire). */
 MUST_CHECK bool database_try(struct database *database, database_attempt *attempt, void *arg,
                              struct err *err);
 
@@ -69,16 +71,17 @@ void database_list_held(const struct database *database, struct shared_offsets *
 
 /* ---- database_entries.c ---- */
 
-/* In the batch's transaction (M1): adds an entry for each record that the SQL has set aside, and
- * for each refused row. Deletes those that the batch retries. */
+/* In the batch's transaction (M1, one transaction): adds an entry for each record that the SQL has
+ * set aside, and for each refused row. Deletes those that the batch retries. */
 MUST_CHECK bool database_entries_put(struct database *database, struct database_refused *refused,
                                      struct err *err);
 
-/* M4: the outbox gets the dead letters of these ranges. */
+/* Adds the unsent dead letters of these ranges to the outbox (M4, Kafka follows). */
 MUST_CHECK bool database_entries_send(struct database *database,
                                       const struct shared_offsets *ranges, struct err *err);
 
-/* The ledger learns which records of these partitions a person has given up. */
+/* Copies the `skip` entries of these partitions to the ledger: a person wants these records
+ * skipped. */
 MUST_CHECK bool database_entries_skip(struct database *database,
                                       const struct shared_offsets *partitions, struct err *err);
 

@@ -47,9 +47,10 @@ bool database_progress_ask(struct database_progress *progress, struct postgres *
     return true;
 }
 
-/* What writes the missing rows again, for the end of the message; the caller frees it. */
-static char *place_advise_again(const struct database_progress *progress,
-                                const struct config *config, const struct ledger *ledger)
+/* The command that writes the missing rows again, for the end of the message; the caller frees
+ * it. */
+static char *progress_advise_rewrite(const struct database_progress *progress,
+                                     const struct config *config, const struct ledger *ledger)
 {
     int64_t found = progress->found.written.batch;
 
@@ -64,9 +65,9 @@ static char *place_advise_again(const struct database_progress *progress,
     return mem_print("; or write them again: oncesink-recover reconcile %s", config_path(config));
 }
 
-static bool place_refuse_behind(const struct database_progress *progress,
-                                const struct config *config, struct ledger *ledger,
-                                const char *name, struct err *err)
+static bool progress_refuse_behind(const struct database_progress *progress,
+                                   const struct config *config, struct ledger *ledger,
+                                   const char *name, struct err *err)
 {
     char *offsets;
     char *again;
@@ -74,7 +75,7 @@ static bool place_refuse_behind(const struct database_progress *progress,
     if (!ledger_database_offsets(ledger, progress->found.written.batch, &offsets, err)) {
         return false;
     }
-    again = place_advise_again(progress, config, ledger);
+    again = progress_advise_rewrite(progress, config, ledger);
     err_set(err, ERR_DECISION, 0,
             "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64 " (%s): it was "
             "restored, has failed over without its last commits, or is another one. Restore it to "
@@ -100,7 +101,7 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_THERE:
         break;
     case ROWS_BEHIND:
-        return place_refuse_behind(progress, config, ledger, name, err);
+        return progress_refuse_behind(progress, config, ledger, name, err);
     case ROWS_AHEAD:
         return err_set(err, ERR_DECISION, 0,
                        "the ledger is stale: the database %s has a batch %" PRId64 " that this "

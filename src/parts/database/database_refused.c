@@ -1,6 +1,6 @@
 /* What the ledger keeps of a refused row decides how it is retried:
  *
- *     output.table ─► its record, which goes through the table as that is then
+ *     output.table ─► its record, of which a retry makes a new row for the table as it is then
  *                      └ the input has lost the record since the batch was staged ─► the row
  *     the user's SQL ─► the row, since the SQL has had its other effects */
 #include "parts/database/database_refused.h"
@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Bytes of a row, and of PostgreSQL's words, in a message. The command at its end must fit, too. */
+/* Bytes of a row, and of PostgreSQL's error, in a message. The command at its end must fit, too. */
 enum { ROW_SHOWN = 200, REASON_SHOWN = 300 };
 
 void database_refused_init(struct database_refused *refused, struct job *job)
@@ -57,7 +57,7 @@ void database_refused_deinit(struct database_refused *refused)
 /* ---- a row is refused ---- */
 
 /* The ledger tells whether the batch is a retry, also after a restart. No retry has ranges. */
-static bool refused_know_batch(struct database_refused *refused, struct err *err)
+static bool refused_load_batch(struct database_refused *refused, struct err *err)
 {
     struct ledger *ledger = refused->job->runtime.ledger;
     const struct batch *plan = &refused->job->active.plan;
@@ -135,7 +135,7 @@ static void *refused_pack(const struct rows_table *table, struct bytes line, siz
     return packed;
 }
 
-/* The row stands for one record: it is all that the record has led to. */
+/* The row is all that its record has led to, so the record can be kept or skipped instead. */
 static bool refused_is_record(const struct database_refused *refused,
                               const struct ledger_refused_row *row)
 {
@@ -143,20 +143,21 @@ static bool refused_is_record(const struct database_refused *refused,
            refused->earlier_count == 0;
 }
 
-struct ledger_record database_refused_place(const struct database_refused *refused,
-                                            const struct ledger_refused_row *row)
+struct ledger_record database_refused_origin(const struct database_refused *refused,
+                                             const struct ledger_refused_row *row)
 {
     const struct batch *batch = stage_last_run(refused->job)->batch;
-    struct ledger_record place = {.topic = batch->definition.inputs[row->origin.input].topic,
-                                  .partition = row->origin.partition,
-                                  .offset = row->origin.offset};
-    int64_t r = batch_find_range(batch, place.topic, place.partition);
+    struct ledger_record origin = {.topic = batch->definition.inputs[row->origin.input].topic,
+                                   .partition = row->origin.partition,
+                                   .offset = row->origin.offset};
+    int64_t r = batch_find_range(batch, origin.topic, origin.partition);
 
     if (batch->range_count == 0) {
-        return place; /* the row is retried as a row, and keeps its place */
+        return origin; /* a row that is retried as a row keeps its origin */
     }
-    if (r >= 0 && place.offset >= batch->ranges[r].from && place.offset < batch->ranges[r].until) {
-        return place;
+    if (r >= 0 && origin.offset >= batch->ranges[r].from &&
+        origin.offset < batch->ranges[r].until) {
+        return origin;
     }
     return (struct ledger_record){.topic = batch->definition.inputs[batch->ranges[0].input].topic,
                                   .partition = batch->ranges[0].partition,
@@ -178,9 +179,9 @@ static bool refused_may_go(const struct database_refused *refused,
         return true;
     }
     if (refused->is_member) { /* its rows have no lasting position */
-        const struct ledger_record place = database_refused_place(refused, row);
+        const struct ledger_record origin = database_refused_origin(refused, row);
 
-        return ledger_is_skipped(ledger, &place, may_out, err);
+        return ledger_is_skipped(ledger, &origin, may_out, err);
     }
     if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
         return false;
@@ -204,10 +205,10 @@ static char *refused_advice(const struct database_refused *refused,
         return mem_text(", then start again");
     }
     if (refused->is_member) {
-        const struct ledger_record place = database_refused_place(refused, row);
+        const struct ledger_record origin = database_refused_origin(refused, row);
 
-        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, place.topic,
-                         (int)place.partition, place.offset);
+        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, origin.topic,
+                         (int)origin.partition, origin.offset);
     }
     if (refused_is_record(refused, row)) {
         return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, row->origin.topic,
@@ -253,7 +254,7 @@ bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *
     added = &refused->rows[refused->count++];
     *added = (struct ledger_refused_row){.position = refused->first + row,
                                          .reason = mem_text(err->text)};
-    if (!refused_know_batch(refused, err)) {
+    if (!refused_load_batch(refused, err)) {
         return false;
     }
     added->origin = added->position < refused->earlier_count
@@ -270,7 +271,7 @@ bool database_refused_add_table(struct database_refused *refused, const bool *le
     struct bytes *lines;
     bool ok = true;
 
-    if (!refused_know_batch(refused, err) || refused->earlier_count == 0) {
+    if (!refused_load_batch(refused, err) || refused->earlier_count == 0) {
         return false;
     }
     lines = rows_lines(refused->table);
@@ -294,8 +295,8 @@ static int64_t refused_range(const struct database_refused *refused,
 }
 
 /* The rows borrow their records' bytes. */
-void database_refused_take_records(struct database_refused *refused, const struct batch *batch,
-                                   const struct records *records)
+void database_refused_attach_records(struct database_refused *refused, const struct batch *batch,
+                                     const struct records *records)
 {
     for (size_t i = 0; i < refused->count; i++) {
         struct ledger_refused_row *row = &refused->rows[i];
@@ -308,7 +309,7 @@ void database_refused_take_records(struct database_refused *refused, const struc
     }
 }
 
-/* From the first refused one of each range on. */
+/* Reads the records from Kafka again, in each range from the first refused one on. */
 static bool refused_read_again(const struct database_refused *refused, struct records *records,
                                struct err *err)
 {
@@ -348,25 +349,25 @@ static bool refused_find_records(struct database_refused *refused, struct reload
         if (!stage_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
             return false;
         }
-        database_refused_take_records(refused, &reloaded->from, &reloaded->records);
+        database_refused_attach_records(refused, &reloaded->from, &reloaded->records);
         return true;
     }
     if (active->records.count > 0) {
-        database_refused_take_records(refused, &active->plan, &active->records);
+        database_refused_attach_records(refused, &active->plan, &active->records);
         return true;
     }
     if (!refused_read_again(refused, &reloaded->records, err)) {
         return false;
     }
-    database_refused_take_records(refused, &active->plan, &reloaded->records);
+    database_refused_attach_records(refused, &active->plan, &reloaded->records);
     return true;
 }
 
-/* ---- the ledger gets them ---- */
+/* ---- storing them in the ledger ---- */
 
-/* Each row learns its error partition. The ledger gets the places of those that the batch hasn't
- * reached so far. */
-static bool refused_find_places(struct database_refused *refused, struct err *err)
+/* Chooses each row's partition of the dead-letter topic. If the batch hasn't sent to that partition
+ * so far, the ledger gets its place. */
+static bool refused_choose_partitions(struct database_refused *refused, struct err *err)
 {
     struct job *job = refused->job;
 
@@ -388,7 +389,7 @@ struct storing {
     int64_t wall_ms;
 };
 
-static bool refused_steps(void *arg, struct err *err)
+static bool refused_put(void *arg, struct err *err)
 {
     const struct storing *storing = arg;
     const struct database_refused *refused = storing->refused;
@@ -410,8 +411,8 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     if (refused->count == 0) {
         return true;
     }
-    ok = refused_find_records(refused, &reloaded, err) && refused_find_places(refused, err) &&
-         runtime_transaction(&job->runtime, refused_steps, &storing, err);
+    ok = refused_find_records(refused, &reloaded, err) && refused_choose_partitions(refused, err) &&
+         runtime_transaction(&job->runtime, refused_put, &storing, err);
     records_deinit(&reloaded.records);
     batch_deinit(&reloaded.from);
     if (!ok) {
@@ -422,11 +423,11 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     }
     are_found = outbox_find_outputs(outbox, &job->topics.outputs);
     assert(are_found);
-    database_refused_tell(refused);
+    database_refused_report(refused);
     return true;
 }
 
-void database_refused_tell(const struct database_refused *refused)
+void database_refused_report(const struct database_refused *refused)
 {
     struct batch *plan = &refused->job->active.plan;
 

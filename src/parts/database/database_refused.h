@@ -1,4 +1,5 @@
-/* Rows that PostgreSQL refuses in a batch's transaction (D4; setting on.bad.record). Main thread.
+/* Rows that PostgreSQL refuses in a batch's transaction (D4, the refused row; setting
+ * on.bad.record). Main thread.
  *
  *     database_refused_add… → database_refused_store → COMMIT → database_refused_deinit
  *
@@ -19,9 +20,9 @@ struct database_refused {
     size_t count;
 
     bool is_member;   /* `earlier` is borrowed then */
-    bool knows_batch; /* these are filled at the first row: */
+    bool knows_batch; /* the next three are filled, which happens at the first refused row */
     bool is_retry;
-    struct ledger_row_origin *earlier; /* beside the batch's rows, if it retries rows as rows */
+    struct ledger_row_origin *earlier; /* one for each row, if the batch retries rows as rows */
     size_t earlier_count;
 };
 
@@ -37,26 +38,26 @@ void database_refused_reset(struct database_refused *refused);
 /* For postgres_rows.refused. ERR_DECISION: the job may not go on without the row. */
 MUST_CHECK bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *err);
 
-/* The table can't take any row, and `err` says why. If the batch retries rows, all of the table's
- * are refused that aren't left out. Else returns false, and `err` stays. */
+/* No row can be written to the table, and `err` says why. If the batch retries rows, this refuses
+ * all of the table's rows that aren't left out. Else returns false, and `err` stays. */
 MUST_CHECK bool database_refused_add_table(struct database_refused *refused, const bool *left_out,
                                            struct err *err);
 
-/* When this returns true, the ledger's disk has them, with what a retry needs, and the outbox their
- * error records. */
+/* When this returns true, the ledger's disk has the refused rows, with what a retry needs, and the
+ * outbox has their dead letters. */
 MUST_CHECK bool database_refused_store(struct database_refused *refused, struct err *err);
 
 /* Gives each row of output.table its record. `batch` has the ranges of `records`. */
-void database_refused_take_records(struct database_refused *refused, const struct batch *batch,
-                                   const struct records *records);
+void database_refused_attach_records(struct database_refused *refused, const struct batch *batch,
+                                     const struct records *records);
 
 /* Topic, partition and offset under which a member keeps the row: those of the record that the SQL
  * had read last, or else of another one of the batch. */
-struct ledger_record database_refused_place(const struct database_refused *refused,
-                                            const struct ledger_refused_row *row);
+struct ledger_record database_refused_origin(const struct database_refused *refused,
+                                             const struct ledger_refused_row *row);
 
-/* They are stored: the batch counts them, and the log tells of them. */
-void database_refused_tell(const struct database_refused *refused);
+/* After the rows are stored: counts them in the batch, and logs a warning. */
+void database_refused_report(const struct database_refused *refused);
 
 void database_refused_deinit(struct database_refused *refused);
 

@@ -1,15 +1,18 @@
-/* A member of a shared job, and its database. The database leads, and Kafka follows:
+/* A member of a shared job, and its database. The database commits first, and the consumer group
+ * after it (M4, Kafka follows):
  *
- *     the take (M2): our owner is written, the next offset is read
+ *     M2, acquire: our owner is written, the next offset is read
  *        │
  *        ├─ the group is behind ─► a batch that reads nothing ──────────────────┐
  *        ▼                                                                      ▼
- *     a batch: fence (M3), rows, entries, COMMIT (M1) ─► Kafka: dead letters and offsets (M4)
+ *     a batch: fence, rows, entries, COMMIT ────────────────► Kafka: dead letters and offsets
  *        │                                                                      │
  *        ▼ trouble                                                              ▼
- *     the batch is given up, and the partitions are taken again (M6)    the note (M5): `kept`
+ *     M6, reacquire: the batch is given up                   M5, acknowledge: entries are `kept`
  *
- * So nothing asks what became of a COMMIT without an answer: the next take reads it. */
+ * A batch commits as a whole (M1, one transaction), and only while its partitions are this member's
+ * (M3, the fence). Nothing asks what became of a COMMIT without an answer: the member acquires its
+ * partitions again, and reads their offsets. */
 #include "parts/database/database_internal.h"
 
 #include "base/failpoint.h"
@@ -20,7 +23,7 @@
 
 enum {
     POLL_MS = 5000,
-    COUNT_SHARE = 100, /* counting the entries gets one part of the time in so many, at most */
+    COUNT_SHARE = 100, /* counting the entries may use 1/100 of the time at most */
 };
 
 static const char *job_name(const struct database *database)
@@ -36,7 +39,7 @@ static bool is_ours(const struct database *database, const struct shared_offset 
     return input != NULL && topics_reads_input(topics, &topics->definition, input);
 }
 
-/* Where the group is. Only for a partition that is ours. */
+/* The group's committed offset. Only for a partition that is ours. */
 static int64_t group_offset_of(const struct database *database, const struct shared_offset *row)
 {
     return topics_inputs_find(&database->job->topics, row->topic, row->partition)->next_offset;
@@ -68,33 +71,35 @@ static bool check_topic_id(const struct database *database, const struct shared_
                    row->topic, id, row->topic_id, config_path(job->runtime.config), row->topic);
 }
 
-/* ---- M2: the take ---- */
+/* ---- M2, acquire ---- */
 
-struct take {
+struct acquiring {
     struct shared_offsets wanted;
     struct shared_offsets found; /* all rows of the job */
     int attempts;
 };
 
-static bool take_attempt(struct database *database, void *arg, struct err *err)
+static bool acquiring_attempt(struct database *database, void *arg, struct err *err)
 {
-    struct take *take = arg;
+    struct acquiring *acquiring = arg;
     char owner[STAMP_SIZE];
 
-    shared_offsets_deinit(&take->found);
+    shared_offsets_deinit(&acquiring->found);
     if (!database_reach(database, err) || !ledger_draw_digits(owner, sizeof(owner), err)) {
         return false;
     }
-    if (take->attempts++ > 0 && !postgres_offset_terminate_holders(
-                                    database->postgres, job_name(database), &take->wanted, err)) {
+    if (acquiring->attempts++ > 0 &&
+        !postgres_offset_terminate_holders(database->postgres, job_name(database),
+                                           &acquiring->wanted, err)) {
         return false;
     }
-    return postgres_offset_acquire(database->postgres, job_name(database), &take->wanted, owner,
-                                   &take->found, err);
+    return postgres_offset_acquire(database->postgres, job_name(database), &acquiring->wanted,
+                                   owner, &acquiring->found, err);
 }
 
-static bool take_warn_of_restore(const struct database *database, const struct shared_offset *row,
-                                 int64_t group, struct err *err)
+static bool acquiring_warn_of_restore(const struct database *database,
+                                      const struct shared_offset *row, int64_t group,
+                                      struct err *err)
 {
     struct err what;
 
@@ -107,11 +112,11 @@ static bool take_warn_of_restore(const struct database *database, const struct s
     return runtime_event(&database->job->runtime, EVENT_RECOVERY, 0, err, "%s", what.text);
 }
 
-static bool take_hold(struct database *database, const struct take *take, struct group_offset *item,
-                      struct err *err)
+static bool acquiring_hold(struct database *database, const struct acquiring *acquiring,
+                           struct group_offset *item, struct err *err)
 {
     const struct shared_offset *row =
-        shared_offsets_find(&take->found, item->topic, item->partition);
+        shared_offsets_find(&acquiring->found, item->topic, item->partition);
 
     if (row == NULL) { /* it was there a moment ago */
         return err_set(err, ERR_TEMPORARY, 0, POSTGRES_OFFSET_MOVED);
@@ -120,7 +125,7 @@ static bool take_hold(struct database *database, const struct take *take, struct
         return false;
     }
     if (item->offset > row->next_offset &&
-        !take_warn_of_restore(database, row, item->offset, err)) {
+        !acquiring_warn_of_restore(database, row, item->offset, err)) {
         return false;
     }
     item->offset = shared_offset_claim(row, item->offset);
@@ -132,7 +137,7 @@ bool database_acquire(struct database *database, struct group_offset *items, siz
                       struct err *err)
 {
     struct patience patience = loop_patience(&database->job->runtime.loop, -1);
-    struct take take = {0};
+    struct acquiring acquiring = {0};
     bool ok;
 
     for (size_t i = 0; i < count; i++) {
@@ -141,20 +146,21 @@ bool database_acquire(struct database *database, struct group_offset *items, siz
         struct shared_offset row = {.topic = input->topic, .partition = input->partition};
 
         memcpy(row.topic_id, input->topic_id, TOPIC_ID_SIZE);
-        (void)shared_offsets_put(&take.wanted, &row);
+        (void)shared_offsets_put(&acquiring.wanted, &row);
     }
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    ok = database_keep_trying(database, take_attempt, &take, &patience, err);
+    ok = database_keep_trying(database, acquiring_attempt, &acquiring, &patience, err);
     for (size_t i = 0; ok && i < count; i++) {
-        ok = take_hold(database, &take, &items[i], err);
+        ok = acquiring_hold(database, &acquiring, &items[i], err);
     }
-    database->poll_ms = 0; /* their entries may want something */
-    shared_offsets_deinit(&take.wanted);
-    shared_offsets_deinit(&take.found);
+    /* Poll at once: these partitions may have retries or skips waiting. */
+    database->poll_ms = 0;
+    shared_offsets_deinit(&acquiring.wanted);
+    shared_offsets_deinit(&acquiring.found);
     return ok;
 }
 
-/* ---- M4: Kafka follows ---- */
+/* ---- M4, Kafka follows ---- */
 
 void database_plan_follow(struct database *database)
 {
@@ -183,10 +189,10 @@ void database_plan_follow(struct database *database)
     }
 }
 
-/* ---- M5: the note ---- */
+/* ---- M5, acknowledge ---- */
 
 /* `arg`: the partitions, each with its `until` as the group's offset. */
-static bool note_attempt(struct database *database, void *arg, struct err *err)
+static bool ack_attempt(struct database *database, void *arg, struct err *err)
 {
     struct shared_offsets *partitions = arg;
 
@@ -194,8 +200,9 @@ static bool note_attempt(struct database *database, void *arg, struct err *err)
         struct shared_offset *row = &partitions->items[i];
 
         row->next_offset = row->until;
+        /* After a new producer the partition was acquired again, and has a new owner. */
         memcpy(row->owner, shared_offsets_find(&database->held, row->topic, row->partition)->owner,
-               STAMP_SIZE); /* a new producer has come with a new take */
+               STAMP_SIZE);
     }
     return database_reach(database, err) &&
            postgres_offset_begin(database->postgres, job_name(database), partitions, err) &&
@@ -210,7 +217,8 @@ bool database_ack_sent(struct database *database, struct err *err)
     bool is_due = sent->count > 0;
     bool ok;
 
-    /* If the batch was given up, the look after the next take finds what is due. */
+    /* If the batch was given up, the poll after the next database_acquire acknowledges what is
+     * due. */
     for (size_t i = 0; is_due && i < sent->count; i++) {
         const struct shared_offset *range = &sent->items[i];
 
@@ -220,16 +228,16 @@ bool database_ack_sent(struct database *database, struct err *err)
     }
     postgres_wait_with(database->postgres, loop_patience(&database->job->runtime.loop, -1),
                        database_read_next, database->job);
-    ok = !is_due || (failpoint("database-before-note", err) &&
-                     database_try(database, note_attempt, sent, err));
+    ok = !is_due ||
+         (failpoint("database-before-note", err) && database_try(database, ack_attempt, sent, err));
     shared_offsets_deinit(sent);
     return ok;
 }
 
-/* ---- M1, M3: a batch ---- */
+/* ---- a batch (M1, one transaction) ---- */
 
-/* What the batch's transaction must find, and what it leaves. A retry moves no offset, and its
- * entries may be of any partition. */
+/* The offsets that the batch's transaction must find, and those that it stores (M3, the fence). A
+ * retry moves no offset, and fences all our partitions: its entries may be of any of them. */
 static void list_ranges(const struct database *database, struct shared_offsets *ranges)
 {
     const struct batch *batch = &database->job->active.plan;
@@ -268,7 +276,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
          failpoint("database-before-commit", err) &&
          postgres_run(postgres, mem_text("COMMIT"), err) && failpoint("database-after-commit", err);
     if (ok) {
-        database_refused_tell(&refused);
+        database_refused_report(&refused);
     }
     database_refused_deinit(&refused);
     return ok;
@@ -279,7 +287,7 @@ static bool send_attempt(struct database *database, void *arg, struct err *err)
     return database_reach(database, err) && database_entries_send(database, arg, err);
 }
 
-/* The dead letters are read back from their entries, as they are after a take. */
+/* The dead letters are read back from their entries, as they are after database_acquire. */
 static bool deliver_ranges(struct database *database, struct shared_offsets *ranges,
                            struct err *err)
 {
@@ -328,10 +336,11 @@ bool database_deliver_shared(struct database *database, struct err *err)
     return ok;
 }
 
-/* ---- M7: the look ---- */
+/* ---- M7, poll ---- */
 
-/* Adds to `due` the partitions whose dead letters Kafka has, while their entries don't say so. */
-static bool look_compare(struct database *database, const struct shared_offsets *held,
+/* Checks that owners and offsets are as this member left them. Adds to `due` the partitions whose
+ * dead letters Kafka has, while their entries are still `unsent`. */
+static bool poll_compare(struct database *database, const struct shared_offsets *held,
                          const struct shared_offsets *found, struct shared_offsets *due,
                          struct err *err)
 {
@@ -354,14 +363,14 @@ static bool look_compare(struct database *database, const struct shared_offsets 
     return true;
 }
 
-static bool look_at_rows(struct database *database, const struct shared_offsets *held,
+static bool poll_offsets(struct database *database, const struct shared_offsets *held,
                          struct err *err)
 {
     struct shared_offsets found = {0};
     struct shared_offsets due = {0};
     bool ok = postgres_offset_read(database->postgres, job_name(database), &found, err) &&
-              look_compare(database, held, &found, &due, err) &&
-              (due.count == 0 || note_attempt(database, &due, err)) &&
+              poll_compare(database, held, &found, &due, err) &&
+              (due.count == 0 || ack_attempt(database, &due, err)) &&
               database_entries_skip(database, held, err);
 
     shared_offsets_deinit(&found);
@@ -369,7 +378,7 @@ static bool look_at_rows(struct database *database, const struct shared_offsets 
     return ok;
 }
 
-static bool look_count(struct database *database, struct err *err)
+static bool poll_count(struct database *database, struct err *err)
 {
     int64_t began_ms = wait_now_ms();
     struct aside_counts counts;
@@ -385,12 +394,12 @@ static bool look_count(struct database *database, struct err *err)
     return true;
 }
 
-static bool look_attempt(struct database *database, void *arg, struct err *err)
+static bool poll_attempt(struct database *database, void *arg, struct err *err)
 {
     const struct shared_offsets *held = arg;
 
     return database_reach(database, err) &&
-           (held->count == 0 || look_at_rows(database, held, err)) && look_count(database, err);
+           (held->count == 0 || poll_offsets(database, held, err)) && poll_count(database, err);
 }
 
 bool database_poll(struct database *database, struct err *err)
@@ -404,9 +413,9 @@ bool database_poll(struct database *database, struct err *err)
     database->poll_ms = wait_now_ms() + POLL_MS;
     postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
     database_list_held(database, &held);
-    ok = database_try(database, look_attempt, &held, err);
+    ok = database_try(database, poll_attempt, &held, err);
     if (!ok && held.count == 0 && err->kind == ERR_TEMPORARY) {
-        ok = true; /* a member that stands by only counts */
+        ok = true; /* a member without partitions only counts entries */
     }
     shared_offsets_deinit(&held);
     return ok;
@@ -429,7 +438,7 @@ static bool row_is_at_end(const struct database *database, const struct shared_o
     }
     if (shared_offset_is_of_other_topic(
             row, topics_inputs_find(topics, row->topic, row->partition)->topic_id)) {
-        return false; /* the take refuses it */
+        return false; /* database_acquire refuses it */
     }
     return row->first_unsent < 0 || row->first_unsent >= goal;
 }
@@ -438,15 +447,15 @@ bool database_is_at_end(struct database *database)
 {
     const struct planner *planner = &database->job->planner;
     struct shared_offsets found = {0};
-    struct err met_again;
+    struct err ignored;
     bool is_at_end;
 
     if (!database->is_shared) {
         return true;
     }
     postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
-    is_at_end = database_reach(database, &met_again) &&
-                postgres_offset_read(database->postgres, job_name(database), &found, &met_again);
+    is_at_end = database_reach(database, &ignored) &&
+                postgres_offset_read(database->postgres, job_name(database), &found, &ignored);
     if (!is_at_end) {
         postgres_disconnect(database->postgres);
     }
