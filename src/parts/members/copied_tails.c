@@ -10,23 +10,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct looking {
+struct tail_scan {
     const struct recovery *recovery;
     struct copied_tails *copied;
     struct output_span *spans;
     size_t count;
 };
 
-static void add_span(struct looking *looking, const char *topic, int32_t partition)
+static void add_span(struct tail_scan *scan, const char *topic, int32_t partition)
 {
-    looking->spans = mem_grow(looking->spans, looking->count + 1, sizeof(*looking->spans));
-    looking->spans[looking->count++] = (struct output_span){.topic = topic, .partition = partition};
+    scan->spans = mem_grow(scan->spans, scan->count + 1, sizeof(*scan->spans));
+    scan->spans[scan->count++] = (struct output_span){.topic = topic, .partition = partition};
 }
 
-/* Each output partition once: `reached` is beside the topics' outputs. */
-static void add_outputs(struct looking *looking, const struct ledger_input *input, bool *reached)
+/* Adds each output partition once: `reached` has a flag for each of the topics' outputs. */
+static void add_outputs(struct tail_scan *scan, const struct ledger_input *input, bool *reached)
 {
-    const struct topics *topics = looking->recovery->topics;
+    const struct topics *topics = scan->recovery->topics;
     const struct definition *definition = &topics->definition;
     int found = definition_find_input(definition, input->topic);
     const struct definition_output *output = &definition->outputs[definition->inputs[found].output];
@@ -39,68 +39,68 @@ static void add_outputs(struct looking *looking, const struct ledger_input *inpu
 
         if (index >= 0 && !reached[index]) {
             reached[index] = true;
-            add_span(looking, output->topic, p);
+            add_span(scan, output->topic, p);
         }
     }
 }
 
-static void add_error_topic(struct looking *looking, const char *topic)
+static void add_error_topic(struct tail_scan *scan, const char *topic)
 {
     const struct topic_info *info =
-        topic_sides_find(&looking->recovery->topics->metadata, SIDE_OUTPUTS, topic);
+        topic_sides_find(&scan->recovery->topics->metadata, SIDE_OUTPUTS, topic);
 
-    for (size_t i = 0; i < looking->count; i++) {
-        if (strcmp(looking->spans[i].topic, topic) == 0) {
+    for (size_t i = 0; i < scan->count; i++) {
+        if (strcmp(scan->spans[i].topic, topic) == 0) {
             return;
         }
     }
     for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
-        add_span(looking, topic, p);
+        add_span(scan, topic, p);
     }
 }
 
-static void choose_spans(struct looking *looking, const size_t *inputs, size_t count)
+static void choose_spans(struct tail_scan *scan, const size_t *inputs, size_t count)
 {
-    const struct topics *topics = looking->recovery->topics;
+    const struct topics *topics = scan->recovery->topics;
     const struct definition *definition = &topics->definition;
     bool *reached = mem_array(topics->outputs.count, sizeof(*reached));
     int last = -1;
 
     for (size_t i = 0; i < count; i++) {
-        add_outputs(looking, &topics->inputs.items[inputs[i]], reached);
+        add_outputs(scan, &topics->inputs.items[inputs[i]], reached);
     }
     for (size_t i = 0; definition->on_bad_record == ON_BAD_RECORD_SET_ASIDE && i < count; i++) {
         int found = definition_find_input(definition, topics->inputs.items[inputs[i]].topic);
 
         if (found != last) {
-            add_error_topic(looking, definition->inputs[found].error_topic);
+            add_error_topic(scan, definition->inputs[found].error_topic);
         }
         last = found;
     }
     free(reached);
 }
 
-/* The last offsets of each: as many as a new ledger looks at (O4). */
-static bool find_ends(struct looking *looking, struct err *err)
+/* Limits each span to its last TAIL_OFFSETS offsets, as many as a new ledger checks (O4, the
+ * missing mark). */
+static bool find_ends(struct tail_scan *scan, struct err *err)
 {
-    struct runtime *runtime = looking->recovery->runtime;
-    struct listed_offset *first = mem_array(looking->count, sizeof(*first));
-    struct listed_offset *last = mem_array(looking->count, sizeof(*last));
+    struct runtime *runtime = scan->recovery->runtime;
+    struct listed_offset *first = mem_array(scan->count, sizeof(*first));
+    struct listed_offset *last = mem_array(scan->count, sizeof(*last));
     bool ok;
 
-    for (size_t i = 0; i < looking->count; i++) {
-        first[i] = last[i] = (struct listed_offset){.topic = looking->spans[i].topic,
-                                                    .partition = looking->spans[i].partition};
+    for (size_t i = 0; i < scan->count; i++) {
+        first[i] = last[i] = (struct listed_offset){.topic = scan->spans[i].topic,
+                                                    .partition = scan->spans[i].partition};
     }
-    ok =
-        runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_START, first, looking->count, err) &&
-        runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, last, looking->count, err);
-    for (size_t i = 0; ok && i < looking->count; i++) {
+    ok = runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LOG_START, first, scan->count, err) &&
+         runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, last, scan->count, err);
+    for (size_t i = 0; ok && i < scan->count; i++) {
         bool is_cut = last[i].offset - first[i].offset > TAIL_OFFSETS;
 
-        looking->copied->is_cut |= is_cut;
-        looking->spans[i].from = is_cut ? last[i].offset - TAIL_OFFSETS : first[i].offset;
-        looking->spans[i].until = last[i].offset;
+        scan->copied->is_cut |= is_cut;
+        scan->spans[i].from = is_cut ? last[i].offset - TAIL_OFFSETS : first[i].offset;
+        scan->spans[i].until = last[i].offset;
     }
     free(first);
     free(last);
@@ -109,9 +109,9 @@ static bool find_ends(struct looking *looking, struct err *err)
 
 static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
-    struct looking *looking = arg;
-    const struct recovery *recovery = looking->recovery;
-    struct copied_tails *copied = looking->copied;
+    struct tail_scan *scan = arg;
+    const struct recovery *recovery = scan->recovery;
+    struct copied_tails *copied = scan->copied;
     const struct ledger_input *input;
     struct provenance provenance;
 
@@ -136,23 +136,22 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
     return true;
 }
 
-static bool read_spans(struct looking *looking, struct err *err)
+static bool read_spans(struct tail_scan *scan, struct err *err)
 {
-    struct runtime *runtime = looking->recovery->runtime;
+    struct runtime *runtime = scan->recovery->runtime;
     struct patience patience = loop_patience(&runtime->loop, -1);
     struct output_reader *reader = NULL;
     bool any = false;
     bool ok;
 
-    for (size_t i = 0; i < looking->count; i++) {
-        any |= looking->spans[i].from < looking->spans[i].until;
+    for (size_t i = 0; i < scan->count; i++) {
+        any |= scan->spans[i].from < scan->spans[i].until;
     }
     if (!any) {
         return true;
     }
     ok = output_reader_new(runtime->config, CLIENT_OUTPUT_COMMITTED, &reader, err) &&
-         output_reader_read(reader, looking->spans, looking->count, on_found, looking, &patience,
-                            err);
+         output_reader_read(reader, scan->spans, scan->count, on_found, scan, &patience, err);
     output_reader_free(reader);
     return ok;
 }
@@ -160,7 +159,7 @@ static bool read_spans(struct looking *looking, struct err *err)
 bool copied_tails_find(struct recovery *recovery, const size_t *inputs, size_t count,
                        struct copied_tails *copied_out, struct err *err)
 {
-    struct looking looking = {.recovery = recovery, .copied = copied_out};
+    struct tail_scan scan = {.recovery = recovery, .copied = copied_out};
     bool ok;
 
     *copied_out = (struct copied_tails){
@@ -168,9 +167,9 @@ bool copied_tails_find(struct recovery *recovery, const size_t *inputs, size_t c
     for (size_t i = 0; i < recovery->topics->inputs.count; i++) {
         copied_out->behind[i] = -1;
     }
-    choose_spans(&looking, inputs, count);
-    ok = find_ends(&looking, err) && read_spans(&looking, err);
-    free(looking.spans);
+    choose_spans(&scan, inputs, count);
+    ok = find_ends(&scan, err) && read_spans(&scan, err);
+    free(scan.spans);
     return ok;
 }
 

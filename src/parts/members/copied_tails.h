@@ -5,15 +5,15 @@
 #include "core/recovery.h"
 
 struct copied_tails {
-    /* Beside the topics' inputs: the offset after the last record found; −1 = none. */
+    /* For each of the topics' inputs: the offset after the last record found; −1 = none. */
     int64_t *behind;
     bool by_us;     /* records of this ledger were found */
     bool by_others; /* … and of the job's other ledgers */
-    bool is_cut;    /* some output has more records than were looked at */
+    bool is_cut;    /* some output has more records than were read */
 };
 
-/* Reads the end of each output partition and error topic that records of these inputs can be in
- * (`inputs`: indexes). Only committed records count. Deinit it, whatever this returns. */
+/* Reads the end of each output partition and dead-letter topic that records of these inputs can be
+ * in (`inputs`: indexes). Only committed records count. Deinit it, whatever this returns. */
 MUST_CHECK bool copied_tails_find(struct recovery *recovery, const size_t *inputs, size_t count,
                                   struct copied_tails *copied_out, struct err *err);
 

@@ -1,4 +1,4 @@
-/* Several processes share the job: this one's part in it. Main thread. */
+/* This process as a member of a job that several processes share. Main thread. */
 #ifndef MEMBERS_H
 #define MEMBERS_H
 
@@ -13,8 +13,8 @@ struct recovery;
 /* Joins the group. */
 MUST_CHECK bool members_open(struct job *job, struct err *err);
 
-/* Between two batches: does what the group asks for, and takes over what it has given. *idle_out:
- * there is nothing to read for this process now. */
+/* Between two batches: serves the group's rebalances, and takes over the partitions that the group
+ * has assigned. *idle_out: this process has no partition to read now. */
 MUST_CHECK bool members_step(struct job *job, bool *idle_out, struct err *err);
 
 /* The group hasn't let this process in for some time. */
@@ -27,14 +27,14 @@ void members_release(struct job *job);
 /* After that, with group.leave.on.stop: others get the partitions at once. */
 void members_leave(struct job *job);
 
-/* ── shared_stage.c: a member's SQL batch ──────────────────────────────────────────────────────── */
+/* ── shared_stage.c: a member's staged batch ─────────────────────────────────────────────────── */
 
 /* `err` has ended the work between two batches, or a batch of which Kafka has got nothing. True: it
- * was trouble with the database that may pass. The batch is given up, and the partitions are taken
- * over again (M6). */
+ * was a transient error of the database. The batch is given up, and the partitions are taken over
+ * again (M6, reacquire). */
 MUST_CHECK bool members_reacquire(struct job *job, struct err *err);
 
-/* That keeps happening, for this reason; NULL = it doesn't. */
+/* The reason, if members_reacquire keeps being needed; else NULL. */
 const char *members_why_dropping(const struct job *job);
 
 /* Phase READ_BACK: if the batch's transaction has expired, its ranges are emptied, and the next
@@ -46,23 +46,23 @@ void members_settled(struct job *job);
 
 /* ── who knows what has arrived: KEEPER_MEMBERS ──────────────────────────────────────────────── */
 
-/* ERR_DECISION: a batch that a process has begun alone is in doubt. */
+/* ERR_DECISION: a batch that was begun without group.share is in doubt. */
 MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err);
 
-/* Takes over what is PARTITION_ASSIGNED. Our producer must be new, so that no other one with its id can
- * commit. Partitions that the group won't let us have stay PARTITION_ASSIGNED, and a change of the group
- * tells more.
+/* Takes over the partitions that are PARTITION_ASSIGNED. Our producer must be new, so that no other
+ * one with its transactional.id can commit. If the group refuses our claim, they stay
+ * PARTITION_ASSIGNED until the next rebalance.
  *
- * A batch under way goes on from the group's offsets (G7), and loses the ranges that aren't ours
- * any more: they are empty then. A SQL batch loses all or none. In doubt before, it is READ_BACK
- * afterwards.
+ * A batch under way resumes from the group's offsets (G7, going on from the group). Its ranges that
+ * aren't ours any more are emptied; a staged batch loses all or none. A batch in phase IN_DOUBT
+ * moves to READ_BACK.
  *
  * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
 MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
 
 /* This ledger's last process was a member, and this one runs alone. For a member the group's
- * offsets lead (G7), so the ledger may be behind them. Aborts what that process has left open,
- * reads `items` again, and brings the ledger up to date. */
+ * offsets lead (G7, going on from the group), so the ledger may be behind them. Aborts what that
+ * process has left open, reads `items` again, and brings the ledger up to date. */
 MUST_CHECK bool members_follow_group(struct recovery *recovery, struct group_offset *items,
                                      size_t count, struct err *err);
 
@@ -72,9 +72,9 @@ MUST_CHECK bool members_take_batch(struct recovery *recovery, struct err *err);
 
 /* ── for people ──────────────────────────────────────────────────────────────────────────────── */
 
-/* Which of them has which input partition, and how far each is, as the brokers tell: the same on
- * every machine. Prints a table, and how many records wait in the job's database. Waits for some
- * seconds. */
+/* Prints a table of which member has which input partition, and its lag. The brokers tell that, so
+ * it is the same on every machine. Also prints how many records wait in the job's database. May
+ * wait for some seconds. */
 MUST_CHECK bool members_print(const struct config *config, FILE *out, struct err *err);
 
 #endif

@@ -1,6 +1,6 @@
-/* Who has which partition: the group's description names the members and their hosts, the marks
- * beside the offsets name the ledgers. Both must agree: the group also gives partitions to a member
- * that has just started and hasn't taken them over, or that has ended and may come back. */
+/* Who has which partition: the group's description names the members and their hosts, and the marks
+ * in the offsets' metadata name the ledgers. Both must agree: the group also gives partitions to a
+ * member that has just started and hasn't taken them over, or that has ended and may come back. */
 #include "parts/members/members.h"
 
 #include "base/mem.h"
@@ -15,97 +15,99 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ASK_MS = 10000, PLACE_SIZE = TOPIC_NAME_MAX + 16, LEDGER_DIGITS = 12 };
+enum { ASK_MS = 10000, PARTITION_NAME_SIZE = TOPIC_NAME_MAX + 16, LEDGER_DIGITS = 12 };
 
-struct look {
+struct members_report {
     const struct config *config;
     rd_kafka_t *admin;
     struct topic_metadata *metadata;
     struct patience patience;
     struct group_offset *offsets;
-    struct listed_offset *ends; /* beside them */
+    struct listed_offset *ends; /* one for each of the offsets */
     size_t count;
     rd_kafka_event_t *group;
 };
 
-static void list_partitions(struct look *look)
+static void list_partitions(struct members_report *report)
 {
-    const struct config_list *topics = &look->config->input_topics;
+    const struct config_list *topics = &report->config->input_topics;
 
     for (size_t i = 0; i < topics->count; i++) {
-        const struct topic_info *info = topic_metadata_find(look->metadata, topics->items[i]);
+        const struct topic_info *info = topic_metadata_find(report->metadata, topics->items[i]);
 
         for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
-            look->offsets = mem_grow(look->offsets, look->count + 1, sizeof(*look->offsets));
-            look->ends = mem_grow(look->ends, look->count + 1, sizeof(*look->ends));
-            look->offsets[look->count] =
+            report->offsets =
+                mem_grow(report->offsets, report->count + 1, sizeof(*report->offsets));
+            report->ends = mem_grow(report->ends, report->count + 1, sizeof(*report->ends));
+            report->offsets[report->count] =
                 (struct group_offset){.topic = info->topic, .partition = p};
-            look->ends[look->count++] =
+            report->ends[report->count++] =
                 (struct listed_offset){.topic = info->topic, .partition = p};
         }
     }
 }
 
-static bool ask(struct look *look, struct err *err)
+static bool report_ask(struct members_report *report, struct err *err)
 {
     const struct client_options options = {.purpose = CLIENT_ADMIN};
 
-    if (!client_new(look->config, &options, &look->admin, err)) {
+    if (!client_new(report->config, &options, &report->admin, err)) {
         return false;
     }
-    look->metadata =
-        topic_metadata_new(look->admin, (const char *const *)look->config->input_topics.items,
-                           look->config->input_topics.count);
-    if (!topic_metadata_refresh(look->metadata, &look->patience, err)) {
+    report->metadata =
+        topic_metadata_new(report->admin, (const char *const *)report->config->input_topics.items,
+                           report->config->input_topics.count);
+    if (!topic_metadata_refresh(report->metadata, &report->patience, err)) {
         return false;
     }
-    list_partitions(look);
-    return group_offsets_read(look->admin, look->config->group_id, OFFSETS_AS_THEY_ARE,
-                              look->offsets, look->count, &look->patience, err) &&
-           list_offsets_get(look->admin,
-                            look->config->isolation == ISOLATION_READ_COMMITTED ? OFFSET_LAST_STABLE
-                                                                                : OFFSET_LOG_END,
-                            look->ends, look->count, &look->patience, err) &&
-           group_members_ask(look->admin, look->config->group_id, &look->patience, &look->group,
-                             err);
+    list_partitions(report);
+    return group_offsets_read(report->admin, report->config->group_id, OFFSETS_AS_THEY_ARE,
+                              report->offsets, report->count, &report->patience, err) &&
+           list_offsets_get(report->admin,
+                            report->config->isolation == ISOLATION_READ_COMMITTED
+                                ? OFFSET_LAST_STABLE
+                                : OFFSET_LOG_END,
+                            report->ends, report->count, &report->patience, err) &&
+           group_members_ask(report->admin, report->config->group_id, &report->patience,
+                             &report->group, err);
 }
 
-static void look_deinit(struct look *look)
+static void report_deinit(struct members_report *report)
 {
-    if (look->group != NULL) {
-        rd_kafka_event_destroy(look->group);
+    if (report->group != NULL) {
+        rd_kafka_event_destroy(report->group);
     }
-    free(look->offsets);
-    free(look->ends);
-    topic_metadata_free(look->metadata);
-    client_free(look->admin, "ending the client that asked for the members");
+    free(report->offsets);
+    free(report->ends);
+    topic_metadata_free(report->metadata);
+    client_free(report->admin, "ending the client that asked for the members");
 }
 
-static void print_row(const struct look *look, size_t row, FILE *out)
+static void print_row(const struct members_report *report, size_t row, FILE *out)
 {
-    const struct group_offset *offset = &look->offsets[row];
+    const struct group_offset *offset = &report->offsets[row];
     const rd_kafka_MemberDescription_t *owner =
-        group_members_owner(look->group, offset->topic, offset->partition);
+        group_members_owner(report->group, offset->topic, offset->partition);
     const char *ledger = owner == NULL ? NULL : rd_kafka_MemberDescription_group_instance_id(owner);
     bool stranger = owner != NULL && !group_members_is_process(owner);
     bool has_it =
         stranger || (ledger != NULL && offset->ours && strcmp(offset->text.uuid, ledger) == 0);
     const char *host = has_it ? rd_kafka_MemberDescription_host(owner) : "";
-    char place[PLACE_SIZE];
+    char name[PARTITION_NAME_SIZE];
 
     if (stranger) {
         ledger = "a stranger";
     } else if (!has_it) {
         ledger = "nobody";
     }
-    snprintf(place, sizeof(place), "%s[%" PRId32 "]", offset->topic, offset->partition);
-    fprintf(out, "%-32s %-12.*s %-16s", place, LEDGER_DIGITS, ledger,
+    snprintf(name, sizeof(name), "%s[%" PRId32 "]", offset->topic, offset->partition);
+    fprintf(out, "%-32s %-12.*s %-16s", name, LEDGER_DIGITS, ledger,
             host[0] == '/' ? host + 1 : host);
     if (offset->offset < 0) {
-        fprintf(out, " %12s %10" PRId64 "\n", "none", look->ends[row].offset);
+        fprintf(out, " %12s %10" PRId64 "\n", "none", report->ends[row].offset);
     } else {
         fprintf(out, " %12" PRId64 " %10" PRId64 "\n", offset->offset,
-                look->ends[row].offset - offset->offset);
+                report->ends[row].offset - offset->offset);
     }
 }
 
@@ -130,16 +132,16 @@ static bool print_database(const struct config *config, FILE *out, struct err *e
 
 bool members_print(const struct config *config, FILE *out, struct err *err)
 {
-    struct look look = {.config = config, .patience = {.timeout_ms = ASK_MS}};
-    bool ok = ask(&look, err);
+    struct members_report report = {.config = config, .patience = {.timeout_ms = ASK_MS}};
+    bool ok = report_ask(&report, err);
 
     if (ok) {
         fprintf(out, "%-32s %-12s %-16s %12s %10s\n", "input partition", "ledger", "host",
                 "next offset", "behind");
-        for (size_t i = 0; i < look.count; i++) {
-            print_row(&look, i, out);
+        for (size_t i = 0; i < report.count; i++) {
+            print_row(&report, i, out);
         }
     }
-    look_deinit(&look);
+    report_deinit(&report);
     return ok && (config->database == NULL || print_database(config, out, err));
 }

@@ -1,8 +1,8 @@
-/* This process' part in a shared job. What the group tells, and what follows:
+/* How a member serves the rebalances of its consumer group. What happens to a partition:
  *
- *     given       ─► accepted ─► taken over (takeover_member.c) ─► read
- *     asked back  ─► the batch ends with its slice ─► goodbye (G8) ─► accepted
- *     lost        ─► dropped; their next owner has ended our transaction (G2) */
+ *     assigned ─► accepted ─► taken over (takeover_member.c) ─► read
+ *     revoked  ─► the batch ends with its slice ─► released (G8, saying goodbye) ─► accepted
+ *     lost     ─► dropped; its next owner fences us (G2, ending the last owner's transaction) */
 #include "parts/members/members.h"
 
 #include "core/job_internal.h"
@@ -21,21 +21,21 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_SOON_MS = 3000, /* after a change of the group, */
-    LOOK_MS = 60000,     /* … and later */
-    MEMBER_LOOK_MS = 1000,
+    CHECK_SOON_MS = 3000, /* until the group is checked: after a rebalance, */
+    CHECK_MS = 60000,     /* … and later */
+    MEMBERSHIP_CHECK_MS = 1000,
     OUTSIDE_MS = 8000, /* a reason is told within ten seconds */
     OUTSIDE_TOLD_MS = 60000,
 };
 
-/* Says it when brokers don't let this process into the group. librdkafka tries again for ever, and
- * tells nobody. */
-static void watch_membership(struct job *job)
+/* Warns when the brokers don't let this process into the group. librdkafka tries again for ever,
+ * and reports nothing. */
+static void membership_warn_if_outside(struct job *job)
 {
     const struct config *config = job->runtime.config;
     int64_t now_ms = wait_now_ms();
 
-    if (now_ms - job->member_looked_ms < MEMBER_LOOK_MS) {
+    if (now_ms - job->member_looked_ms < MEMBERSHIP_CHECK_MS) {
         return;
     }
     job->member_looked_ms = now_ms;
@@ -74,7 +74,7 @@ static bool step_members(void *arg, struct err *err)
     if (!membership_step(job->delivery.membership, err)) {
         return false;
     }
-    watch_membership(job);
+    membership_warn_if_outside(job);
     job->delivery.interrupted |=
         membership_waiting(job->delivery.membership, &partitions, &count) != MEMBERSHIP_SAME;
     return true;
@@ -95,9 +95,10 @@ static int fd_members(void *arg)
     return membership_fd(((struct job *)arg)->delivery.membership);
 }
 
-/* Members that start together look one after the other, within a second. So when one leaves the
- * group, the others see that it is changing, and stay. */
-static void look_in(struct job *job, int64_t pause_ms)
+/* Schedules group_check. The ledger's uuid adds up to a second, so members that start together
+ * check one after the other. When one of them leaves the group, the others see the rebalance, and
+ * stay. */
+static void group_check_schedule(struct job *job, int64_t pause_ms)
 {
     const char digits[] = {job->runtime.identity->uuid[0], job->runtime.identity->uuid[1], '\0'};
 
@@ -119,7 +120,7 @@ bool members_open(struct job *job, struct err *err)
         return false;
     }
     loop_add(&runtime->loop, &task);
-    look_in(job, LOOK_SOON_MS);
+    group_check_schedule(job, CHECK_SOON_MS);
     return true;
 }
 
@@ -138,8 +139,8 @@ static const char *const CHANGE_WORDS[] = {
     [MEMBERSHIP_LOST] = "has taken away",
 };
 
-/* One change after the other, as the group tells them. */
-static bool serve(struct job *job, struct err *err)
+/* Serves the group's changes of the assignment, in their order. */
+static bool rebalance_serve(struct job *job, struct err *err)
 {
     struct membership *membership = job->delivery.membership;
     const struct membership_partition *partitions;
@@ -161,7 +162,7 @@ static bool serve(struct job *job, struct err *err)
                 return false;
             }
         }
-        look_in(job, LOOK_SOON_MS);
+        group_check_schedule(job, CHECK_SOON_MS);
         change_assignment(job, partitions, count,
                           change == MEMBERSHIP_GIVEN ? PARTITION_ASSIGNED : PARTITION_ELSEWHERE);
         if (!membership_accept(membership, err) || !membership_step(membership, err)) {
@@ -171,15 +172,16 @@ static bool serve(struct job *job, struct err *err)
     return true;
 }
 
-/* The group deals all partitions out anew when a member leaves. If that doesn't help, it is tried
- * ever less often: each time the partitions of this process pause for a second. */
-static bool leave_for_orphans(struct job *job, const struct shared_look *look, struct err *err)
+/* When a member leaves, the group rebalances, and assigns all partitions. If that doesn't help, it
+ * is tried ever less often: each time the partitions of this process pause for a second. */
+static bool leave_for_orphans(struct job *job, const struct group_survey *survey, struct err *err)
 {
     int64_t now_ms = clock_now_ms(&job->runtime.clock);
-    bool at_once = look->up_to_us && job->leave_pause_ms == 0;
+    bool at_once = survey->up_to_us && job->leave_pause_ms == 0;
 
     if (job->leave_ms == 0) {
-        job->leave_ms = now_ms + LOOK_MS; /* others don't always look: they may have old settings */
+        /* The last owner goes first, but may never notice: it may have old settings. */
+        job->leave_ms = now_ms + CHECK_MS;
     }
     if (!at_once && now_ms < job->leave_ms) {
         return true;
@@ -187,53 +189,53 @@ static bool leave_for_orphans(struct job *job, const struct shared_look *look, s
     if (job->leave_pause_ms == 0) {
         log_notice(
             "nobody has %zu input partitions: leaving the group, so that a rebalance assigns them",
-            look->orphans);
+            survey->orphans);
     } else {
         log_warning("nobody has %zu input partitions, even after a rebalance; "
                     "trying that again. Do all processes of the job have the same input.topics, "
                     "and may their users read them?",
-                    look->orphans);
+                    survey->orphans);
     }
-    job->leave_pause_ms = job->leave_pause_ms == 0 ? LOOK_MS : 2 * job->leave_pause_ms;
+    job->leave_pause_ms = job->leave_pause_ms == 0 ? CHECK_MS : 2 * job->leave_pause_ms;
     job->leave_ms = now_ms + job->leave_pause_ms;
-    members_release(job); /* else whoever has them next shuts our producer out */
+    members_release(job); /* else their next owner fences our producer */
     group_assignment_deinit(&job->topics.assignment);
     return membership_leave(job->delivery.membership, err);
 }
 
-/* Is the group what the job takes it for? Each input partition has somebody (G9), and that is a
+/* Checks that each input partition has an owner (G9, looking for orphans), and that each owner is a
  * process of this job. */
-static bool look_at_group(struct job *job, struct err *err)
+static bool group_check(struct job *job, struct err *err)
 {
-    struct shared_look look;
+    struct group_survey survey;
 
     if (clock_now_ms(&job->runtime.clock) < job->look_ms) {
         return true;
     }
     topics_recheck_soon(&job->topics);
-    if (!start_refresh(job, err) || !shared_look(&job->recovery, &look, err)) {
+    if (!start_refresh(job, err) || !shared_group_survey(&job->recovery, &survey, err)) {
         return false;
     }
-    look_in(job, look.settled ? LOOK_MS : LOOK_SOON_MS);
-    if (!look.settled) {
+    group_check_schedule(job, survey.settled ? CHECK_MS : CHECK_SOON_MS);
+    if (!survey.settled) {
         return true;
     }
-    job->taken = look.taken;
-    if (look.strangers[0] != '\0') {
+    job->taken = survey.taken;
+    if (survey.strangers[0] != '\0') {
         log_warning("%s: no process of this job, but in its group '%s'. Nobody copies the %zu "
                     "input partitions that it has. End it, or give it another group.id",
-                    look.strangers, job->runtime.config->group_id, look.taken);
+                    survey.strangers, job->runtime.config->group_id, survey.taken);
     }
-    if (look.orphans == 0) {
+    if (survey.orphans == 0) {
         job->leave_ms = job->leave_pause_ms = 0;
     }
-    if (look.orphans == 0 || !membership_is_there(job->delivery.membership)) {
+    if (survey.orphans == 0 || !membership_is_there(job->delivery.membership)) {
         return true;
     }
-    return leave_for_orphans(job, &look, err);
+    return leave_for_orphans(job, &survey, err);
 }
 
-static bool take_given(struct job *job, struct err *err)
+static bool take_over_assigned(struct job *job, struct err *err)
 {
     bool needs_producer;
 
@@ -256,13 +258,13 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
         return true;
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
-    if (!keeper_group_ready(&job->recovery, err) || !serve(job, err)) {
+    if (!keeper_group_ready(&job->recovery, err) || !rebalance_serve(job, err)) {
         return false;
     }
-    if (group_assignment_any(assignment, PARTITION_ASSIGNED) && !take_given(job, err)) {
+    if (group_assignment_any(assignment, PARTITION_ASSIGNED) && !take_over_assigned(job, err)) {
         return false;
     }
-    if (!look_at_group(job, err)) {
+    if (!group_check(job, err)) {
         return false;
     }
     if (job->database != NULL && !database_poll(job->database, err)) {
@@ -279,7 +281,8 @@ void members_release(struct job *job)
     struct err trouble;
     bool rejoined;
 
-    /* A late copy of a request may open something again, which the next owner must end (G2). */
+    /* A late copy of a request may open something again, which the next owner must end (G2, ending
+     * the last owner's transaction). */
     if (job->delivery.membership == NULL ||
         (job->delivery.producer != NULL && producer_is_tainted(job->delivery.producer))) {
         return;

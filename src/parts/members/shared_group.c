@@ -83,9 +83,9 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
     return false;
 }
 
-/* `alone`: members have other topics of the job, so the advised run reads only this one. */
+/* `one_topic`: members have other topics of the job, so the advised run reads only this one. */
 static bool refuse_idempotent(const struct recovery *recovery, const struct group_offset *item,
-                              bool alone, struct err *err)
+                              bool one_topic, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
 
@@ -94,8 +94,8 @@ static bool refuse_idempotent(const struct recovery *recovery, const struct grou
                    "(ledger %.12s). Before the job can be shared again, run it once alone with "
                    "that ledger: oncesinkd --until-end --set group.share=false --set "
                    "delivery.mode=transactional%s%s %s",
-                   config->group_id, item->text.uuid, alone ? " --set input.topics=" : "",
-                   alone ? item->topic : "", config_path(config));
+                   config->group_id, item->text.uuid, one_topic ? " --set input.topics=" : "",
+                   one_topic ? item->topic : "", config_path(config));
 }
 
 bool shared_refuse(const struct recovery *recovery, enum takeover why,
@@ -152,17 +152,17 @@ bool members_refuse_batch(struct recovery *recovery, struct err *err)
 
 /* ---- who has which partition ---- */
 
-static void add_stranger(struct shared_look *look, const rd_kafka_MemberDescription_t *member)
+static void add_stranger(struct group_survey *survey, const rd_kafka_MemberDescription_t *member)
 {
     const char *host = rd_kafka_MemberDescription_host(member);
-    size_t used = strlen(look->strangers);
+    size_t used = strlen(survey->strangers);
 
-    snprintf(look->strangers + used, sizeof(look->strangers) - used, "%s'%s' at %s",
+    snprintf(survey->strangers + used, sizeof(survey->strangers) - used, "%s'%s' at %s",
              used == 0 ? "" : ", ", rd_kafka_MemberDescription_client_id(member),
              host[0] == '/' ? host + 1 : host);
 }
 
-/* One that is still ours is about to be asked back. */
+/* A partition that is still ours is no orphan: the group is about to revoke it. */
 static bool is_orphan(const struct topics *topics, const bool *has, size_t index)
 {
     const struct ledger_input *input = &topics->inputs.items[index];
@@ -172,16 +172,16 @@ static bool is_orphan(const struct topics *topics, const bool *has, size_t index
                PARTITION_ELSEWHERE;
 }
 
-/* `has`: beside the topics' inputs; set for those that the member has. */
+/* `has`: a flag for each of the topics' inputs. Sets those of the member's partitions. */
 static void judge_member(const struct topics *topics, const rd_kafka_MemberDescription_t *member,
-                         bool *has, struct shared_look *look)
+                         bool *has, struct group_survey *survey)
 {
     const rd_kafka_topic_partition_list_t *list =
         rd_kafka_MemberAssignment_partitions(rd_kafka_MemberDescription_assignment(member));
     bool stranger = !group_members_is_process(member);
 
     if (stranger) {
-        add_stranger(look, member);
+        add_stranger(survey, member);
     }
     for (int i = 0; list != NULL && i < list->cnt; i++) {
         const struct ledger_input *input =
@@ -189,7 +189,7 @@ static void judge_member(const struct topics *topics, const rd_kafka_MemberDescr
 
         if (input != NULL) {
             has[input - topics->inputs.items] = true;
-            look->taken += stranger;
+            survey->taken += stranger;
         }
     }
 }
@@ -207,11 +207,11 @@ static bool is_member(const rd_kafka_event_t *members, const char *uuid)
     return found;
 }
 
-/* Who must act for a partition without an owner? Its mark names its last owner, which does if it is
- * still a member. So it is up to us if we were that owner, or if that one is gone. `has` as
- * above. */
+/* Who must rejoin for a partition without an owner? Its last owner, which the mark names, if that
+ * is still a member. So it is up to us if we were that owner, or if that owner is gone. `has`: as
+ * in judge_member. */
 static bool judge_orphans(const struct recovery *recovery, const rd_kafka_event_t *members,
-                          const bool *has, struct shared_look *look, struct err *err)
+                          const bool *has, struct group_survey *survey, struct err *err)
 {
     const char *uuid = recovery->runtime->identity->uuid;
     struct group_offset *items = shared_group_offsets(recovery, err);
@@ -219,50 +219,51 @@ static bool judge_orphans(const struct recovery *recovery, const rd_kafka_event_
     for (size_t i = 0; items != NULL && i < recovery->topics->inputs.count; i++) {
         const struct group_offset *item = &items[i];
 
-        look->up_to_us |= is_orphan(recovery->topics, has, i) &&
-                          (!item->ours || strcmp(item->text.uuid, uuid) == 0 ||
-                           !is_member(members, item->text.uuid));
+        survey->up_to_us |= is_orphan(recovery->topics, has, i) &&
+                            (!item->ours || strcmp(item->text.uuid, uuid) == 0 ||
+                             !is_member(members, item->text.uuid));
     }
     free(items);
     return items != NULL;
 }
 
 static bool judge_members(const struct recovery *recovery, const rd_kafka_event_t *members,
-                          struct shared_look *look, struct err *err)
+                          struct group_survey *survey, struct err *err)
 {
     const struct topics *topics = recovery->topics;
     bool *has = mem_array(topics->inputs.count, sizeof(*has));
     bool ok;
 
     for (size_t i = 0; i < group_members_count(members); i++) {
-        judge_member(topics, group_members_at(members, i), has, look);
+        judge_member(topics, group_members_at(members, i), has, survey);
     }
     for (size_t i = 0; i < topics->inputs.count; i++) {
-        look->orphans += is_orphan(topics, has, i);
+        survey->orphans += is_orphan(topics, has, i);
     }
-    ok = look->orphans == 0 || judge_orphans(recovery, members, has, look, err);
+    ok = survey->orphans == 0 || judge_orphans(recovery, members, has, survey, err);
     free(has);
     return ok;
 }
 
-bool shared_look(const struct recovery *recovery, struct shared_look *look_out, struct err *err)
+bool shared_group_survey(const struct recovery *recovery, struct group_survey *survey_out,
+                         struct err *err)
 {
     const struct runtime *runtime = recovery->runtime;
     struct patience patience = loop_patience(&recovery->runtime->loop, -1);
-    struct shared_look look = {0};
+    struct group_survey survey = {0};
     rd_kafka_event_t *members;
     bool ok;
 
-    *look_out = look;
+    *survey_out = survey;
     if (!group_members_ask(runtime->admin[SIDE_INPUTS], runtime->config->group_id, &patience,
                            &members, err)) {
         return err->kind == ERR_TEMPORARY;
     }
-    look.settled = group_members_are_settled(members);
-    ok = !look.settled || judge_members(recovery, members, &look, err);
+    survey.settled = group_members_are_settled(members);
+    ok = !survey.settled || judge_members(recovery, members, &survey, err);
     rd_kafka_event_destroy(members);
     if (ok) {
-        *look_out = look;
+        *survey_out = survey;
     }
     return ok || err->kind == ERR_TEMPORARY;
 }

@@ -1,4 +1,5 @@
-/* A member's SQL batch is all or nothing (G10), so what can't be finished is given up:
+/* A member's staged batch is all or nothing (G10, the batch in memory), so a batch that can't be
+ * finished is given up:
  *
  *     trouble with the database ─────────────────────────────┐
  *     a new producer finds that others have gone on ─────────┼─► given up ─► all partitions are

@@ -1,10 +1,12 @@
 /* Either nobody has read the partition yet, or Kafka has forgotten its offset.
  *
  *     a copy       its records name their input offsets: it goes on after the last one
- *     a SQL job    its records don't. It begins only if nothing can have been sent yet (G11)
+ *     a SQL job    its records don't. It begins only if nothing can have been sent yet
+ *                  (G11, the outputs that can't tell)
  *
  * The outputs are asked before the group. A member claims a partition before it sends anything, so
- * what another member's first batch writes meanwhile isn't taken for a forgotten past. */
+ * what another member's first batch writes meanwhile isn't mistaken for the output of an earlier
+ * run. */
 #include "parts/members/start_offsets.h"
 
 #include "base/log.h"
@@ -154,8 +156,8 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         config->group_id, input->topic, input->partition, config_path(config), config_path(config));
 }
 
-static bool unmarked_note(const struct unmarked *unmarked, const char *what, size_t count,
-                          const struct ledger_input *last, struct err *err)
+static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,
+                            const struct ledger_input *last, struct err *err)
 {
     static const char WORDS[] =
         "group '%s' has no offset for %zu of its input partitions ('%s'[%" PRId32 "]): %s";
@@ -170,8 +172,8 @@ static bool unmarked_note(const struct unmarked *unmarked, const char *what, siz
                          last->partition, what);
 }
 
-/* They begin where the outputs' last records say, or where this ledger has found that they
- * begin. */
+/* The partitions begin after their last copied records in the outputs, or else at the first offsets
+ * that this ledger has for them. */
 static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
 {
     const struct copied_tails *copied = &unmarked->copied;
@@ -207,9 +209,9 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
             new_count++;
         }
     }
-    return unmarked_note(unmarked, "going on after their last copied records", copied_count,
-                         last_copied, err) &&
-           unmarked_note(
+    return unmarked_report(unmarked, "going on after their last copied records", copied_count,
+                           last_copied, err) &&
+           unmarked_report(
                unmarked,
                unmarked->recovery->pipeline != NULL
                    ? "beginning where auto.offset.reset says, as if they were new"

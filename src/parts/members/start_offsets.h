@@ -5,8 +5,8 @@
 
 #include "core/recovery.h"
 
-/* Gives each of the items that has no offset its beginning. `inputs`: beside them, indexes into the
- * topics' inputs. ERR_DECISION: it can't be told. */
+/* Sets the start offset of each item that has none. `inputs`: for each item, its index into the
+ * topics' inputs. ERR_DECISION: an offset can't be determined. */
 MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offset *items,
                                    const size_t *inputs, size_t count, struct err *err);
 

@@ -3,9 +3,10 @@
  * A member's open transaction ends when a producer with its transactional.id is initialised: the
  * member can't commit any more then.
  *
- * A process that doesn't share needs more. When it is fenced it looks at the marks. While they are
- * its own it makes a new producer, and goes on (T6). So it isn't enough to fence it: it could
- * commit something just before our claim (G4), which would set the offsets back.
+ * A process that doesn't share needs more. When it is fenced, it reads the marks. While they are
+ * its own it makes a new producer, and goes on (T6, fenced by ourselves). So it isn't enough to
+ * fence it: it could commit something just before our claim (G4, the claim), which would set the
+ * offsets back.
  *
  * So we make a producer with its transactional.id, read the stable offsets, and commit them with
  * our mark in a transaction of that producer. If the other has made a new one meanwhile, this is
@@ -35,7 +36,7 @@ static bool is_own_member(const struct recovery *recovery, const struct group_of
            strcmp(item->text.uuid, recovery->runtime->identity->uuid) == 0;
 }
 
-static bool any_alone(const struct group_offset *items, size_t count)
+static bool any_of_lone_process(const struct group_offset *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (is_of_lone_process(&items[i])) {
@@ -45,7 +46,7 @@ static bool any_alone(const struct group_offset *items, size_t count)
     return false;
 }
 
-/* Commits the other's offsets with our mark. */
+/* Commits the lone process' offsets with our mark. */
 static bool mark_free(struct recovery *recovery, struct transaction *transaction,
                       const struct group_offset *items, size_t count, struct err *err)
 {
@@ -120,7 +121,7 @@ bool takeover_lone_end(struct recovery *recovery, struct group_offset *items, si
             memcpy(uuid_out, items[i].text.uuid, UUID_SIZE);
         }
     }
-    for (int64_t failures = 0; any_alone(items, count); failures++) {
+    for (int64_t failures = 0; any_of_lone_process(items, count); failures++) {
         if (!loop_back_off(&recovery->runtime->loop, failures, err)) {
             return false;
         }
@@ -135,7 +136,8 @@ bool takeover_lone_end(struct recovery *recovery, struct group_offset *items, si
     return true;
 }
 
-/* Until it has succeeded: whoever ends the same transaction at the same time may fence us. */
+/* Tries until it succeeds: another process that ends the same transaction at the same time may
+ * fence us. */
 bool takeover_lone_end_member(struct recovery *recovery, const char *uuid, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;
@@ -164,9 +166,9 @@ struct following {
     size_t count;
 };
 
-/* The group may have a mark of a batch that the ledger lacks: the member was killed between its
- * commit and its diary. */
-static bool note_last_batch(const struct following *following, struct err *err)
+/* The group may have the mark of a batch that the ledger doesn't have: the member was killed after
+ * its commit in Kafka, and before it wrote the ledger. */
+static bool following_store_batch(const struct following *following, struct err *err)
 {
     const struct runtime *runtime = following->recovery->runtime;
     int64_t last = runtime->identity->settled;
@@ -185,10 +187,10 @@ static bool note_last_batch(const struct following *following, struct err *err)
            (last == runtime->identity->settled || ledger_renumber(runtime->ledger, last, err));
 }
 
-static bool follow(void *arg, struct err *err)
+static bool following_store(void *arg, struct err *err)
 {
     const struct following *following = arg;
-    bool ok = note_last_batch(following, err);
+    bool ok = following_store_batch(following, err);
 
     for (size_t i = 0; ok && i < following->count; i++) {
         const struct group_offset *item = &following->items[i];
@@ -211,7 +213,7 @@ bool members_follow_group(struct recovery *recovery, struct group_offset *items,
 
     if (!takeover_lone_end_member(recovery, recovery->runtime->identity->uuid, err) ||
         !runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) ||
-        !runtime_transaction(recovery->runtime, follow, &following, err)) {
+        !runtime_transaction(recovery->runtime, following_store, &following, err)) {
         return false;
     }
     group_offsets_know(recovery->delivery->mark->writer, recovery->runtime->identity->settled);

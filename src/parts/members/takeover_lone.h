@@ -1,11 +1,11 @@
-/* Taking the job over (G2): from a process that doesn't share it, which is an old version or one
- * without group.share; and from one that does. Main thread. */
+/* Taking the job over from another process (G2, ending the last owner's transaction): from a *lone*
+ * one, which is an old version or has no group.share, and from a member. Main thread. */
 #ifndef TAKEOVER_LONE_H
 #define TAKEOVER_LONE_H
 
 #include "core/recovery.h"
 
-/* `items`: what the group has for partitions that it has given to this process. Ends the other
+/* `items`: what the group has for partitions that it has assigned to this process. Fences the lone
  * process, if there is one, and reads the items again: they have marks of this process then.
  * uuid_out: the other's ledger; unchanged if there was none. */
 MUST_CHECK bool takeover_lone_end(struct recovery *recovery, struct group_offset *items,
@@ -17,11 +17,11 @@ MUST_CHECK bool takeover_lone_follow_input(struct runtime *runtime,
                                            const struct ledger_input *input, int64_t offset,
                                            const char *reader, struct err *err);
 
-/* The last reader of a partition, where the ledger hasn't heard of its last batch. */
+/* `reader`, if this process has read the partition, but its ledger doesn't have that last batch. */
 #define TAKEOVER_LONE_NOT_NOTED "this process, and not noted"
 
-/* Ends what the member with this ledger may have open: it would hold up whoever reads after it
- * until it expires. */
+/* Aborts the open transaction of the member with this ledger, if there is one. Until it expires, it
+ * would block read_committed consumers. */
 MUST_CHECK bool takeover_lone_end_member(struct recovery *recovery, const char *uuid,
                                          struct err *err);
 

@@ -1,12 +1,14 @@
 /* Taking partitions over.
  *
- *     marks read ─► last owners' transactions ended (G2) ─► stable offsets read (G3)
- *                                                                     │
- *     ours ◄── written ── claimed: the same offset with our mark (G4) ◄┘
- *              refused:   the group has changed, and will tell
- *              unclear:   the group is joined anew, so that a late copy is refused (G5)
+ *     the marks are read
+ *       ─► the last owners are fenced (G2, ending the last owner's transaction)
+ *       ─► the stable offsets are read (G3, reading after that)
+ *       ─► the same offsets are committed with our mark (G4, the claim)
+ *            ├─ written: the partitions are ours
+ *            ├─ refused: the group has changed, and a rebalance follows
+ *            └─ unclear: we rejoin, so that a late copy is refused (G5, joining anew)
  *
- * With a database, the partitions are taken there before they are claimed (M2).
+ * With a database, the partitions are acquired there before they are claimed (M2, acquire).
  *
  * All new partitions go through this together, so a takeover takes the time of one. */
 #include "parts/members/members.h"
@@ -29,78 +31,79 @@
 
 enum { RELEASE_MS = 2000 };
 
-struct taking {
+struct takeover_run {
     struct recovery *recovery;
     struct group_offset *items; /* what the group has */
-    size_t *inputs;             /* beside them: index into the topics' inputs */
+    size_t *inputs;             /* for each item: its index into the topics' inputs */
     size_t count;
     char **owners; /* ledgers of members that may have something open */
     size_t owner_count;
-    char alone[UUID_SIZE]; /* the ledger of a last owner that doesn't share the job; "" = none */
+    char lone_ledger
+        [UUID_SIZE];       /* the ledger of a last owner that doesn't share the job; "" = none */
     bool has_new_producer; /* it was made after the group gave us these partitions */
-    bool needs_producer;   /* nothing was taken: a new one must come first */
+    bool needs_producer;   /* nothing was taken over: a new producer must come first */
 };
 
-static const struct ledger_input *input_of(const struct taking *taking, size_t item)
+static const struct ledger_input *input_of(const struct takeover_run *run, size_t item)
 {
-    return &taking->recovery->topics->inputs.items[taking->inputs[item]];
+    return &run->recovery->topics->inputs.items[run->inputs[item]];
 }
 
-static void list_given(struct taking *taking)
+static void list_assigned(struct takeover_run *run)
 {
-    const struct topics *topics = taking->recovery->topics;
+    const struct topics *topics = run->recovery->topics;
 
-    taking->items = mem_array(topics->inputs.count, sizeof(*taking->items));
-    taking->inputs = mem_array(topics->inputs.count, sizeof(*taking->inputs));
+    run->items = mem_array(topics->inputs.count, sizeof(*run->items));
+    run->inputs = mem_array(topics->inputs.count, sizeof(*run->inputs));
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 
         if (group_assignment_state(&topics->assignment, input->topic, input->partition) ==
                 PARTITION_ASSIGNED &&
             definition_find_input(&topics->definition, input->topic) >= 0) {
-            taking->items[taking->count] =
+            run->items[run->count] =
                 (struct group_offset){.topic = input->topic, .partition = input->partition};
-            taking->inputs[taking->count++] = i;
+            run->inputs[run->count++] = i;
         }
     }
 }
 
-static void taking_deinit(struct taking *taking)
+static void takeover_deinit(struct takeover_run *run)
 {
-    for (size_t i = 0; i < taking->owner_count; i++) {
-        free(taking->owners[i]);
+    for (size_t i = 0; i < run->owner_count; i++) {
+        free(run->owners[i]);
     }
-    free(taking->owners);
-    free(taking->items);
-    free(taking->inputs);
+    free(run->owners);
+    free(run->items);
+    free(run->inputs);
 }
 
-static bool taking_read(struct taking *taking, enum group_offsets_reading reading, struct err *err)
+static bool takeover_read_marks(struct takeover_run *run, enum group_offsets_reading reading,
+                                struct err *err)
 {
-    return runtime_read_marks(taking->recovery->runtime, reading, taking->items, taking->count,
-                              err);
+    return runtime_read_marks(run->recovery->runtime, reading, run->items, run->count, err);
 }
 
-/* ---- G2: the last owners' transactions ---- */
+/* ---- G2, ending the last owner's transaction ---- */
 
-static void add_owner(struct taking *taking, const char *uuid)
+static void add_owner(struct takeover_run *run, const char *uuid)
 {
-    for (size_t i = 0; i < taking->owner_count; i++) {
-        if (strcmp(taking->owners[i], uuid) == 0) {
+    for (size_t i = 0; i < run->owner_count; i++) {
+        if (strcmp(run->owners[i], uuid) == 0) {
             return;
         }
     }
-    taking->owners[taking->owner_count++] = mem_text(uuid);
+    run->owners[run->owner_count++] = mem_text(uuid);
 }
 
-static bool find_owners(struct taking *taking, struct err *err)
+static bool find_owners(struct takeover_run *run, struct err *err)
 {
-    const struct runtime *runtime = taking->recovery->runtime;
+    const struct runtime *runtime = run->recovery->runtime;
     bool ok = true;
 
-    taking->owners = mem_array(taking->count, sizeof(*taking->owners));
-    for (size_t i = 0; ok && i < taking->count; i++) {
-        const struct group_offset *item = &taking->items[i];
+    run->owners = mem_array(run->count, sizeof(*run->owners));
+    for (size_t i = 0; ok && i < run->count; i++) {
+        const struct group_offset *item = &run->items[i];
         struct takeover_found found = {
             .has_offset = item->offset >= 0, .ours = item->ours, .text = item->text};
         enum takeover next = takeover_next(runtime->identity->uuid, runtime->incarnation, &found);
@@ -110,51 +113,52 @@ static bool find_owners(struct taking *taking, struct err *err)
         case TAKEOVER_END_ALONE: /* none is left: takeover_lone_end */
             break;
         case TAKEOVER_END_MEMBER:
-            add_owner(taking, item->text.uuid);
+            add_owner(run, item->text.uuid);
             break;
         case TAKEOVER_END_TWIN: /* a copy of our ledger may have a newer producer than ours */
-            taking->needs_producer = !taking->has_new_producer;
+            run->needs_producer = !run->has_new_producer;
             break;
         case TAKEOVER_MOVED_ONE:
         case TAKEOVER_IDEMPOTENT:
-            ok = shared_refuse(taking->recovery, next, item, err);
+            ok = shared_refuse(run->recovery, next, item, err);
             break;
         }
     }
     return ok;
 }
 
-static bool end_owners(struct taking *taking, struct err *err)
+static bool end_owners(struct takeover_run *run, struct err *err)
 {
     bool ok = true;
 
-    for (size_t i = 0; ok && i < taking->owner_count; i++) {
-        ok = takeover_lone_end_member(taking->recovery, taking->owners[i], err);
+    for (size_t i = 0; ok && i < run->owner_count; i++) {
+        ok = takeover_lone_end_member(run->recovery, run->owners[i], err);
     }
     return ok;
 }
 
-/* ---- G3: where to begin ---- */
+/* ---- where to begin (G3, reading after that) ---- */
 
 /* Afterwards each item has the offset that is claimed. */
-static bool find_beginnings(struct taking *taking, struct err *err)
+static bool find_start_offsets(struct takeover_run *run, struct err *err)
 {
-    struct recovery *recovery = taking->recovery;
+    struct recovery *recovery = run->recovery;
 
-    if (!taking_read(taking, OFFSETS_STABLE, err)) {
+    if (!takeover_read_marks(run, OFFSETS_STABLE, err)) {
         return false;
     }
     if (recovery->database != NULL) {
-        return database_acquire(recovery->database, taking->items, taking->count, err);
+        return database_acquire(recovery->database, run->items, run->count, err);
     }
-    return start_offsets_find(recovery, taking->items, taking->inputs, taking->count, err);
+    return start_offsets_find(recovery, run->items, run->inputs, run->count, err);
 }
 
-/* ---- G4: the claim ---- */
+/* ---- G4, the claim ---- */
 
 /* `items` with marks of this process. What the batch under way has delivered stays in the text. */
-static struct group_offset *sign(const struct recovery *recovery, const struct group_offset *items,
-                                 size_t count, enum mark_hold hold)
+static struct group_offset *marks_sign(const struct recovery *recovery,
+                                       const struct group_offset *items, size_t count,
+                                       enum mark_hold hold)
 {
     const struct runtime *runtime = recovery->runtime;
     struct group_offset *signed_items = mem_array(count, sizeof(*signed_items));
@@ -177,16 +181,16 @@ static struct group_offset *sign(const struct recovery *recovery, const struct g
 }
 
 /* Commits the items with our marks. If the answer is UNCLEAR, the group is joined anew, and no
- * partition is ours any more (G5). */
-static bool commit(struct recovery *recovery, const struct group_offset *items, size_t count,
-                   enum mark_hold hold, int64_t timeout_ms, enum membership_answer *answer_out,
-                   struct err *err)
+ * partition is ours any more (G5, joining anew). */
+static bool marks_commit(struct recovery *recovery, const struct group_offset *items, size_t count,
+                         enum mark_hold hold, int64_t timeout_ms,
+                         enum membership_answer *answer_out, struct err *err)
 {
     struct membership *membership = recovery->delivery->membership;
     /* With a time-out it is a goodbye, which a stop mustn't cut short. */
     struct patience patience = timeout_ms < 0 ? loop_patience(&recovery->runtime->loop, -1)
                                               : (struct patience){.timeout_ms = timeout_ms};
-    struct group_offset *ours = sign(recovery, items, count, hold);
+    struct group_offset *ours = marks_sign(recovery, items, count, hold);
     struct err trouble;
 
     *answer_out = membership_commit(membership, ours, count, &patience, &trouble);
@@ -207,9 +211,10 @@ static bool commit(struct recovery *recovery, const struct group_offset *items, 
     return membership_rejoin(membership, err);
 }
 
-/* ---- the ledger, which is a diary here ---- */
+/* ---- the ledger, which only records what Kafka has committed ---- */
 
-/* The batch under way goes on there: the ledger stays behind until that is settled. */
+/* The offset is within a range of the batch under way. Then the ledger's offset stays behind until
+ * that batch is settled. */
 static bool is_under_way(const struct recovery *recovery, const struct group_offset *item)
 {
     const struct active_batch *active = recovery->active;
@@ -221,57 +226,57 @@ static bool is_under_way(const struct recovery *recovery, const struct group_off
            item->offset <= active->plan.ranges[range].until;
 }
 
-static const char *last_reader(const struct taking *taking, const struct group_offset *item)
+static const char *last_reader(const struct takeover_run *run, const struct group_offset *item)
 {
-    if (item->ours && strcmp(item->text.uuid, taking->recovery->runtime->identity->uuid) != 0) {
+    if (item->ours && strcmp(item->text.uuid, run->recovery->runtime->identity->uuid) != 0) {
         return item->text.uuid;
     }
-    return taking->alone[0] != '\0' ? taking->alone : TAKEOVER_LONE_NOT_NOTED;
+    return run->lone_ledger[0] != '\0' ? run->lone_ledger : TAKEOVER_LONE_NOT_NOTED;
 }
 
-static bool put_jumps(void *arg, struct err *err)
+static bool put_moved_offsets(void *arg, struct err *err)
 {
-    const struct taking *taking = arg;
+    const struct takeover_run *run = arg;
     bool ok = true;
 
-    for (size_t i = 0; ok && i < taking->count; i++) {
-        const struct group_offset *item = &taking->items[i];
-        const struct ledger_input *input = input_of(taking, i);
+    for (size_t i = 0; ok && i < run->count; i++) {
+        const struct group_offset *item = &run->items[i];
+        const struct ledger_input *input = input_of(run, i);
 
-        if (item->offset != input->next_offset && !is_under_way(taking->recovery, item)) {
-            ok = takeover_lone_follow_input(taking->recovery->runtime, input, item->offset,
-                                            last_reader(taking, item), err);
+        if (item->offset != input->next_offset && !is_under_way(run->recovery, item)) {
+            ok = takeover_lone_follow_input(run->recovery->runtime, input, item->offset,
+                                            last_reader(run, item), err);
         }
     }
     return ok;
 }
 
-static bool note(struct taking *taking, struct err *err)
+static bool takeover_store(struct takeover_run *run, struct err *err)
 {
-    struct topics *topics = taking->recovery->topics;
+    struct topics *topics = run->recovery->topics;
 
-    if (!runtime_transaction(taking->recovery->runtime, put_jumps, taking, err)) {
+    if (!runtime_transaction(run->recovery->runtime, put_moved_offsets, run, err)) {
         return false;
     }
-    for (size_t i = 0; i < taking->count; i++) {
-        struct ledger_input *input = &topics->inputs.items[taking->inputs[i]];
+    for (size_t i = 0; i < run->count; i++) {
+        struct ledger_input *input = &topics->inputs.items[run->inputs[i]];
 
-        if (!is_under_way(taking->recovery, &taking->items[i]) &&
-            input->next_offset != taking->items[i].offset) {
-            input->next_offset = taking->items[i].offset;
+        if (!is_under_way(run->recovery, &run->items[i]) &&
+            input->next_offset != run->items[i].offset) {
+            input->next_offset = run->items[i].offset;
             input->leader_epoch = -1;
         }
         group_assignment_set(&topics->assignment, input->topic, input->partition, PARTITION_OWNED);
     }
-    log_info("%zu input partitions are this process' now", taking->count);
+    log_info("%zu input partitions are this process' now", run->count);
     return true;
 }
 
-/* ---- G7: the batch under way ---- */
+/* ---- the batch under way (G7, going on from the group) ---- */
 
-static void adopt(const struct taking *taking, bool ours)
+static void batch_adopt(const struct takeover_run *run, bool ours)
 {
-    struct active_batch *active = taking->recovery->active;
+    struct active_batch *active = run->recovery->active;
     struct batch *batch = &active->plan;
     int64_t *until = mem_array(batch->range_count, sizeof(*until));
     int64_t *records = mem_array(batch->range_count, sizeof(*records));
@@ -279,10 +284,10 @@ static void adopt(const struct taking *taking, bool ours)
     for (size_t r = 0; r < batch->range_count; r++) {
         until[r] = -1;
     }
-    for (size_t i = 0; ours && i < taking->count; i++) {
-        const struct group_offset *item = &taking->items[i];
+    for (size_t i = 0; ours && i < run->count; i++) {
+        const struct group_offset *item = &run->items[i];
 
-        if (is_under_way(taking->recovery, item)) {
+        if (is_under_way(run->recovery, item)) {
             int64_t r = batch_find_range(batch, item->topic, item->partition);
             /* An earlier batch may have had the same number, if the ledger never heard of it. That
              * one's mark would be at this range's beginning. */
@@ -301,19 +306,20 @@ static void adopt(const struct taking *taking, bool ours)
     active_batch_take_marks(active, until, records, active->slices, false);
 }
 
-/* G10: a SQL batch is sent again whole, or is there whole. Otherwise it is given up. */
-static void adopt_staged(const struct taking *taking, bool ours)
+/* A staged batch is sent again whole, or was committed whole. Otherwise it is given up (G10, the
+ * batch in memory). */
+static void batch_adopt_staged(const struct takeover_run *run, bool ours)
 {
-    struct active_batch *active = taking->recovery->active;
+    struct active_batch *active = run->recovery->active;
     struct batch *batch = &active->plan;
     size_t found[RANGE_LOST + 1] = {0};
 
-    for (size_t i = 0; ours && i < taking->count; i++) {
-        const struct group_offset *item = &taking->items[i];
+    for (size_t i = 0; ours && i < run->count; i++) {
+        const struct group_offset *item = &run->items[i];
         int64_t r = batch_find_range(batch, item->topic, item->partition);
 
         if (r >= 0) {
-            found[takeover_judge_range(taking->recovery->runtime->identity->uuid, batch->number,
+            found[takeover_judge_range(run->recovery->runtime->identity->uuid, batch->number,
                                        &batch->ranges[r], item->offset,
                                        item->ours ? &item->text : NULL)]++;
         }
@@ -326,77 +332,76 @@ static void adopt_staged(const struct taking *taking, bool ours)
 
 /* ---- the calls ---- */
 
-static bool take(struct taking *taking, bool *ours_out, struct err *err)
+static bool takeover_perform(struct takeover_run *run, bool *ours_out, struct err *err)
 {
     enum membership_answer answer;
 
     /* We may have dropped out of the group. Then others have the partitions: don't fence them. */
-    if (!membership_is_there(taking->recovery->delivery->membership)) {
+    if (!membership_is_there(run->recovery->delivery->membership)) {
         return true;
     }
-    if (!shared_check_modes(taking->recovery, err)) {
+    if (!shared_check_modes(run->recovery, err)) {
         return false;
     }
     /* Before the marks of a process that ran alone are replaced: it may have to finish a batch. */
-    if (taking->recovery->database != NULL &&
-        !database_begin_inputs(taking->recovery->database, err)) {
+    if (run->recovery->database != NULL && !database_begin_inputs(run->recovery->database, err)) {
         return false;
     }
-    if (!taking_read(taking, OFFSETS_AS_THEY_ARE, err) ||
-        !takeover_lone_end(taking->recovery, taking->items, taking->count, taking->alone, err) ||
-        !find_owners(taking, err)) {
+    if (!takeover_read_marks(run, OFFSETS_AS_THEY_ARE, err) ||
+        !takeover_lone_end(run->recovery, run->items, run->count, run->lone_ledger, err) ||
+        !find_owners(run, err)) {
         return false;
     }
-    if (taking->needs_producer) {
+    if (run->needs_producer) {
         return true;
     }
-    if (!end_owners(taking, err) || !find_beginnings(taking, err) ||
+    if (!end_owners(run, err) || !find_start_offsets(run, err) ||
         !failpoint("takeover-before-claim", err) ||
-        !commit(taking->recovery, taking->items, taking->count, MARK_HELD, -1, &answer, err)) {
+        !marks_commit(run->recovery, run->items, run->count, MARK_HELD, -1, &answer, err)) {
         return false;
     }
     *ours_out = answer == MEMBERSHIP_WRITTEN;
     if (!*ours_out) {
         return true;
     }
-    return failpoint("takeover-after-claim", err) && note(taking, err);
+    return failpoint("takeover-after-claim", err) && takeover_store(run, err);
 }
 
 bool members_take_over(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
-    struct taking taking = {.recovery = recovery, .has_new_producer = true};
+    struct takeover_run run = {.recovery = recovery, .has_new_producer = true};
     bool ours = false;
     bool ok;
 
-    list_given(&taking);
-    ok = taking.count == 0 || take(&taking, &ours, err);
+    list_assigned(&run);
+    ok = run.count == 0 || takeover_perform(&run, &ours, err);
     if (ok && active->phase != PHASE_IDLE) {
         if (active->plan.is_staged) {
-            adopt_staged(&taking, ours);
+            batch_adopt_staged(&run, ours);
         } else {
-            adopt(&taking, ours);
+            batch_adopt(&run, ours);
         }
     }
     if (ok && active->phase == PHASE_IN_DOUBT) {
         active_batch_move(active, MOVE_READ_BACK);
     }
-    taking_deinit(&taking);
+    takeover_deinit(&run);
     return ok;
 }
 
 bool takeover_member_take_assigned(struct recovery *recovery, bool *needs_producer_out,
                                    struct err *err)
 {
-    struct taking taking = {.recovery = recovery};
+    struct takeover_run run = {.recovery = recovery};
     bool ours = false;
     bool ok;
 
     assert(recovery->active->phase == PHASE_IDLE);
-    list_given(&taking);
-    ok = taking.count == 0 || take(&taking, &ours, err);
-    *needs_producer_out = taking.needs_producer;
-    taking_deinit(&taking);
+    list_assigned(&run);
+    ok = run.count == 0 || takeover_perform(&run, &ours, err);
+    *needs_producer_out = run.needs_producer;
+    takeover_deinit(&run);
     return ok;
 }
 
@@ -419,7 +424,7 @@ bool takeover_member_release(struct recovery *recovery,
                 .topic = input->topic, .partition = input->partition, .offset = input->next_offset};
         }
     }
-    ok = ours == 0 || commit(recovery, items, ours, MARK_FREE, RELEASE_MS, &answer, err);
+    ok = ours == 0 || marks_commit(recovery, items, ours, MARK_FREE, RELEASE_MS, &answer, err);
     *rejoined_out = answer == MEMBERSHIP_UNCLEAR;
     free(items);
     return ok;
