@@ -1,9 +1,9 @@
-/* A run of output.table.
+/* One run of output.table over a batch's records.
  *
- *     each record, in the order of time ─► a change ─► a row ─► the ledger's table, or the outbox
+ *     each record, in change_order() ────► a change ─► a row ─► the ledger's table, or the outbox
  *                                              │          └ it doesn't fit: it is set aside
- *                                              └ its table lacks something: the run ends, and
- *                                                tells what all of its records need */
+ *                                              └ its table or a column is missing: the run fails,
+ *                                                after noting the columns that all records need */
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"
@@ -23,12 +23,12 @@ struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
     struct batch_run *run;
     struct targets *targets;
-    struct target **inputs; /* the target of each */
+    struct target **inputs; /* the target of each input topic */
     struct row row;
     struct fk_order fk_order;
     uint32_t *order;
     size_t count;
-    bool needs_ddl; /* a table lacks what a record needs */
+    bool needs_ddl; /* a table or a column is missing */
 };
 
 /* ---- a record ---- */
@@ -40,7 +40,8 @@ static struct target *table_run_target(const struct table_run *table_run, size_t
     return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
 }
 
-/* A sample has the partitions that it names. */
+/* True: only one partition fills the record's table. For a sample (--try) only the partitions that
+ * the sample names count. */
 static bool table_run_has_one_partition(const struct table_run *table_run, size_t record)
 {
     const struct batch_run *run = table_run->run;
@@ -59,8 +60,9 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     return ranges == 1;
 }
 
-/* Debezium sends a change of a key as a delete and an insert. True: the insert for the delete at
- * `at` of the order follows soon. Its header has the old key, perhaps inside Connect's envelope. */
+/* Debezium sends a change of a primary key as a delete and an insert. True: the insert for the
+ * delete order[at] follows soon. The insert's header has the old key, perhaps inside Connect's
+ * envelope. */
 static bool table_run_finds_new_key(const struct table_run *table_run, const struct change *change,
                                     size_t at)
 {
@@ -81,7 +83,7 @@ static bool table_run_finds_new_key(const struct table_run *table_run, const str
     return is_found;
 }
 
-/* `at`: the record's place in the order; SIZE_MAX = it has none yet. */
+/* `at`: the record's index in table_run->order; SIZE_MAX = there is no order yet. */
 static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                                size_t at)
 {
@@ -121,9 +123,9 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
     return true;
 }
 
-/* ---- what a table lacks ---- */
+/* ---- missing tables and columns ---- */
 
-/* The row is made. */
+/* After row_make, with output.create.columns: notes a new column for each field that has none. */
 static void table_run_note_extras(struct table_run *table_run, struct target *target,
                                   const struct change *change)
 {
@@ -139,8 +141,8 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
     }
 }
 
-/* The table is missing: notes the columns that this record needs. While none is known, a delete is
- * skipped, and a row without fields is set aside. */
+/* The table is missing: notes the columns that this record needs. As long as no column is known, a
+ * delete is skipped, and a record without fields is set aside. */
 static bool table_run_note_missing(struct table_run *table_run, struct target *target,
                                    const struct change *change, size_t record, struct err *err)
 {
@@ -184,7 +186,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
            err_set(err, ERR_DECISION, 0, "output.table: " BATCH_RUN_NEEDS_MEMORY);
 }
 
-/* Once something is lacking, records are only looked at. */
+/* Writes the record's row, or sets the record aside. Once DDL is needed the run will be rolled
+ * back, so later records only add their missing columns. */
 static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
                            struct err *err)
 {
@@ -211,9 +214,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     return true;
 }
 
-/* A record that doesn't fit must not change the others' order of time. It could if its timestamp is
- * later than that of the next record in its partition. So such records are tried first, and set
- * aside before the order is made. */
+/* A record that doesn't fit must not affect the order of the others. In change_order it would, if
+ * its timestamp is later than that of the next record in its partition. So such records are tried
+ * first, and set aside before the sorting. */
 static bool table_run_prefilter(struct table_run *table_run, struct err *err)
 {
     const struct batch_run *run = table_run->run;
@@ -262,7 +265,7 @@ static bool table_run_take_all(struct table_run *table_run, struct err *err)
         ok = table_run_take(table_run, &change, at, err);
         change_deinit(&change);
     }
-    /* Their error topics get them in the order of their offsets. */
+    /* The dead-letter topics get the records in the order of their offsets. */
     if (run->aside_count > run->forced) {
         qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
               aside_compare);
@@ -273,7 +276,8 @@ static bool table_run_take_all(struct table_run *table_run, struct err *err)
     return ok;
 }
 
-/* Finds each input's table. The database's were asked for before the run. */
+/* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
+ * loaded PostgreSQL's before the run. */
 static bool table_run_init(struct table_run *table_run, struct output_table *table,
                            struct batch_run *run, struct err *err)
 {
@@ -355,7 +359,7 @@ char *output_table_explain(struct output_table *table, struct batch_run *run,
 {
     struct table_run table_run;
     struct change change;
-    struct err unused; /* the run has done the same */
+    struct err unused; /* output_table_run has passed the same checks */
     char *cause = NULL;
 
     if (table_run_init(&table_run, table, run, &unused)) {

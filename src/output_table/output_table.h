@@ -5,8 +5,8 @@
  *                               ▲                 │ output_table_needs_ddl
  *                               └ the DDL is run ◄┘ rolled back
  *
- * This room never talks to PostgreSQL. Its caller does, and tells each table's definition with
- * output_table_define. oncesink-tables(7) has the rules for users. Main thread. */
+ * This folder never talks to PostgreSQL. parts/database/ does, and passes each table's definition
+ * to output_table_define. oncesink-tables(7) has the rules for users. Main thread. */
 #ifndef OUTPUT_TABLE_H
 #define OUTPUT_TABLE_H
 
@@ -19,9 +19,10 @@ struct user_sql;
 
 /* ---- output_table_catalog.c ---- */
 
-/* In one transaction: compiles `sql`, creates the ledger's tables that are missing, and reads the
- * definitions that the ledger has. `sql`: of user_sql_new; NULL with output.database. All are
- * borrowed. ERR_SETTINGS: nothing has changed. */
+/* In one ledger transaction: compiles `sql`, loads the definitions that the ledger has, and creates
+ * its missing tables, unless output.create.tables will create them from records. `sql` comes from
+ * user_sql_new; it is NULL with output.database. All are borrowed. ERR_SETTINGS: nothing has
+ * changed. */
 MUST_CHECK bool output_table_open(const struct config *config, struct ledger *ledger,
                                   struct user_sql *sql, int64_t wall_ms,
                                   struct output_table **table_out, struct err *err);
@@ -29,11 +30,11 @@ MUST_CHECK bool output_table_open(const struct config *config, struct ledger *le
 /* Before user_sql_close. Accepts NULL. */
 void output_table_close(struct output_table *table);
 
-/* The tables that it fills. NULL for NULL. */
+/* The tables that it fills. Returns NULL if `table` is NULL. */
 struct targets *output_table_targets(const struct output_table *table);
 
-/* A table of PostgreSQL is as this JSON says (table_def.h); NULL = it is missing. The ledger keeps
- * the JSON, in a transaction of its own. */
+/* Gives the target PostgreSQL's definition of its table (table_def.h); NULL = the table is missing.
+ * The ledger stores the JSON, in a transaction of its own. */
 MUST_CHECK bool output_table_define(struct output_table *table, struct target *target,
                                     const char *json, int64_t wall_ms, struct err *err);
 
@@ -41,7 +42,7 @@ MUST_CHECK bool output_table_define(struct output_table *table, struct target *t
  * Accepts NULL. */
 bool output_table_needs_ddl(const struct output_table *table);
 
-/* Creates them in the ledger, in a transaction of its own. */
+/* Creates the missing tables and columns in the ledger, in a transaction of its own. */
 MUST_CHECK bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct err *err);
 
 /* For tables of the ledger: the user's text, and SQL after it that fills them much as the job does.
@@ -56,8 +57,8 @@ MUST_CHECK bool output_table_print_sql(struct output_table *table, char **text_o
 MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
                                  struct err *err);
 
-/* What a person needs to see of a record that doesn't fit its table, to stand after the reason:
- * "; it is 7.5". The caller frees it. */
+/* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
+ * 7.5". The caller frees the text. */
 char *output_table_explain(struct output_table *table, struct batch_run *run,
                            const struct batch_aside *aside);
 

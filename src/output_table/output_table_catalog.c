@@ -5,7 +5,7 @@
 #include "base/wait.h"
 #include "ledger/ledger_origin.h"
 
-#define KEPT_AS "postgresql" /* among the answers of schema registries */
+#define KEPT_AS "postgresql" /* its name in the ledger's table of schema registry answers */
 
 /* ---- definitions ---- */
 
@@ -68,7 +68,8 @@ bool output_table_define(struct output_table *table, struct target *target, cons
     }
     ok = ledger_begin(ledger, err) &&
          ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err);
-    /* A table that the job has just created gets today's rules, whoever had that name before. */
+    /* A table that the job has just created gets today's rules, even if an earlier release has
+     * filled a table of that name. */
     if (ok && target->needs_ddl && target->def == NULL) {
         ok = ledger_origin_forget(ledger, target->name, true, err);
     }

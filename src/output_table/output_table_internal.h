@@ -11,7 +11,8 @@ struct output_table {
     struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
 };
 
-/* Gives the target the definition that the ledger has: SQLite's own, or PostgreSQL's last one. */
+/* Loads the target's definition from the ledger: from SQLite's catalog, or the stored copy of
+ * PostgreSQL's last answer. */
 MUST_CHECK bool output_table_load(struct output_table *table, struct target *target,
                                   struct err *err);
 

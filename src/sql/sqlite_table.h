@@ -2,7 +2,8 @@
  * triggers. So their statements run as the user's do, with the same limits.
  *
  *     sqlite_tables_open → sqlite_table_describe | sqlite_table_run_ddl → sqlite_table_prepare
- *     → (sqlite_tables_begin_run → sqlite_table_write… → sqlite_tables_end_run)… → sqlite_tables_close
+ *     → (sqlite_tables_begin_run → sqlite_table_write… → sqlite_tables_end_run)…
+ *     → sqlite_tables_close
  *
  * Main thread. */
 #ifndef SQLITE_TABLE_H
@@ -15,29 +16,32 @@ struct sqlite_tables;
 
 /* ---- sqlite_table_catalog.c ---- */
 
-/* [txn] Compiles `sql`, which is of user_sql_new. Both arguments are borrowed. ERR_SETTINGS: as
- * user_sql_open, or the text has other statements than CREATE. */
+/* [txn] Compiles `sql`, which comes from user_sql_new. `sql` and `targets` are borrowed.
+ * ERR_SETTINGS: as user_sql_open, or the SQL has a statement that isn't a CREATE. */
 MUST_CHECK bool sqlite_tables_open(struct user_sql *sql, const struct targets *targets,
                                    int64_t wall_ms, struct sqlite_tables **tables_out,
                                    struct err *err);
 void sqlite_tables_close(struct sqlite_tables *tables); /* accepts NULL */
 
-/* The table as the ledger has it, for the caller to free. NULL = it is missing. */
+/* The table's definition from SQLite's catalog; the caller frees it. NULL = the table is
+ * missing. */
 MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
                                       struct table_def **def_out, struct err *err);
 
-/* Releases 0.2 and then 0.3 have filled the table. Warns if it has keys in the forms of both. */
+/* For a table that release 0.2 and then 0.3 have filled: warns if it has keys in the forms of
+ * both. */
 void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables,
                                     const struct table_def *def);
 
 /* [txn] Creates the target's table, or its new columns. Without output.create.tables a missing
- * table gets the record's own parts as columns. */
+ * table gets only the kafka_* columns. */
 MUST_CHECK bool sqlite_table_run_ddl(struct sqlite_tables *tables, const struct target *target,
                                      int64_t wall_ms, struct err *err);
 
 /* ---- sqlite_table_write.c ---- */
 
-/* Prepares the statements that most rows need. So SQLite tells what the table's triggers do. */
+/* Prepares the statements that most rows need, so that an error in a trigger shows before the first
+ * row. */
 MUST_CHECK bool sqlite_table_prepare(struct sqlite_tables *tables, const struct target *target,
                                      struct err *err);
 
@@ -48,8 +52,8 @@ void sqlite_table_forget(struct sqlite_tables *tables, const struct target *targ
 void sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run);
 void sqlite_tables_end_run(struct sqlite_tables *tables);
 
-/* Writes the row that `input` has given. Errors are those of user_sql_run. True with row->fault:
- * nothing was written, because the table lacks the old row that this one needs. */
+/* Writes the row of the record `input`. Errors are those of user_sql_run. True with row->fault:
+ * nothing was written, because the old row that this change needs isn't in the table. */
 MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
                                    struct input_record *input, struct row *row,
                                    bool is_one_partition, struct err *err);

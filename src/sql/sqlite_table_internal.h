@@ -23,17 +23,17 @@ struct sqlite_table {
     bool is_one_partition;
 
     sqlite3_stmt *statements[TABLE_STATEMENTS];
-    unsigned lookups; /* in this run, of old rows that may lose values */
+    unsigned lookups; /* of old rows in this run, for row_warn_of_reset */
 };
 
 struct sqlite_tables {
     struct user_sql *sql;
     const struct targets *targets;
-    struct sqlite_table *items; /* by the targets' index, as far as they were needed */
+    struct sqlite_table *items; /* by target index; grown on demand */
     size_t count;
 };
 
-/* The user's text defines that table. */
+/* True: the user's SQL has a CREATE TABLE for that table. */
 bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table);
 
 /* A name for SQL, in quotes only if it needs them; the caller frees it. */

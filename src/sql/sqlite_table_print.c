@@ -1,6 +1,7 @@
-/* SQL that fills a table of the ledger as output.table does with its default settings. The job
- * never runs it: `--check` prints it, for people who need more than output.table and go on from
- * there. tests/ledger/test_sqlite_table_print.c holds it against the rules of table/. */
+/* Prints SQL that fills a table of the ledger as output.table does with its default settings. The
+ * job never runs it: `--check` prints it as a starting point for people who need more than
+ * output.table. tests/ledger/test_sqlite_table_print.c compares its results with those of
+ * table/. */
 #include "sql/sqlite_table_internal.h"
 
 #include "table/version_guard.h"
@@ -9,16 +10,16 @@
 
 #include <strings.h>
 
-/* Pieces of the statements, each grown by every column that it is about. */
+/* The lists that the statements are built from. Each column adds to those that concern it. */
 struct printing {
     const struct table_def *def;
     const struct table_key *key;
-    const char *key_json, *value_json; /* the columns of batch_changes that have them */
+    const char *key_json, *value_json; /* the columns of batch_changes with key and value */
     struct buffer names, values, key_names, key_values, updates, key_checks, value_checks;
     bool has_fields, needs_value;
 };
 
-/* What the column gets of a record; the caller frees it. */
+/* The SQL expression for the column's value; the caller frees it. */
 static char *printing_source(const struct printing *printing, const struct column *column,
                              bool in_key)
 {
@@ -45,11 +46,11 @@ static char *printing_source(const struct printing *printing, const struct colum
     }
     if (!in_key && column->source == FROM_FIELD &&
         change_is_envelope_name(column->name, column->name_size)) {
-        char *own = source;
+        char *from_row = source;
 
         source = mem_print("iif(json_type(%s, '$.%s') IS NULL, kafka_value ->> %s, %s)", of,
-                           column->name, name, own);
-        free(own);
+                           column->name, name, from_row);
+        free(from_row);
     }
     free(plain);
     free(name);
@@ -188,7 +189,7 @@ static void print_changes(struct buffer *sql, const struct printing *printing, c
     free(row);
 }
 
-/* `records`: a condition for those that are the table's. */
+/* `records`: an SQL condition that selects this table's records. */
 static void print_table(struct buffer *sql, const struct table_def *def, const char *records)
 {
     const struct table_settings defaults = {0};
@@ -222,7 +223,7 @@ static void print_table(struct buffer *sql, const struct table_def *def, const c
     }
 }
 
-/* The last statement may lack its semicolon. */
+/* True: the last statement has no semicolon. */
 static bool text_is_open(const char *text)
 {
     bool is_open = false;

@@ -3,7 +3,7 @@
  * All statements of a table with N columns have the same parameters:
  *
  *     ?1 … ?N         the cells
- *     ?N+1            a letter for each: v it has a value or is NULL, d default, k kept
+ *     ?N+1            a letter for each cell: v a value or NULL, d the default, k unchanged
  *     ?N+2 … ?2N+1    the new key of a row that moves */
 #include "sql/sqlite_table_internal.h"
 
@@ -45,7 +45,7 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
         }
     }
     table = &tables->items[target->index];
-    is_one_partition &= is_retry; /* only a retry asks for it */
+    is_one_partition &= is_retry; /* only a retry's version guard uses it */
     if (table->key != key || table->is_retry != is_retry ||
         table->is_one_partition != is_one_partition) {
         sqlite_table_forget(tables, target);
@@ -60,7 +60,7 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
 
 /* ---- the statements ---- */
 
-/* Lists for SQL, each grown by every column that it is about. */
+/* The lists that the statements are built from. Each column adds to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
     struct buffer excluded, updates, equal, parts, deleted, filled;
@@ -132,7 +132,7 @@ static void lists_deinit(struct lists *lists)
     }
 }
 
-/* Takes the condition, which may be NULL. */
+/* Appends the version guard's condition, and frees it. Accepts NULL. */
 static void statement_add_guard(struct buffer *text, const struct lists *lists, char *condition)
 {
     if (condition != NULL) {
@@ -157,7 +157,7 @@ static void statement_write(struct buffer *text, const struct sqlite_writer *wri
     free(condition);
 }
 
-/* With the column kafka_deleted, rows stay. */
+/* With the column kafka_deleted, a delete is a soft delete: an UPDATE. */
 static void statement_delete(struct buffer *text, const struct sqlite_writer *writer,
                              const struct lists *lists, const struct version_guard *guard,
                              bool is_all)
@@ -334,7 +334,8 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
     return user_sql_step(writer->sql, &statement, err);
 }
 
-/* Looks for the row with the cells' key, and warns of the values that it would lose. */
+/* Looks up the row with the cells' key. Warns if a missing field would overwrite one of its
+ * values. */
 static bool writer_find_row(const struct sqlite_writer *writer, const struct cell *cells,
                             bool *is_there_out, struct err *err)
 {
@@ -359,8 +360,8 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
     return code == SQLITE_ROW || code == SQLITE_DONE;
 }
 
-/* An upsert checks NOT NULL before it looks for the old row. So a row that leaves columns as they
- * are is looked for first. */
+/* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
+ * unchanged looks the row up first, and uses UPDATE if it exists. */
 static bool writer_write(const struct sqlite_writer *writer, struct row *row, struct err *err)
 {
     const struct table_def *def = writer->def;
@@ -378,7 +379,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         may_lose |= kind == CELL_MISSING && !was_warned(def->columns[i].warned, WARN_OF_DEFAULT);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
-    /* For the sake of a warning, only some rows of a run are looked for. */
+    /* A lookup that only serves a warning is done for the first LOOKUPS_MAX such rows of a run. */
     needs_lookup = is_partial || (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
     if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
         return false;

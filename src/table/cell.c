@@ -1,5 +1,6 @@
-/* A field becomes a cell in three steps: its type gives it its meaning (logical_type.h), the JSON gives
- * the rest its text, and a column of SQLite checks its type. PostgreSQL checks for itself. */
+/* A field becomes a cell in three steps. Its logical type converts it (logical_type.h). A value
+ * that needs no conversion keeps its JSON text. Then, for SQLite only, the cell is checked against
+ * the column's type: PostgreSQL checks for itself. */
 #include "table/cell.h"
 
 #include "base/log.h"
@@ -12,7 +13,7 @@
 #include <math.h>
 #include <yyjson.h>
 
-/* The placeholder as bytes, and the UUID that Java makes of them. */
+/* The placeholder as Debezium sends it for bytea (in base64), uuid[] and hstore. */
 #define PLACEHOLDER_BASE64 "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="
 #define PLACEHOLDER_UUID   "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
 #define PLACEHOLDER_HSTORE "{\"" CELL_PLACEHOLDER "\":\"" CELL_PLACEHOLDER "\"}"
@@ -21,7 +22,7 @@
 
 /* ---- Debezium's placeholder ---- */
 
-/* In an array of numbers, Debezium writes the placeholder as the codes of its letters. */
+/* In an array of numbers, Debezium writes the placeholder as its character codes. */
 static bool is_placeholder_in_numbers(yyjson_val *list)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
@@ -95,7 +96,8 @@ bool cell_read_integer(struct bytes text, int64_t *number_out)
     return true;
 }
 
-/* Rows are found by the key, so that is checked also where the table isn't STRICT. */
+/* Checks the cell against an SQLite column's type. Rows are found by their key, so a key column is
+ * checked even if the table isn't STRICT. */
 static const char *cell_check(struct cell *cell, const struct table_def *def,
                               const struct column *column, bool in_key)
 {
@@ -120,7 +122,7 @@ static const char *cell_check(struct cell *cell, const struct table_def *def,
     return NULL;
 }
 
-/* ---- values that may arrive otherwise than they were meant ---- */
+/* ---- warnings about values that may be stored wrongly ---- */
 
 static void warn_of_form(const struct cell_rules *rules, struct column *column, yyjson_val *json)
 {
@@ -147,7 +149,7 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
     }
 }
 
-/* PostgreSQL rounds or cuts such values without a word. */
+/* PostgreSQL rounds or truncates values for such a column silently. */
 static bool column_is_narrower(const struct column *column, const struct field_type *type)
 {
     bool has_clock = type->kind == FIELD_TIMESTAMP || type->kind == FIELD_INSTANT;
@@ -194,7 +196,7 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
 
 /* ---- a field ---- */
 
-/* The cell's text is in its room, with a zero byte after it. */
+/* Points the cell's text at its buffer, and adds a zero byte. */
 static void cell_take_room(struct cell *cell, enum cell_kind kind)
 {
     *buffer_room(&cell->room, 1) = '\0';
@@ -233,8 +235,8 @@ static void cell_take_scalar(struct cell *cell, yyjson_val *json)
     };
 }
 
-/* The schema's type counts. Where that is missing or plain, output.table.types = debezium takes the
- * type from the column. */
+/* The field's logical type comes from its schema. If the schema names none, output.table.types =
+ * debezium derives the type from the column. */
 static const struct field_type *type_for(const struct cell_rules *rules,
                                          const struct column *column, struct field field,
                                          struct field_type *room)
@@ -243,7 +245,7 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     const struct field_type *item = column->is_list ? field_type_item(type) : type;
     bool is_from_mysql;
 
-    /* MariaDB's JSON is a text with a check, and Debezium calls it a text. */
+    /* MariaDB's JSON is a text column with a CHECK, so Debezium sends it as a plain string. */
     if (column->kind == COLUMN_JSON && type != NULL && type->kind == FIELD_TEXT &&
         change_connector(rules->change) == CONNECTOR_MARIADB) {
         *room = (struct field_type){.kind = FIELD_JSON};
@@ -296,7 +298,8 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         form = logical_type_put(&conversion, type, field.json, &cell->room);
     }
     if (form == LOGICAL_SAME && (is_json || yyjson_is_ctn(field.json))) {
-        /* Inside a list or an object that goes into one text, each value is JSON. */
+        /* An array or object is stored as one JSON text, so its values are converted as for
+         * JSON. */
         conversion.kind = is_json ? column->kind : COLUMN_JSON;
         if (!logical_type_put_json(&conversion, type, field.json, &cell->room)) {
             return conversion.fault;

@@ -1,4 +1,4 @@
-/* What a column gets of a field. Main thread. */
+/* A cell is the value that one column of a row gets from a record's field. Main thread. */
 #ifndef CELL_H
 #define CELL_H
 
@@ -26,13 +26,13 @@ enum cell_kind {
 /* Zero at first. */
 struct cell {
     enum cell_kind kind;
-    struct bytes text;  /* from CELL_TEXT on; borrowed from the change, or from `room` */
-    struct buffer room; /* stays from record to record */
+    struct bytes text;  /* for CELL_TEXT and later kinds; borrowed from the change or `room` */
+    struct buffer room; /* reused from record to record */
 };
 
-/* A value of a record. */
+/* One field of a record's key or value. */
 struct field {
-    struct yyjson_val *json;       /* NULL = the record lacks it */
+    struct yyjson_val *json;       /* NULL = the record has no such field */
     const struct field_type *type; /* NULL = unknown */
 };
 
@@ -41,22 +41,22 @@ struct cell_rules {
     const struct table_def *def;
     const struct table_settings *settings;
     const struct change *change;
-    bool is_log; /* each record is a new row, which shows what the record has: a placeholder, too */
+    bool is_log; /* each record is a new row, so Debezium's placeholder is stored as it is */
 };
 
-/* Fills the cell with a field that is there, and isn't null. Returns why the column can't take it;
- * NULL = it can. */
+/* Fills the cell from a field that exists and isn't null. Returns why the column can't take the
+ * field; NULL = it can. */
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
                       bool in_key, struct field field);
 
-/* The same for a text that is no JSON: a key, or a part of the record. */
+/* As cell_fill, for a text that isn't parsed as JSON: the record's key, value or topic. */
 const char *cell_fill_text(struct cell *cell, const struct table_def *def,
                            const struct column *column, bool in_key, struct bytes text);
 
 void cell_fill_integer(struct cell *cell, int64_t number);
 
-/* The text is a number without a fraction that has room in 64 bits, also as 7.0. A zero byte
- * follows it. */
+/* True: the text is a whole number that fits an int64; 7.0 counts too. A zero byte must follow the
+ * text. */
 bool cell_read_integer(struct bytes text, int64_t *number_out);
 
 #endif

@@ -44,7 +44,7 @@ static struct change_part part_of_text(struct change *change, struct bytes text)
     return part;
 }
 
-/* What was inside an envelope. A text may have JSON in it, as MongoDB's rows do. */
+/* The part for a value inside an envelope. A string may contain JSON, as MongoDB's rows do. */
 static struct change_part part_inside(struct change *change, yyjson_val *json,
                                       const struct field_type *type)
 {
@@ -72,7 +72,7 @@ static yyjson_doc *read_first_value(const char *text, size_t size)
 struct known_schema {
     struct field_type type;
     size_t size;
-    char head[]; /* of the records: up to their payload */
+    char head[]; /* the bytes of a record before its payload */
 };
 
 static void known_schema_free(struct known_schema *schema)
@@ -90,7 +90,7 @@ void change_schemas_deinit(struct change_schemas *schemas)
     *schemas = (struct change_schemas){0};
 }
 
-/* The text begins with SCHEMA_BEGIN. NULL: it doesn't go on as Connect writes it. */
+/* The text begins with SCHEMA_BEGIN. NULL: a schema object and SCHEMA_END don't follow. */
 static struct known_schema *known_schema_new(struct bytes text)
 {
     size_t begin = strlen(SCHEMA_BEGIN);
@@ -179,7 +179,8 @@ static bool is_connect_envelope(yyjson_val *json, bool is_key)
            (yyjson_is_str(payload) && *skip_blanks(yyjson_get_str(payload)) == '{');
 }
 
-/* `type`: of the format's schema. */
+/* Reads a key or a value, and unwraps Connect's envelope. `type`: from the schema of the record's
+ * format, such as Avro; NULL = there is none. */
 static struct change_part part_read(struct change *change, struct change_schemas *schemas,
                                     struct bytes text, const struct field_type *type, bool is_key)
 {
@@ -218,7 +219,7 @@ bool change_is_envelope_name(const char *name, size_t size)
     return false;
 }
 
-/* The letter of its `op`; 0 = the value is no change event. */
+/* The letter in the event's `op`; 0 = the value is no change event. */
 static char event_op(yyjson_val *value)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(value);
@@ -316,7 +317,7 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
 {
     const struct input_record *record = &records->items[index];
     const struct range *range = &batch->ranges[record->range];
-    const struct raw_bytes own = records_raw(records, record);
+    const struct raw_bytes raw = records_raw(records, record);
     struct bytes header;
     char op;
 
@@ -326,10 +327,10 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
                               .record = record,
                               .topic = batch->definition.inputs[range->input].topic,
                               .partition = range->partition};
-    change->key = part_read(change, schemas, record->key, own.key_type, true);
-    change->key.is_string |= own.key_is_unquoted;
-    change->has_lost_types = own.value_type != NULL && own.value_type->has_lost_logical_types;
-    change->row = part_read(change, schemas, record->value, own.value_type, false);
+    change->key = part_read(change, schemas, record->key, raw.key_type, true);
+    change->key.is_string |= raw.key_is_unquoted;
+    change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;
+    change->row = part_read(change, schemas, record->value, raw.value_type, false);
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;
     }
@@ -372,7 +373,7 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
     return yyjson_obj_get(change->whole, name);
 }
 
-/* A flattened event tells it only in a header. */
+/* A flattened event (ExtractNewRecordState) names its connector only in a header. */
 enum change_connector change_connector(const struct change *change)
 {
     yyjson_val *member = yyjson_obj_get(yyjson_obj_get(change->event, "source"), "connector");

@@ -4,7 +4,8 @@
  *         {"before":…,"after":…,"op":"u"}      Debezium's change event: it says what happened
  *             {"id":1,"name":"tea"}            the row
  *
- * Each layer but the last may be missing. A key has only the first one. Main thread. */
+ * The two outer layers are optional. A record's key can have Connect's envelope, but is never a
+ * change event. Main thread. */
 #ifndef CHANGE_H
 #define CHANGE_H
 
@@ -17,21 +18,21 @@ struct yyjson_val;
 #define CHANGE_DELETED_FIELD "__deleted"
 
 enum change_op {
-    CHANGE_WRITE,  /* a row, and nothing tells whether it is new */
+    CHANGE_WRITE,  /* an insert, a snapshot's row, or a row that isn't in an event */
     CHANGE_UPDATE, /* an update event; `before` may have the old row */
     CHANGE_DELETE, /* a delete event; `before` may have the old row */
     CHANGE_TOMBSTONE,
     CHANGE_TRUNCATE,
 };
 
-/* A key, or a row. */
+/* The record's key, or one of its row images (`after`, `before`). */
 struct change_part {
     struct yyjson_val *json; /* NULL: it is null, or no JSON */
-    /* The record's bytes, or the text that was inside an envelope. Null if `json` was inside one,
-     * and if the part is null. */
+    /* The record's bytes, or the string that was inside an envelope. Null if the envelope had other
+     * JSON than a string, or if the part is null. */
     struct bytes text;
     const struct field_type *type; /* NULL = it has no schema */
-    bool is_string;                /* `text` was a string of JSON, whatever it looks like */
+    bool is_string;                /* `text` was a JSON string, even if it looks like a number */
 };
 
 enum { CHANGE_DOCS_MAX = 8 };
@@ -39,33 +40,33 @@ enum { CHANGE_DOCS_MAX = 8 };
 struct change {
     enum change_op op;
     struct change_part key, row, before;
-    struct change_part new_key; /* of a delete that is half of a change of the key */
+    struct change_part new_key; /* from the header of a delete that changes a primary key */
     struct yyjson_val *event;   /* NULL = the value is no change event */
-    bool has_lost_types;        /* its schema doesn't tell all that Debezium knew */
+    bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
 
     const struct input_record *record;
     const char *topic;
     int32_t partition;
 
-    /* The change's own. */
+    /* Private to change.c. */
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
     size_t doc_count;
-    struct yyjson_val *whole; /* the value with all its envelopes, once somebody has asked */
+    struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
     struct field_type types[2];
 };
 
-/* Connect's schemas that were seen last. Each record of a topic has the same few kilobytes, so they
- * are recognised by their bytes, and only the payload is parsed. Zero at first. */
+/* A cache of Connect's schemas. Each record of a topic repeats the same few kilobytes of schema, so
+ * the cache compares these bytes, and only the payload is parsed. Zero at first. */
 struct change_schemas {
-    struct known_schema **items; /* the last one used first */
+    struct known_schema **items; /* the most recently used first */
     size_t count;
 };
 
 void change_schemas_deinit(struct change_schemas *schemas);
 
-/* Reads the record at `index`. Its types hold until the next call with these schemas. `schemas`
- * NULL: no envelope is taken off. */
+/* Parses the record at `index`. The change's types are valid until the next call with these
+ * schemas. If `schemas` is NULL, envelopes aren't unwrapped (compat_opens_envelopes). */
 void change_read(struct change *change, struct change_schemas *schemas, const struct batch *batch,
                  const struct records *records, size_t index);
 void change_deinit(struct change *change); /* accepts zero */
@@ -75,7 +76,7 @@ static inline bool change_part_is_null(const struct change_part *part)
     return part->json == NULL && part->text.size < 0;
 }
 
-/* A member of an envelope, such as `op`; NULL = none has it. */
+/* A member of the change event or of Connect's envelope, such as `op`; NULL = neither has it. */
 struct yyjson_val *change_envelope_member(struct change *change, const char *name);
 bool change_is_envelope_name(const char *name, size_t size);
 
@@ -84,15 +85,15 @@ enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 /* Which of Debezium's connectors has written the record. */
 enum change_connector change_connector(const struct change *change);
 
-/* Debezium sends a change of a key as a delete and an insert. Returns that insert's old key, as
- * JSON; null for any other record. */
+/* Debezium sends a change of a primary key as a delete and an insert. For that insert, returns the
+ * old key as JSON. Returns null for any other record. */
 struct bytes change_old_key(const struct input_record *record);
 
 /* ---- JSON as records have it ---- */
 
-/* Reads all that SQLite takes for JSON, so that one odd string doesn't cost a record its other
- * fields. Bytes that aren't UTF-8 stay, and half a UTF-16 pair becomes such bytes. Numbers keep
- * their digits. NULL: it isn't JSON. */
+/* Parses whatever SQLite accepts as JSON, so that one invalid string doesn't cost a record its
+ * other fields. Invalid UTF-8 is kept, and a lone UTF-16 surrogate becomes three such bytes.
+ * Numbers keep their digits. NULL: the text isn't JSON. */
 struct yyjson_doc *change_json_read(struct bytes text);
 
 /* The text of a field's name, which is never NULL. */

@@ -1,4 +1,4 @@
-/* The JSON of records, which isn't always quite JSON. */
+/* Reads and writes the JSON of records, which may have invalid Unicode. */
 #include "table/change.h"
 
 #include <assert.h>

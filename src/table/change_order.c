@@ -2,55 +2,57 @@
 
 #include "table/change.h"
 
-struct moment {
+/* A record's sort key. */
+struct entry {
     int64_t time_ms; /* the latest timestamp of its partition so far */
-    /* Debezium sends a change of a key as a delete and an insert, often in one millisecond and to
-     * two partitions. The insert comes last: it may need what the old row has. */
+    /* Debezium sends a change of a primary key as a delete and an insert, often in the same
+     * millisecond and to two partitions. The insert sorts last: it may need the old row's large
+     * values. */
     bool is_late;
     uint32_t record;
 };
 
-static bool moment_is_after(const struct moment *a, const struct moment *b)
+static bool entry_is_after(const struct entry *a, const struct entry *b)
 {
     return a->time_ms != b->time_ms ? a->time_ms > b->time_ms : a->is_late && !b->is_late;
 }
 
-/* Where the moments from `at` on stop being in order. */
-static size_t moments_run_end(const struct moment *moments, size_t at, size_t count)
+/* The end of the sorted run that begins at `at`. */
+static size_t entries_run_end(const struct entry *entries, size_t at, size_t count)
 {
-    while (at + 1 < count && !moment_is_after(&moments[at], &moments[at + 1])) {
+    while (at + 1 < count && !entry_is_after(&entries[at], &entries[at + 1])) {
         at++;
     }
     return at < count ? at + 1 : count;
 }
 
-/* A stable merge sort. Each partition's moments are a sorted run already. Frees the array that it
- * doesn't return. */
-static struct moment *moments_sort(struct moment *moments, size_t count)
+/* A stable merge sort. Each partition's entries are a sorted run already. Takes `entries`; the
+ * caller frees the result. */
+static struct entry *entries_sort(struct entry *entries, size_t count)
 {
-    while (moments_run_end(moments, 0, count) < count) {
-        struct moment *merged = mem_grow(NULL, count, sizeof(*merged));
+    while (entries_run_end(entries, 0, count) < count) {
+        struct entry *merged = mem_grow(NULL, count, sizeof(*merged));
 
         for (size_t to = 0; to < count;) {
-            size_t middle = moments_run_end(moments, to, count);
-            size_t end = moments_run_end(moments, middle, count);
+            size_t middle = entries_run_end(entries, to, count);
+            size_t end = entries_run_end(entries, middle, count);
 
             for (size_t left = to, right = middle; to < end; to++) {
                 bool is_left = right == end ||
-                               (left < middle && !moment_is_after(&moments[left], &moments[right]));
+                               (left < middle && !entry_is_after(&entries[left], &entries[right]));
 
-                merged[to] = moments[is_left ? left++ : right++];
+                merged[to] = entries[is_left ? left++ : right++];
             }
         }
-        free(moments);
-        moments = merged;
+        free(entries);
+        entries = merged;
     }
-    return moments;
+    return entries;
 }
 
 uint32_t *change_order(const struct records *records, size_t first, size_t limit, size_t *count_out)
 {
-    struct moment *moments = mem_grow(NULL, limit - first + 1, sizeof(*moments));
+    struct entry *entries = mem_grow(NULL, limit - first + 1, sizeof(*entries));
     bool has_partitions =
         first < limit && records->items[first].range != records->items[limit - 1].range;
     uint32_t *order;
@@ -58,26 +60,26 @@ uint32_t *change_order(const struct records *records, size_t first, size_t limit
 
     for (size_t i = first; i < limit; i++) {
         const struct input_record *record = &records->items[i];
-        const struct moment *before = count > 0 ? &moments[count - 1] : NULL;
-        struct moment moment = {.time_ms = record->timestamp_ms};
+        const struct entry *before = count > 0 ? &entries[count - 1] : NULL;
+        struct entry entry = {.time_ms = record->timestamp_ms};
 
         if (record->fate >= RECORD_SET_ASIDE) {
             continue;
         }
-        moment.is_late = has_partitions && change_old_key(record).size >= 0;
+        entry.is_late = has_partitions && change_old_key(record).size >= 0;
         if (before != NULL && records->items[before->record].range == record->range &&
-            moment_is_after(before, &moment)) {
-            moment = *before;
+            entry_is_after(before, &entry)) {
+            entry = *before;
         }
-        moment.record = (uint32_t)i;
-        moments[count++] = moment;
+        entry.record = (uint32_t)i;
+        entries[count++] = entry;
     }
-    moments = moments_sort(moments, count);
+    entries = entries_sort(entries, count);
     order = mem_grow(NULL, count + 1, sizeof(*order));
     for (size_t i = 0; i < count; i++) {
-        order[i] = moments[i].record;
+        order[i] = entries[i].record;
     }
-    free(moments);
+    free(entries);
     *count_out = count;
     return order;
 }

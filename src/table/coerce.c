@@ -21,7 +21,7 @@ enum {
 };
 
 /* A value on its way to a column. */
-struct plain {
+struct coercion {
     const struct table_def *def;
     struct column *column;
     struct bytes value;
@@ -74,8 +74,8 @@ static bool has_offset(struct bytes text)
     return false;
 }
 
-/* The text is a day, or a day and a time, and ends there. */
-static bool lacks_zone(struct bytes text)
+/* The text is a date, or a date and a time, with no time zone after it. */
+static bool has_no_zone(struct bytes text)
 {
     const char *end = text.at + text.size;
     const char *at = memchr(text.at, ':', (size_t)text.size);
@@ -88,52 +88,54 @@ static bool lacks_zone(struct bytes text)
     return text.size > 0 && isdigit((unsigned char)text.at[0]);
 }
 
-static void warn_of_zone(const struct plain *plain)
+static void warn_of_zone(const struct coercion *coercion)
 {
-    struct column *column = plain->column;
+    struct column *column = coercion->column;
 
     if (was_warned(column->warned, WARN_OF_ZONE)) {
         return;
     }
-    if (column->kind == COLUMN_TIMESTAMP && has_offset(plain->value) &&
+    if (column->kind == COLUMN_TIMESTAMP && has_offset(coercion->value) &&
         warn_once(&column->warned, WARN_OF_ZONE)) {
         log_warning("%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
                     "a timestamptz to keep the moment",
-                    plain->def->name, column->name, (int)plain->value.size, plain->value.at);
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at);
     }
-    if (column->kind == COLUMN_INSTANT && !plain->def->is_utc && lacks_zone(plain->value) &&
+    if (column->kind == COLUMN_INSTANT && !coercion->def->is_utc && has_no_zone(coercion->value) &&
         warn_once(&column->warned, WARN_OF_ZONE)) {
         log_warning("%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
                     "its own local time. For UTC put a Z after it, or add "
                     "options=-cTimeZone%%3DUTC to output.database",
-                    plain->def->name, column->name, (int)plain->value.size, plain->value.at);
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at);
     }
 }
 
-static struct bytes convert_timestamp(const struct plain *plain, struct buffer *room)
+static struct bytes convert_timestamp(const struct coercion *coercion, struct buffer *room)
 {
-    struct bytes number = without_zero_fraction(plain->value);
+    struct bytes number = without_zero_fraction(coercion->value);
     int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
     int64_t ms = 0;
     int64_t rest;
 
     if (!rows_looks_like_number(number) || memchr(number.at, '.', (size_t)number.size) != NULL) {
-        warn_of_zone(plain);
-        return plain->value;
+        warn_of_zone(coercion);
+        return coercion->value;
     }
     /* PostgreSQL reads the string 20261224 as a day, and 14 digits as a day with a time. */
-    if (plain->is_text && ((digits >= 6 && digits <= 10) || digits == 14)) {
-        return plain->value;
+    if (coercion->is_text && ((digits >= 6 && digits <= 10) || digits == 14)) {
+        return coercion->value;
     }
     /* As milliseconds these are in the first months of 1970, or after the year 2286. */
     if (((digits >= 8 && digits <= 10) || digits >= 14) &&
-        warn_once(&plain->column->warned, WARN_OF_FORM)) {
+        warn_once(&coercion->column->warned, WARN_OF_FORM)) {
         log_warning("%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
                     "another one. " DEBEZIUM_ADVICE,
-                    plain->def->name, plain->column->name, (int)number.size, number.at);
+                    coercion->def->name, coercion->column->name, (int)number.size, number.at);
     }
     if (digits > TIME_DIGITS_MAX) {
-        return plain->value;
+        return coercion->value;
     }
     for (int64_t i = number.size - digits; i < number.size; i++) {
         ms = 10 * ms + (number.at[i] - '0');
@@ -144,22 +146,23 @@ static struct bytes convert_timestamp(const struct plain *plain, struct buffer *
     return (struct bytes){.at = room->at + 1, .size = (int64_t)room->size - 2}; /* no quotes */
 }
 
-static void warn_of_number(const struct plain *plain)
+static void warn_of_number(const struct coercion *coercion)
 {
     static const char *const READINGS[] = {[COLUMN_DATE] = "year, month and day",
                                            [COLUMN_TIME] = "hours, minutes and seconds",
                                            [COLUMN_INTERVAL] = "seconds"};
-    struct column *column = plain->column;
-    bool is_day = column->kind == COLUMN_DATE && plain->value.size == (int64_t)strlen("20261224");
+    struct column *column = coercion->column;
+    bool is_day =
+        column->kind == COLUMN_DATE && coercion->value.size == (int64_t)strlen("20261224");
 
-    if (plain->is_text || is_day || was_warned(column->warned, WARN_OF_FORM)) {
+    if (coercion->is_text || is_day || was_warned(column->warned, WARN_OF_FORM)) {
         return;
     }
-    if (rows_looks_like_number(plain->value) && warn_once(&column->warned, WARN_OF_FORM)) {
+    if (rows_looks_like_number(coercion->value) && warn_once(&column->warned, WARN_OF_FORM)) {
         log_warning("%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
                     "all. " DEBEZIUM_ADVICE,
-                    plain->def->name, column->name, (int)plain->value.size, plain->value.at,
-                    READINGS[column->kind]);
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at, READINGS[column->kind]);
     }
 }
 
@@ -186,40 +189,41 @@ static struct bytes convert_bytes(struct bytes value, struct buffer *room)
     return is_base64 ? room_bytes(room) : value;
 }
 
-/* ---- one value, wherever it stands ---- */
+/* ---- one value, or one item of an array ---- */
 
-static struct bytes convert_one(const struct plain *plain, struct buffer *room)
+static struct bytes convert_one(const struct coercion *coercion, struct buffer *room)
 {
-    enum column_kind kind = plain->column->kind;
+    enum column_kind kind = coercion->column->kind;
 
     room->size = 0;
     if (kind == COLUMN_INTEGER) {
-        return without_zero_fraction(plain->value);
+        return without_zero_fraction(coercion->value);
     }
     if (kind == COLUMN_TIMESTAMP || kind == COLUMN_INSTANT) {
-        return convert_timestamp(plain, room);
+        return convert_timestamp(coercion, room);
     }
     if (kind == COLUMN_BYTES) {
-        return convert_bytes(plain->value, room);
+        return convert_bytes(coercion->value, room);
     }
     if (kind == COLUMN_DATE || kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
-        warn_of_number(plain);
+        warn_of_number(coercion);
     }
-    return plain->value;
+    return coercion->value;
 }
 
 /* ---- lists ---- */
 
-static void put_item(const struct plain *list, yyjson_val *json, struct buffer *array)
+static void put_item(const struct coercion *list, yyjson_val *json, struct buffer *array)
 {
     bool is_text = yyjson_is_str(json) && list->column->kind != COLUMN_JSON;
     size_t size = yyjson_get_len(json);
-    char *made = is_text ? NULL : change_json_write(json, &size);
-    struct plain item = *list;
+    char *json_text = is_text ? NULL : change_json_write(json, &size);
+    struct coercion item = *list;
     struct buffer room = {0};
     struct bytes text;
 
-    item.value = (struct bytes){.at = is_text ? yyjson_get_str(json) : made, .size = (int64_t)size};
+    item.value =
+        (struct bytes){.at = is_text ? yyjson_get_str(json) : json_text, .size = (int64_t)size};
     item.is_text = is_text;
     text = convert_one(&item, &room);
     PUT(array, "\"");
@@ -229,10 +233,11 @@ static void put_item(const struct plain *list, yyjson_val *json, struct buffer *
     }
     PUT(array, "\"");
     buffer_deinit(&room);
-    free(made);
+    free(json_text);
 }
 
-static void put_items(const struct plain *plain, yyjson_val *list, struct buffer *array, int depth)
+static void put_items(const struct coercion *coercion, yyjson_val *list, struct buffer *array,
+                      int depth)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
 
@@ -241,11 +246,11 @@ static void put_items(const struct plain *plain, yyjson_val *list, struct buffer
         buffer_put(array, ",", items.idx > 1 ? 1 : 0);
         if (yyjson_is_null(item)) {
             PUT(array, "NULL");
-        } else if (yyjson_is_arr(item) && plain->column->kind != COLUMN_JSON &&
+        } else if (yyjson_is_arr(item) && coercion->column->kind != COLUMN_JSON &&
                    depth < LIST_DEPTH_MAX) {
-            put_items(plain, item, array, depth + 1);
+            put_items(coercion, item, array, depth + 1);
         } else {
-            put_item(plain, item, array);
+            put_item(coercion, item, array);
         }
     }
     PUT(array, "}");
@@ -254,16 +259,17 @@ static void put_items(const struct plain *plain, yyjson_val *list, struct buffer
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room)
 {
-    const struct plain plain = {.def = def, .column = column, .value = value, .is_text = is_text};
+    const struct coercion coercion = {
+        .def = def, .column = column, .value = value, .is_text = is_text};
     yyjson_doc *doc;
 
     if (!column->is_list) {
-        return convert_one(&plain, room);
+        return convert_one(&coercion, room);
     }
     doc = yyjson_read(value.at, (size_t)value.size, YYJSON_READ_NUMBER_AS_RAW);
     if (yyjson_is_arr(yyjson_doc_get_root(doc))) {
         room->size = 0;
-        put_items(&plain, yyjson_doc_get_root(doc), room, 1);
+        put_items(&coercion, yyjson_doc_get_root(doc), room, 1);
         value = room_bytes(room);
     }
     yyjson_doc_free(doc);

@@ -1,5 +1,5 @@
-/* What a column of PostgreSQL gets of a value that has no type but that of JSON or SQLite. Most are
- * read by PostgreSQL as they are.
+/* Converts a value for a column of PostgreSQL by the column's type only, without a schema. Most
+ * values need no conversion: PostgreSQL parses them as they are.
  *
  *     column                    value             gets
  *     integer                   7.0               7
@@ -7,8 +7,8 @@
  *     bytea                     base64            its bytes
  *     an array                  [1,2]             {1,2}, and each item as above
  *
- * This is done when a row is written, and not when it is staged. So it follows a column whose type
- * was changed for a refused row. Main thread. */
+ * Values are coerced when a row is written, not when it is staged. So a row that PostgreSQL has
+ * refused follows the column's type if a person changes that type. Main thread. */
 #ifndef COERCE_H
 #define COERCE_H
 
@@ -18,9 +18,10 @@
 /* coerce_value may change the column's values, or warn of them. */
 bool coerce_applies_to(const struct column *column);
 
-/* The value for the column: itself, or what is in `room`. What can't be converted stays, so that
- * PostgreSQL judges it. `is_text`: it only looks like a number. Logs once for each column where a
- * unit or a zone may be another one than PostgreSQL takes it for. */
+/* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
+ * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
+ * even if it looks like a number. Warns once for each column where PostgreSQL may assume the wrong
+ * unit or time zone. */
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room);
 

@@ -36,7 +36,7 @@ static enum field_kind kind_of_value(yyjson_val *json)
     return yyjson_is_ctn(json) ? FIELD_STRUCT : FIELD_ANY;
 }
 
-/* A kind whose column takes the values of both. */
+/* A type that can hold the values of both `a` and `b`. */
 static enum field_kind kind_of_both(enum field_kind a, enum field_kind b)
 {
     if (a == b || b == FIELD_ANY) {
@@ -54,7 +54,7 @@ static enum field_kind kind_of_both(enum field_kind a, enum field_kind b)
     return FIELD_TEXT;
 }
 
-/* A column of the kind `wide` takes all that one of the kind `narrow` does. */
+/* True: a column of type `wide` can hold every value of type `narrow`. */
 static bool kind_widens(enum field_kind narrow, enum field_kind wide)
 {
     bool is_decimal = wide == FIELD_DECIMAL || wide == FIELD_VARIABLE_DECIMAL;
@@ -66,8 +66,9 @@ static bool kind_widens(enum field_kind narrow, enum field_kind wide)
            (narrow == FIELD_DATE && wide == FIELD_TIMESTAMP);
 }
 
-/* Learns a new column's type from one more field. A schema counts before a guess. Of two schemas
- * the first counts, as it would in a batch of its own, unless the later type is wider. */
+/* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
+ * first wins, as it would if its record were in an earlier batch, unless the later type is
+ * wider. */
 static void column_learn(struct ddl_column *column, const struct change *change, struct field field)
 {
     const struct field_type *item =
@@ -98,7 +99,8 @@ static void column_learn(struct ddl_column *column, const struct change *change,
 
 /* ---- fields ---- */
 
-/* NULL: no column can have that name. */
+/* Finds the column of that name, or adds it. NULL: the name is invalid, or there are too many
+ * columns. */
 static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t size,
                                    const struct dialect *dialect)
 {
@@ -173,7 +175,7 @@ void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
             (void)ddl_add(ddl, dialect, change, &change->row, name);
         }
     }
-    /* The first record tells the key. */
+    /* The first record's key becomes the primary key. */
     if (ddl->has_record || !has_key) {
         return;
     }

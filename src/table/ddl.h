@@ -1,5 +1,6 @@
-/* The columns that a table lacks for its records, and the SQL that makes them: for
- * output.create.tables and output.create.columns, or for a message. Main thread. */
+/* Collects the columns that records need and their table doesn't have, and writes the CREATE TABLE
+ * or ALTER TABLE for them. output.create.tables and output.create.columns run that statement;
+ * without these settings a message shows it. Main thread. */
 #ifndef DDL_H
 #define DDL_H
 
@@ -7,14 +8,14 @@
 #include "table/change.h"
 #include "table/table_def.h"
 
-/* More than a table of either database can have: the database refuses them. */
+/* Above the column limits of both databases, so the database refuses a table that is too wide. */
 enum { DDL_COLUMNS_MAX = 2001 };
 
 struct ddl_column {
     char *name;
-    /* By the record's schema, or else by its values. FIELD_ANY: all of them were null. */
+    /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
     enum field_kind kind;
-    bool is_list; /* of that kind */
+    bool is_list; /* an array of `kind` */
     bool is_guessed;
     bool is_key;
 };
@@ -23,30 +24,32 @@ struct ddl_column {
 struct ddl {
     struct ddl_column *columns;
     size_t count;
-    bool has_record;     /* one has told the key */
-    bool is_for_columns; /* the table is there */
-    bool has_lost_types; /* a record of Debezium's has no schema */
+    bool has_record;     /* the key was taken from a record already */
+    bool is_for_columns; /* the table exists: ALTER TABLE */
+    bool has_lost_types; /* a record of Debezium's came without its logical types */
 };
 
 void ddl_deinit(struct ddl *ddl);
 
-/* Notes the field of the change's row with that name, which has no column in `def`. False: no
- * column can be made for it, or not yet. */
+/* Adds a column for the field `name` of the change's row, which has no column in `def`. False: no
+ * column can have that name, or the field's type isn't known yet. */
 bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
                    struct yyjson_val *name);
 
-/* Notes the fields and the key of a change whose table is missing. */
+/* Adds the fields and the key of a change whose table is missing. */
 void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
                     const struct table_settings *settings, const struct change *change);
 
 /* Some column's type is known. */
 bool ddl_has_columns(const struct ddl *ddl);
 
-/* CREATE TABLE, or with `def` ALTER TABLE. `name`: for SQL. The caller frees the text. */
+/* CREATE TABLE if `def` is NULL, else ALTER TABLE. `name` is the table's, quoted for SQL. The
+ * caller frees the text. */
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
                     const struct dialect *dialect);
 
-/* The JSON of the table as it would be after that, for trials. The caller frees it. */
+/* For --try: the JSON (table_def.h) of a PostgreSQL table as it would be after ddl_statement. The
+ * caller frees it. */
 char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const char *name);
 
 #endif

@@ -6,7 +6,7 @@
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-/* ---- the types of columns that are there ---- */
+/* ---- the types of existing columns ---- */
 
 struct type_name {
     const char *name;
@@ -47,8 +47,8 @@ static const struct type_name POSTGRES_TYPES[] = {
     {"uuid", COLUMN_UUID},
 };
 
-/* SQLite goes by a piece of the type's name, and the first that fits counts. Up to DOUB these are
- * its rules of affinity. */
+/* SQLite looks for a substring of the type's name, and the first match wins. The entries up to DOUB
+ * are its rules of type affinity. */
 static const struct type_name SQLITE_TYPES[] = {
     {"INT", COLUMN_INTEGER}, {"CHAR", COLUMN_TEXT},          {"CLOB", COLUMN_TEXT},
     {"TEXT", COLUMN_TEXT},   {"BLOB", COLUMN_BYTES},         {"REAL", COLUMN_REAL},
@@ -126,8 +126,9 @@ static void sqlite_read_type(struct column *column)
 
 /* ---- the types of new columns ---- */
 
-/* A decimal has no precision, so that it takes what the source's column takes later. SQLite has no
- * decimals: a text keeps all digits, and sum() reads it. Its REAL takes no NaN. */
+/* A numeric gets no precision, so that it still fits when the source's column is widened. SQLite
+ * has no decimals: TEXT keeps all digits, and sum() can read it. Floats get ANY, because SQLite's
+ * REAL can't store NaN. */
 static const struct {
     const char *postgres, *sqlite;
 } TYPES[] = {
@@ -200,7 +201,7 @@ size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t
         return size;
     }
     size = dialect->name_max;
-    while (size > 0 && ((unsigned char)name[size] & 0xc0) == 0x80) { /* inside a letter */
+    while (size > 0 && ((unsigned char)name[size] & 0xc0) == 0x80) { /* inside a character */
         size--;
     }
     return size;

@@ -1,5 +1,5 @@
-/* What differs between a table of PostgreSQL and a table of the ledger, which is SQLite's. The other
- * files of table/ ask one of these questions, and not which database it is. Any thread. */
+/* What differs between a table of PostgreSQL and a table of the ledger, which is SQLite's. The
+ * other files of table/ ask one of these questions, and not which database it is. Any thread. */
 #ifndef DIALECT_H
 #define DIALECT_H
 
@@ -19,7 +19,7 @@ struct dialect {
     const char *table_suffix; /* ends a CREATE TABLE */
 
     size_t name_max;    /* longer names are cut to so many bytes */
-    bool ignores_case;  /* `Name` and `name` are one column, or one table */
+    bool ignores_case;  /* in DDL, `Name` and `name` are one column, or one table */
     bool checks_values; /* the database refuses wrong types and NULLs; otherwise table/ does */
     bool is_ledger;
 };
@@ -27,10 +27,10 @@ struct dialect {
 extern const struct dialect DIALECT_POSTGRES;
 extern const struct dialect DIALECT_SQLITE;
 
-/* So many of the name's bytes are kept. */
+/* How many bytes of the name the database keeps. */
 size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t size);
 
-/* Both names are cut already. */
+/* Both names must be cut to dialect_name_size already. */
 bool dialect_is_same_name(const struct dialect *dialect, const char *a, const char *b);
 
 #endif

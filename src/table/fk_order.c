@@ -4,28 +4,28 @@
 
 enum {
     ABSENT = ' ',          /* among roles: the column isn't written */
-    DELETED_BITS = 1 << 16 /* two keys may share one: that only costs a phase */
+    DELETED_BITS = 1 << 16 /* keys may collide: that only costs a phase */
 };
 
-/* Where one of the rows' tables belongs. */
+/* The sort key of one rows_table. */
 struct fk_order_slot {
     size_t phase;
-    bool is_late; /* it has a parent's deletes */
+    bool is_late; /* it has a parent's delayed deletes */
     size_t rank;
     size_t target;
     size_t index; /* in the rows, before they are sorted */
 };
 
-/* The rows' table that a target's next rows go to. */
+/* The rows_table that a target's next rows are appended to. */
 struct fk_order_open {
     size_t index; /* plus 1; 0 = none */
-    char *roles;  /* beside the target's columns */
+    char *roles;  /* a rows_role or ABSENT for each of the target's columns */
 };
 
 struct fk_order_table {
     struct fk_order_open early, late;
-    /* What `late` deletes. */
-    bool deletes_unknown; /* keys that can't be told by their texts, or all */
+    /* The keys that `late` deletes. */
+    bool deletes_unknown; /* a truncate, or keys that can't be compared as bytes */
     uint8_t *deleted;     /* a bit for each key's hash */
 };
 
@@ -47,7 +47,8 @@ static bool open_is_current(const struct fk_order *fk_order, const struct fk_ord
     return open->index > 0 && fk_order->slots[open->index - 1].phase == fk_order->phase;
 }
 
-/* The bit of the row's key. False: another text may be the same key. */
+/* The bit for the row's key in `deleted`. False: the row has no key, or one with several
+ * spellings. */
 static bool row_bit(const struct row *row, const struct table_def *def, size_t *bit_out)
 {
     uint64_t hash = ROUNDS_HASH_FIRST;
@@ -81,7 +82,7 @@ static void fk_order_note_delete(const struct fk_order *fk_order, struct fk_orde
     }
 }
 
-/* True: the table's waiting deletes must come before this row. */
+/* True: the table's delayed deletes must come before this row. */
 static bool fk_order_needs_deletes(const struct fk_order *fk_order,
                                    const struct fk_order_table *table, const struct row *row,
                                    const struct table_def *def)
@@ -97,7 +98,7 @@ static bool fk_order_needs_deletes(const struct fk_order *fk_order,
     return !row_bit(row, def, &bit) || (table->deleted[bit / 8] & 1U << bit % 8) != 0;
 }
 
-/* ---- the rows' tables ---- */
+/* ---- the rows_table of a row ---- */
 
 static char role_of(const struct table_def *def, const struct table_key *key,
                     const struct table_settings *settings, size_t index)
@@ -127,7 +128,8 @@ static struct rows_table *rows_add_with_roles(struct rows *rows, const struct ta
     return table;
 }
 
-/* A delete by a key needs no more than that key, and a truncate nothing. */
+/* True: the row can be appended to the open rows_table. A delete or a move by key needs only the
+ * same key columns, and a truncate needs no column. */
 static bool open_takes(const struct fk_order_open *open, const struct row *row, const char *roles)
 {
     if (row->op == ROW_TRUNCATE) {
@@ -245,14 +247,14 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     fk_order->size += rows->lines.size;
 }
 
-/* ---- the end ---- */
+/* ---- sorting ---- */
 
 static int size_compare(size_t a, size_t b)
 {
     return (a > b) - (a < b);
 }
 
-static int place_compare(const void *a, const void *b)
+static int fk_order_slot_compare(const void *a, const void *b)
 {
     const struct fk_order_slot *first = a;
     const struct fk_order_slot *second = b;
@@ -280,7 +282,7 @@ void fk_order_finish(struct fk_order *fk_order)
     if (rows->table_count > 1) {
         struct rows_table *sorted = mem_array(rows->table_count, sizeof(*sorted));
 
-        qsort(fk_order->slots, rows->table_count, sizeof(*fk_order->slots), place_compare);
+        qsort(fk_order->slots, rows->table_count, sizeof(*fk_order->slots), fk_order_slot_compare);
         for (size_t i = 0; i < rows->table_count; i++) {
             sorted[i] = rows->tables[fk_order->slots[i].index];
         }

@@ -1,12 +1,15 @@
-/* Lays a batch's rows out for PostgreSQL (protocol/rows.h), in an order that its foreign keys take.
+/* Turns a batch's rows into lines for PostgreSQL (protocol/rows.h), in an order that satisfies the
+ * tables' foreign keys.
  *
- * Each table's rows stay in their order. Parents are written before their children, and deleted
- * after them. A parent's row that may need an earlier delete begins a new phase:
+ * Parents are written before their children, and deleted after them. So a parent's deletes are
+ * delayed until the end of the *phase*. All other rows of a table keep their order. A parent's row
+ * that may depend on a delayed delete begins a new phase (+ writes, - deletes):
  *
  *     orders   +1       -1 +2 +1          phase 1: orders +1 +2, lines +a -a, orders -1
  *     lines       +a -a          +b       phase 2: orders +1, lines +b
  *
- * So does a parent's change of its key, after rows of children: these may refer to the old key.
+ * A change of a parent's key also begins a new phase if children's rows came before it: they may
+ * refer to the old key.
  *
  *     fk_order_init → fk_order_add… → fk_order_finish
  *
@@ -23,17 +26,17 @@ struct fk_order {
     bool is_retry;
     size_t size; /* bytes of all lines */
 
-    /* The layout's own. */
+    /* Private to fk_order.c. */
     size_t phase;
     size_t deepest;                /* the highest rank that has rows in this phase */
-    struct fk_order_slot *slots;   /* beside the rows' tables */
-    struct fk_order_table *tables; /* beside the targets */
+    struct fk_order_slot *slots;   /* one for each of rows->tables */
+    struct fk_order_table *tables; /* one for each target */
     size_t table_count;
     struct buffer roles;
     struct rows_table others;
 };
 
-/* `rows` has no tables. The targets have their ranks. */
+/* `rows` must be empty, and targets_rank must have been called. */
 void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct targets *targets,
                    bool is_retry);
 
@@ -41,10 +44,10 @@ void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct ta
 void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,
                   const struct rows_origin *origin, bool is_one_partition);
 
-/* Puts the rows' tables in their order, and frees what is the layout's own. */
+/* Sorts rows->tables into the order in which they are written, and frees the private members. */
 void fk_order_finish(struct fk_order *fk_order);
 
-/* Adds a table without rows that has the columns and the key that most rows would have. */
+/* Adds a rows_table without rows, with the columns and the key that most rows would have. */
 void fk_order_add_shape(struct rows *rows, const struct target *target,
                         const struct table_settings *settings);
 

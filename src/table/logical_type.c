@@ -29,15 +29,15 @@ static bool read_bytes(yyjson_val *json, struct buffer *bytes)
 static void put_as_it_is(yyjson_val *json, struct buffer *out)
 {
     size_t size = yyjson_get_len(json);
-    char *made;
+    char *json_text;
 
     if (yyjson_is_raw(json)) {
         buffer_put(out, yyjson_get_raw(json), size);
         return;
     }
-    made = change_json_write(json, &size);
-    buffer_put(out, made, size);
-    free(made);
+    json_text = change_json_write(json, &size);
+    buffer_put(out, json_text, size);
+    free(json_text);
 }
 
 /* ---- decimals ---- */
@@ -123,7 +123,7 @@ static enum logical_form put_bits(struct conversion *conversion, const struct fi
     return form;
 }
 
-/* ---- shapes ---- */
+/* ---- points and geometries ---- */
 
 /* A coordinate may be the text "NaN". */
 static bool put_coordinate(yyjson_val *json, struct buffer *out)
@@ -148,8 +148,8 @@ static enum logical_form put_point(struct conversion *conversion, yyjson_val *js
 }
 
 /* PostGIS reads SRID=4326; and the WKB in hex digits. */
-static enum logical_form put_shape(struct conversion *conversion, yyjson_val *json,
-                                   struct buffer *out)
+static enum logical_form put_geometry(struct conversion *conversion, yyjson_val *json,
+                                      struct buffer *out)
 {
     static const char DIGITS[] = "0123456789ABCDEF";
     yyjson_val *srid = yyjson_obj_get(json, "srid");
@@ -188,8 +188,8 @@ static enum logical_form put_shape(struct conversion *conversion, yyjson_val *js
 static void put_hstore_text(yyjson_val *json, struct buffer *out)
 {
     size_t size = yyjson_get_len(json);
-    char *made = yyjson_is_str(json) ? NULL : change_json_write(json, &size);
-    const char *text = made != NULL ? made : yyjson_get_str(json);
+    char *json_text = yyjson_is_str(json) ? NULL : change_json_write(json, &size);
+    const char *text = json_text != NULL ? json_text : yyjson_get_str(json);
 
     PUT(out, "\"");
     for (size_t i = 0; i < size; i++) {
@@ -197,7 +197,7 @@ static void put_hstore_text(yyjson_val *json, struct buffer *out)
         buffer_put(out, &text[i], 1);
     }
     PUT(out, "\"");
-    free(made);
+    free(json_text);
 }
 
 static void put_hstore(yyjson_val *object, struct buffer *out)
@@ -246,7 +246,7 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
 {
     enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
 
-    /* These two need no type: the column takes nothing else of such a value. */
+    /* These two need no schema: the column couldn't parse the value in its JSON form. */
     if (conversion->kind == COLUMN_BITS && yyjson_is_bool(json)) {
         buffer_put(out, yyjson_is_true(json) ? "1" : "0", 1);
         return LOGICAL_TEXT;
@@ -273,7 +273,7 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
         return put_bits(conversion, type, json, out);
     case FIELD_POINT:
     case FIELD_GEOMETRY:
-        return put_shape(conversion, json, out);
+        return put_geometry(conversion, json, out);
     case FIELD_BYTES:
         return conversion->kind == COLUMN_BYTES && read_bytes(json, out) ? LOGICAL_BYTES
                                                                          : LOGICAL_SAME;
@@ -312,8 +312,8 @@ bool logical_type_may_differ(const struct field_type *type)
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
                         yyjson_val *json, struct buffer *out, int depth);
 
-/* A list of lists has its items' type at each depth. A struct that comes as a list is the pair of a
- * map. */
+/* Nested arrays have the same item type at each depth. A struct that comes as an array is a map's
+ * pair of key and value. */
 static bool put_json_list(struct conversion *conversion, const struct field_type *type,
                           yyjson_val *list, struct buffer *out, int depth)
 {
@@ -383,7 +383,8 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
     if (!yyjson_is_null(json)) {
         form = logical_type_put(conversion, type, json, &text);
     }
-    /* Alone, the database checks it. Among other values, the text 1,2 would become two of them. */
+    /* The database validates a whole document. A nested one is validated here: otherwise the string
+     * "1,2" would become two values. */
     if (form == LOGICAL_DOCUMENT && depth > 0 && !has_document(json)) {
         form = logical_type_refuse(conversion, "its type is a document, and it is no JSON");
     }
@@ -408,14 +409,14 @@ bool logical_type_put_json(struct conversion *conversion, const struct field_typ
 
 /* ---- records without a schema ---- */
 
-/* Up to three digits of a second are counted in ms, more in µs. */
+/* Debezium sends a time with up to three fractional digits in ms, and one with more in µs. */
 static int time_digits_by_column(const struct column *column, bool is_from_mysql)
 {
     /* MySQL's times, and PostgreSQL's arrays of times, always are in µs. */
     if (column->kind == COLUMN_TIME && (is_from_mysql || column->is_list)) {
         return 6;
     }
-    /* No digits are named: PostgreSQL's type has six then, and a DATETIME none. */
+    /* The type names no precision: PostgreSQL's default is six digits, and a DATETIME has none. */
     if (column->size == COLUMN_NO_SIZE) {
         return strcasestr(column->type, "datetime") != NULL ? 3 : 6;
     }

@@ -1,4 +1,5 @@
-/* The value that a typed field means, as a column of some kind takes it.
+/* Converts a field by its logical type, such as Connect's Decimal or Debezium's MicroTimestamp, to
+ * the form that its column needs.
  *
  *     field            column                   gets
  *     a decimal        any                      its digits: "B88=" is 19.99
@@ -10,7 +11,7 @@
  *     a map            hstore                   its pairs
  *     bytes            bytea, BLOB              the bytes
  *
- * All else stays as the JSON has it. Any thread. */
+ * All other values stay as the JSON has them. Any thread. */
 #ifndef LOGICAL_TYPE_H
 #define LOGICAL_TYPE_H
 
@@ -18,33 +19,33 @@
 #include "table/table_def.h"
 
 enum logical_form {
-    LOGICAL_SAME, /* nothing was written: the JSON says it already */
+    LOGICAL_SAME, /* nothing was appended: use the JSON value as it is */
     LOGICAL_TEXT,
     LOGICAL_NUMBER,
     LOGICAL_DOCUMENT, /* JSON */
     LOGICAL_BYTES,
-    LOGICAL_NONE, /* the value isn't what its type says; `fault` tells why */
+    LOGICAL_NONE, /* the value doesn't match its type; `fault` says why */
 };
 
 struct conversion {
     enum column_kind kind; /* of the column, or of its items */
-    bool keeps_times;      /* they stay numbers, unless the column is one for times */
+    bool keeps_times;      /* times stay numbers in text, JSON and untyped columns (compat.h) */
     const char *fault;
 };
 
-/* Appends the meaning of one value to `out`. `json` isn't null. `type` may be NULL. */
+/* Appends one converted value to `out`. `json` isn't null. `type` may be NULL. */
 enum logical_form logical_type_put(struct conversion *conversion, const struct field_type *type,
                                    struct yyjson_val *json, struct buffer *out);
 
-/* Appends the value as JSON, with the meaning of all that is inside. False: see `fault`. */
+/* Appends the value as JSON, and converts each value inside it. False: see `fault`. */
 bool logical_type_put_json(struct conversion *conversion, const struct field_type *type,
                            struct yyjson_val *json, struct buffer *out);
 
-/* The type, or one inside it, may give a value another form. Accepts NULL. */
+/* True: the type, or one nested in it, is a logical type that may need conversion. Accepts NULL. */
 bool logical_type_may_differ(const struct field_type *type);
 
-/* For output.table.types = debezium: the type that Debezium's defaults give such a column of the
- * source, or its items. False: that type needs no conversion. */
+/* For output.table.types = debezium: the logical type that Debezium by default sends for a source
+ * column like this one, or for its items. False: that type needs no conversion. */
 bool logical_type_by_column(const struct column *column, struct yyjson_val *json,
                             bool is_from_mysql, struct field_type *type_out);
 

@@ -69,8 +69,8 @@ static bool takes_days(enum column_kind kind)
     return kind == COLUMN_DATE || kind == COLUMN_TIMESTAMP || kind == COLUMN_INSTANT;
 }
 
-static void put_moment(const struct conversion *conversion, unsigned parts, int64_t seconds,
-                       uint32_t nanos, int digits, struct buffer *out)
+static void put_date_time(const struct conversion *conversion, unsigned parts, int64_t seconds,
+                          uint32_t nanos, int digits, struct buffer *out)
 {
     size_t begin = out->size;
     char text[CLOCK_SIZE];
@@ -101,8 +101,9 @@ static void put_timestamp(const struct conversion *conversion, const struct fiel
         put_infinity(out, ticks < 0);
         return;
     }
-    put_moment(conversion, has_zone ? JSON_TIME_UTC : JSON_TIME_DAY | JSON_TIME_CLOCK,
-               (ticks - rest) / second, (uint32_t)(rest * (SECOND_NS / second)), type->digits, out);
+    put_date_time(conversion, has_zone ? JSON_TIME_UTC : JSON_TIME_DAY | JSON_TIME_CLOCK,
+                  (ticks - rest) / second, (uint32_t)(rest * (SECOND_NS / second)), type->digits,
+                  out);
 }
 
 /* As 13:45:00.123, which is both a time of day and an interval. MySQL's times may be negative, and
@@ -121,7 +122,8 @@ static void put_clock(const struct field_type *type, int64_t ticks, struct buffe
     buffer_put(out, text, (size_t)size);
 }
 
-/* It is a text already, which few columns need in another form. */
+/* The time is a string already. Only two cases need another form: a year that PostgreSQL spells
+ * differently, and a time with a Z for an interval column. */
 static enum logical_form put_time_text(const struct conversion *conversion,
                                        const struct field_type *type, const char *text, size_t size,
                                        struct buffer *out)
@@ -145,7 +147,7 @@ static long member_number(yyjson_val *object, const char *name)
     return digits == NULL ? 0 : strtol(digits, NULL, 10);
 }
 
-/* Protobuf's google.type.Date and TimeOfDay. The database judges their numbers. */
+/* Protobuf's google.type.Date and TimeOfDay. The database checks the ranges of their numbers. */
 static void put_time_object(const struct field_type *type, yyjson_val *json, struct buffer *out)
 {
     char text[2 * CLOCK_SIZE];
@@ -212,7 +214,7 @@ enum logical_form logical_type_put_time(struct conversion *conversion,
     } else if (number > DAYS_MAX || number < -DAYS_MAX) {
         put_infinity(out, number < 0);
     } else {
-        put_moment(conversion, JSON_TIME_DAY, number * DAY_S, 0, 0, out);
+        put_date_time(conversion, JSON_TIME_DAY, number * DAY_S, 0, 0, out);
     }
     return LOGICAL_TEXT;
 }

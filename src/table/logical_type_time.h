@@ -1,4 +1,4 @@
-/* The times among the types of logical_type.h. Any thread. */
+/* The date and time types of logical_type.h. Any thread. */
 #ifndef LOGICAL_TYPE_TIME_H
 #define LOGICAL_TYPE_TIME_H
 

@@ -5,15 +5,15 @@
 struct planning {
     enum table_order order;
     bool may_reorder;
-    struct round_row **latest; /* of each key, by its hash */
+    struct round_row **latest; /* hash table: the latest row of each key */
     size_t room;
-    const struct round_row *source_first; /* all rows since have the same source */
+    const struct round_row *source_first; /* the rows from this one on have the same source */
     uint32_t floor;                       /* no later row gets a lower round */
     uint32_t top;                         /* the highest round so far, */
     uint8_t top_statement;                /* … and the statement of its last row */
 };
 
-/* Where the latest step with that key is, or belongs. */
+/* The hash table's slot for that key: it has the key's latest row, or is empty. */
 static struct round_row **planning_find(const struct planning *planning, struct bytes key)
 {
     uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST, key);
@@ -28,8 +28,8 @@ static struct round_row **planning_find(const struct planning *planning, struct 
     return &planning->latest[at];
 }
 
-/* Nothing of `earlier` is left after `later`. A write doesn't undo a delete: that may have had
- * effects on other tables, and on columns that aren't written. */
+/* True: `later` leaves no trace of `earlier`. A write doesn't undo a delete: the delete may have
+ * affected other tables, and columns that the write doesn't set. */
 static bool round_row_overwrites(const struct round_row *later, const struct round_row *earlier)
 {
     if (later->erases) {
@@ -51,8 +51,8 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     if (planning->order != ORDER_FREE || earlier->is_needed) {
         return false;
     }
-    /* The earlier row may be refused, and that must show. Only a row that would be refused, too,
-     * may replace it. */
+    /* PostgreSQL may refuse the earlier row, and that refusal must not be lost. So only a row that
+     * would be refused too may replace it. */
     if (earlier->may_need_row && (!later->writes || later->kept != earlier->kept)) {
         return false;
     }
@@ -60,22 +60,22 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
         return round_row_overwrites(later, earlier);
     }
     /* Keys aren't exact here: a row in between may have this key in another spelling. So leave
-     * `earlier` out only if all since are in its statement and from its source. Otherwise the table
-     * would keep that spelling, or miss the comparison with `earlier`. */
+     * `earlier` out only if all rows since are in its round and from its source. Otherwise the
+     * table would keep that spelling, or the version guard would never compare with `earlier`. */
     if (earlier->round != planning->top || earlier < planning->source_first) {
         return false;
     }
     return round_row_overwrites(later, earlier);
 }
 
-static uint32_t planning_round(const struct planning *planning, const struct round_row *item,
+static uint32_t planning_round(const struct planning *planning, const struct round_row *row,
                                struct round_row *earlier)
 {
     uint32_t round = planning->floor;
 
     if (earlier != NULL && earlier->round >= planning->floor) {
         round = earlier->round + 1;
-        if (planning_may_leave_out(planning, earlier, item)) {
+        if (planning_may_leave_out(planning, earlier, row)) {
             round = earlier->round;
             earlier->round = ROUND_LEFT_OUT;
         }
@@ -83,7 +83,7 @@ static uint32_t planning_round(const struct planning *planning, const struct rou
     if (planning->may_reorder || round > planning->top) {
         return round;
     }
-    return planning->top + (item->statement == planning->top_statement ? 0 : 1);
+    return planning->top + (row->statement == planning->top_statement ? 0 : 1);
 }
 
 static int round_row_compare(const void *a, const void *b)
@@ -100,41 +100,41 @@ static int round_row_compare(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-struct round_row **rounds_plan(struct round_row *items, size_t count, enum table_order order)
+struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_order order)
 {
     struct planning planning = {
         .order = order, .may_reorder = order == ORDER_FREE, .room = 16, .floor = 1};
     struct round_row **plan = mem_grow(NULL, count + 1, sizeof(*plan));
     bool is_sorted = true;
 
-    /* Two texts may be one key, whose rows must stay in their order. */
+    /* Two inexact keys may be the same key, whose rows must stay in their order. */
     for (size_t i = 0; i < count; i++) {
-        planning.may_reorder &= items[i].key_is_exact || items[i].has_own_round;
+        planning.may_reorder &= rows[i].key_is_exact || rows[i].has_own_round;
     }
     while (planning.room < 2 * count) {
         planning.room *= 2;
     }
     planning.latest = mem_array(planning.room, sizeof(*planning.latest));
     for (size_t i = 0; i < count; i++) {
-        struct round_row *item = plan[i] = &items[i];
+        struct round_row *row = plan[i] = &rows[i];
 
-        if (i == 0 || item->source != items[i - 1].source) {
-            planning.source_first = item;
+        if (i == 0 || row->source != rows[i - 1].source) {
+            planning.source_first = row;
         }
-        if (item->has_own_round || order == ORDER_SINGLE) {
-            item->round = planning.top + 1;
-            planning.floor = item->round + 1;
-        } else if (item->key.size < 0) {
-            item->round = planning_round(&planning, item, NULL);
+        if (row->has_own_round || order == ORDER_SINGLE) {
+            row->round = planning.top + 1;
+            planning.floor = row->round + 1;
+        } else if (row->key.size < 0) {
+            row->round = planning_round(&planning, row, NULL);
         } else {
-            struct round_row **latest = planning_find(&planning, item->key);
+            struct round_row **latest = planning_find(&planning, row->key);
 
-            item->round = planning_round(&planning, item, *latest);
-            *latest = item;
+            row->round = planning_round(&planning, row, *latest);
+            *latest = row;
         }
-        if (item->round >= planning.top) {
-            planning.top = item->round;
-            planning.top_statement = item->statement;
+        if (row->round >= planning.top) {
+            planning.top = row->round;
+            planning.top_statement = row->statement;
         }
     }
     for (size_t i = 1; is_sorted && i < count; i++) {

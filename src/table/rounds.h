@@ -1,7 +1,8 @@
-/* Which rows may go to PostgreSQL in one statement, so that the table ends as if they came one by
- * one.
+/* Groups rows into *rounds*, so that PostgreSQL can write many rows with one statement, and the
+ * table still ends up as if they came one by one.
  *
- * Each row gets a round. Rounds are written in their order, and a round has each key once at most:
+ * Rounds are written in order, and a round has each key at most once. The table's enum table_order
+ * says how far rows may be moved:
  *
  *     rows      a1 b1 a2 -b c1 a3 b2           (-b deletes b)
  *
@@ -16,20 +17,21 @@
 #include "table/table_def.h"
 
 struct round_row {
-    uint32_t row;       /* the caller's */
-    uint8_t statement;  /* the caller's too: only rows with the same one go together */
+    uint32_t row;       /* the caller's index */
+    uint8_t statement;  /* the caller's kind of statement: only rows of one kind go together */
     bool has_own_round; /* no other row may be in its round, or be moved past it */
     bool is_needed;     /* it may not be left out */
     bool may_need_row;  /* it may be refused if the table has no row with its key */
     bool erases;        /* it deletes the row with its key, whatever that has */
     bool writes;
-    bool key_is_exact; /* no other text means the same key */
+    bool key_is_exact; /* no other text is the same key (column_tells_apart) */
     struct bytes key;  /* null = it has none */
-    /* Of a write: stands for the columns that it leaves as they are; 0 = none. Such a write must
-     * be alone, unless its key is exact. */
+    /* For a write: a hash of the columns that it leaves unchanged; 0 = none. Such a write needs
+     * has_own_round, unless its key is exact. */
     uint64_t kept;
-    /* Where a condition protects newer rows (version_guard.h): a write replaces one with the same `source`
-     * whose `rank` isn't higher. Without a condition both are 0. */
+    /* With a version guard (version_guard.h), a write overwrites an earlier one only if it has the
+     * same `source` (a hash of topic and partition) and at least that `rank` (version or
+     * timestamp). Without a guard both are 0. */
     bool has_rank;
     int64_t rank;
     uint64_t source;
@@ -39,9 +41,9 @@ struct round_row {
 
 enum { ROUND_LEFT_OUT = 0 }; /* a later row overwrites all that this one does */
 
-/* The steps in the order of their rounds, and in each round by statement; the caller frees the
- * array. */
-struct round_row **rounds_plan(struct round_row *items, size_t count, enum table_order order);
+/* Sets each row's round. Returns the rows sorted by round, and within a round by statement; the
+ * caller frees the array. */
+struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_order order);
 
 /* FNV-1a. Begin with ROUNDS_HASH_FIRST. */
 #define ROUNDS_HASH_FIRST UINT64_C(14695981039346656037)

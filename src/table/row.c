@@ -168,7 +168,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     return fault == NULL || row_builder_refuse(builder, name, fault);
 }
 
-/* The settings say that the table is a copy of one in the source. */
+/* True: output.table.key says that the table is a copy of a source table. */
 static bool row_builder_is_copy(const struct row_builder *builder)
 {
     enum table_key_setting setting = builder->source->settings->key;
@@ -176,7 +176,7 @@ static bool row_builder_is_copy(const struct row_builder *builder)
     return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
 }
 
-/* True: the record gives the column nothing, and the database generates its value. */
+/* True: the column isn't written, because the database generates its value. */
 static bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
 {
     const struct column *column = &builder->def->columns[index];
@@ -190,7 +190,7 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     if (column->source != FROM_FIELD) {
         return false; /* kafka_offset and the like always come from the record */
     }
-    /* Unless the table is a copy, a primary key that can number the rows does so. */
+    /* Unless the table is a copy, the database fills a primary key that it can generate. */
     if (!is_copy && table_key_has(table_def_primary(builder->def), index)) {
         return column->generation != GENERATED_NEVER ||
                (setting == TABLE_KEY_NONE && column->default_expr != NULL);
@@ -198,20 +198,21 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     if (column->generation == GENERATED_NEVER) {
         return false;
     }
-    /* It is an identity column. That takes the field only from a source's own row. */
+    /* An identity column takes the field only if the record is a row of a source table. */
     if (json == NULL || yyjson_is_null(json)) {
         return true;
     }
     return !is_copy && !builder->change->is_debezium;
 }
 
-/* What a null becomes. */
+/* The cell for a field that is null. The column's default replaces the null, unless the record
+ * explicitly asks for NULL and the column allows it. */
 static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
 {
-    bool is_meant =
+    bool is_explicit =
         builder->change->is_debezium || builder->source->settings->upsert == TABLE_UPSERT_MERGE;
 
-    if (column->default_expr == NULL || (is_meant && !column->is_required)) {
+    if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
         return CELL_NULL;
     }
     if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
@@ -223,7 +224,7 @@ static enum cell_kind row_builder_null(const struct row_builder *builder, struct
     return CELL_DEFAULT;
 }
 
-/* What a column gets whose field is missing. */
+/* The cell for a column whose field is missing. */
 static enum cell_kind row_builder_missing(const struct row_builder *builder)
 {
     if (builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) {
@@ -232,7 +233,7 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
         return CELL_KEPT;
     }
-    /* An event has the whole row: the source has no such column. */
+    /* A change event has the whole row, so the source has no such column: no warning. */
     return builder->change->is_debezium ? CELL_DEFAULT : CELL_MISSING;
 }
 
@@ -244,8 +245,8 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     bool is_version = version != NULL && strcmp(version, column->name) == 0;
     const char *fault = NULL;
 
-    /* A column such as `op` or `source` gets that member of the envelope. Not in a copy: there it
-     * is a column that the source's table has dropped. */
+    /* A column such as `op` or `source` gets that member of the envelope. In a copy only the
+     * version column does: any other is a column that the source table has dropped. */
     if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
         change_is_envelope_name(column->name, column->name_size)) {
         field.json = change_envelope_member(builder->change, column->name);
@@ -279,7 +280,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     return true;
 }
 
-/* The cells of a write, but for those of its key. The row's fields are matched. */
+/* Fills the cells of a write, except those of its key. row_builder_match must have run. */
 static bool row_builder_fill_values(struct row_builder *builder)
 {
     const struct change_part *value = &builder->change->row;
@@ -308,7 +309,7 @@ static bool row_builder_fill_values(struct row_builder *builder)
 
 /* Fills kafka_offset and the like for a delete. A soft delete stores them in the row, and a retry
  * compares them with the row's. */
-static bool row_builder_fill_place(struct row_builder *builder, struct cell *cells)
+static bool row_builder_fill_kafka_columns(struct row_builder *builder, struct cell *cells)
 {
     bool ok = true;
 
@@ -327,7 +328,7 @@ static bool row_builder_fill_place(struct row_builder *builder, struct cell *cel
     return ok;
 }
 
-/* The cells of a delete, but for those of its key. */
+/* Fills the cells of a delete, except those of its key. */
 static bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells)
 {
     for (size_t i = 0; i < builder->def->count; i++) {
@@ -336,14 +337,15 @@ static bool row_builder_fill_deletion(struct row_builder *builder, struct cell *
                 builder->def->columns[i].generation == GENERATED_NEVER ? CELL_NULL : CELL_ABSENT;
         }
     }
-    return row_builder_fill_place(builder, cells);
+    return row_builder_fill_kafka_columns(builder, cells);
 }
 
-/* The cells that a row without a key is found by. Those that tell nothing are CELL_KEPT. */
+/* Fills the cells that identify a row without a key, from the event's `before`. A column that
+ * `before` has no value for gets CELL_KEPT, and isn't compared. */
 static bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
 {
     const struct change_part *before = &builder->change->before;
-    bool tells = false;
+    bool has_value = false;
 
     row_builder_match(builder, before);
     for (size_t i = 0; i < builder->def->count; i++) {
@@ -364,20 +366,21 @@ static bool row_builder_fill_before(struct row_builder *builder, struct cell *ce
             return row_builder_refuse(builder, column->name, fault);
         }
         cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;
-        tells |= cells[i].kind != CELL_KEPT;
+        has_value |= cells[i].kind != CELL_KEPT;
     }
-    if (!tells) {
+    if (!has_value) {
         return row_builder_refuse(builder, "before",
                                   "missing, and the record has no key: the source's table needs a "
                                   "primary key, or REPLICA IDENTITY FULL");
     }
-    return row_builder_fill_place(builder, cells);
+    return row_builder_fill_kafka_columns(builder, cells);
 }
 
 /* ---- what happens to the row ---- */
 
-/* A table with a column __deleted is meant to keep deleted rows. Debezium writes the field as a
- * text; a boolean may be anybody's. */
+/* Turns a flattened event with __deleted into a delete, unless the table has a column __deleted,
+ * and so keeps deleted rows. Debezium writes the string "true". A boolean may be any producer's
+ * field, so it counts only in a record of Debezium's. */
 static void row_builder_read_flat_delete(struct row_builder *builder)
 {
     struct change *change = builder->change;
@@ -455,9 +458,10 @@ static bool make_without_key(struct row_builder *builder)
     return row_builder_fill_values(builder);
 }
 
-/* Debezium sends a change of the key as a delete and an insert, which lacks the large values. So
- * the delete moves the row, and the insert finds it. If the insert may have come first, the row
- * must not be moved: it could have been deleted since. */
+/* Debezium sends a change of a primary key as a delete and an insert, and the insert doesn't have
+ * the unchanged large values (TOAST). So the delete moves the row to its new key, and the insert
+ * finds it there. If the insert may have come first, the row must not be moved: the new key could
+ * have been deleted since. */
 static bool make_deletion(struct row_builder *builder)
 {
     struct change *change = builder->change;
@@ -493,8 +497,8 @@ static bool keys_are_equal(const struct row *row)
     return true;
 }
 
-/* Where a key column comes from the value, an update may change it. Then `before` tells the old
- * row. */
+/* An update may change a key column that comes from the value. Then `before` identifies the old
+ * row, which is deleted. */
 static bool make_upsert(struct row_builder *builder)
 {
     struct change *change = builder->change;

@@ -1,6 +1,6 @@
 /* What a change does to a table: the rules of output.table, for the ledger and for PostgreSQL.
  *
- *     row_make: which row is meant? ─► what happens to it? ─► a cell for each column
+ *     row_make: find the row's key ─► choose the operation ─► fill a cell for each column
  *
  * oncesink-tables(7) has the rules for users. Main thread. */
 #ifndef ROW_H
@@ -9,25 +9,26 @@
 #include "table/cell.h"
 
 enum row_op {
-    ROW_SKIP,     /* a tombstone that tells no row */
+    ROW_SKIP,     /* a tombstone whose key identifies no row */
     ROW_WRITE,    /* an upsert; without a key a new row */
     ROW_DELETE,   /* without a key, of one row that equals the cells */
     ROW_TRUNCATE, /* all rows are deleted */
-    ROW_MOVE,     /* the row gets the key in `others`; if that is taken, it is deleted */
-    ROW_REPLACE,  /* the row that `others` tell is deleted, and then this one is written */
+    ROW_MOVE,     /* the row gets the key in `others`; if that key exists, the row is deleted */
+    ROW_REPLACE,  /* the row that `others` identify is deleted, then this one is written */
 };
 
-/* What the job knows of the record's surroundings. */
+/* What row_make needs to know besides the record and the table. */
 struct row_source {
     const struct table_settings *settings;
-    bool is_one_topic;     /* the table gets the records of one topic, */
-    bool is_one_partition; /* … which has one partition */
-    bool new_key_follows;  /* the insert that ends this change of a key comes later in the batch */
+    bool is_one_topic;     /* only one topic fills the table */
+    bool is_one_partition; /* only one partition fills the table */
+    bool new_key_follows;  /* the insert with this delete's new key comes later in the batch */
 };
 
 enum { ROW_FAULT_SIZE = 256 };
 
-/* Why a row is refused that has a CELL_UNAVAILABLE, and one that finds no equal row. */
+/* The reasons for refusing a row: it has a CELL_UNAVAILABLE but no old row; it has no key, and no
+ * row equals its `before`. */
 #define ROW_NO_OLD_VALUE                                                                           \
     "Debezium has left out this large value, and the table has no old row with it. Take a new "    \
     "snapshot of the row, or set REPLICA IDENTITY FULL in the source"
@@ -35,41 +36,43 @@ enum { ROW_FAULT_SIZE = 256 };
     "the table has no row that equals the old row of this change, which has no key. Give the "     \
     "source's table a primary key, or fill the table again"
 
-/* Zero at first. It keeps its memory from record to record, and serves any table. */
+/* Zero at first. Its memory is reused from record to record, for any table. */
 struct row {
     enum row_op op;
-    const struct table_key *key; /* NULL = none tells the row */
-    struct cell *cells, *others; /* beside the table's columns */
+    const struct table_key *key; /* NULL = no key identifies the row */
+    struct cell *cells, *others; /* one for each of the table's columns */
 
-    /* Fields of the record that have no column: the values that are their names. */
+    /* The names of the record's fields that have no column. */
     struct yyjson_val **extras;
     size_t extra_count;
 
-    /* Why the record gives no row, and the value that is the cause; NULL = none is. */
+    /* Why the record was refused ("" = it wasn't), and the value at fault (NULL = no single
+     * one). */
     char fault[ROW_FAULT_SIZE];
     struct yyjson_val *culprit;
 
-    /* The row's own. */
+    /* Private to row.c. */
     struct field *fields;
     size_t room, extra_room;
 };
 
 void row_deinit(struct row *row);
 
-/* False: the record doesn't fit the table, and `fault` says why. The cells hold as long as the
- * change does. Notes in `def` which columns have got fields, and logs once what looks wrong. */
+/* Turns the change into a row. False: the record doesn't fit the table, and `fault` says why. The
+ * cells are valid as long as the change is. Notes in `def` which columns have got a field, and logs
+ * each kind of warning once. */
 bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
               struct change *change);
 
-/* The key that tells a row, unless a record's key says otherwise; NULL = each record is a new
- * row. */
+/* The table's key that identifies a row, unless a record's key matches another unique index. NULL =
+ * each record is a new row. */
 const struct table_key *row_usual_key(const struct table_def *def,
                                       const struct table_settings *settings);
 
 /* Fills `fault` with "SUBJECT: WHY". */
 void row_refuse(struct row *row, const char *subject, const char *why);
 
-/* A CELL_MISSING has taken the place of a value: the log says so, once. */
+/* Warns, once for each column, that a CELL_MISSING has overwritten a value. */
 void row_warn_of_reset(const struct table_def *def, struct column *column);
 
 #endif

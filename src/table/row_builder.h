@@ -4,10 +4,10 @@
 
 #include "table/row.h"
 
-/* How a record tells its row. */
+/* How a record identifies its row. */
 enum row_finding {
     FIND_NOTHING,   /* each record is a new row */
-    FIND_BY_KEY,    /* by the record's key; what that lacks is in the value */
+    FIND_BY_KEY,    /* by the record's key; key columns that it doesn't have come from the value */
     FIND_BY_VALUE,  /* by fields of the value */
     FIND_BY_BEFORE, /* a change event without a key: a row that equals its `before` */
 };
@@ -26,11 +26,11 @@ struct row_builder {
 /* Fills row->fault with "SUBJECT: WHY". Returns false. */
 bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why);
 
-/* The same for a key or a value that has no fields. `name`: "key" or "value". */
+/* Refuses a key or a value that isn't a JSON object. `name`: "key" or "value". */
 bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
                              const char *name);
 
-/* Fills the cell of a column that gets a part of the record itself, such as kafka_offset. */
+/* Fills the cell of a kafka_* column, such as kafka_offset. */
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key);
 
@@ -39,11 +39,12 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);
 
-/* The new key of the change tells each column of the row's key, and these may be updated. */
+/* True: the change's new key has a field for each column of the row's key, and UPDATE may set these
+ * columns. */
 bool row_builder_can_move(const struct row_builder *builder);
 
-/* Fills the cells of the key's columns, from `key` or else from `value`. False without a fault: a
- * tombstone doesn't tell them. */
+/* Fills the cells of the key's columns, from `key` or else from `value`. False with an empty
+ * row->fault: the record is a tombstone, and its key doesn't have all these columns. */
 bool row_builder_fill_key(struct row_builder *builder, struct cell *cells,
                           const struct change_part *key, const struct change_part *value);
 

@@ -1,9 +1,9 @@
-/* Which row a record means (output.table.key).
+/* Which of the table's keys identifies a record's row (output.table.key).
  *
- *     auto    the primary key, unless the database makes it or it names the record
+ *     auto    the primary key, unless the database generates it or it has kafka_offset
  *     key     the primary key or the unique index that has the fields of the record's key
  *     value   the primary key, or the only unique index
- *     none    no row: each record is a new one */
+ *     none    no key: each record is a new row */
 #include "table/row_builder.h"
 
 #include "base/log.h"
@@ -41,7 +41,7 @@ static bool key_has_source(const struct table_def *def, const struct table_key *
            table_key_has(key, (size_t)(def->parts[source] - def->columns));
 }
 
-static bool key_is_made(const struct table_def *def, const struct table_key *key)
+static bool key_is_generated(const struct table_def *def, const struct table_key *key)
 {
     for (size_t i = 0; i < key->count; i++) {
         if (def->columns[key->columns[i]].generation >= GENERATED_ALWAYS) {
@@ -51,7 +51,7 @@ static bool key_is_made(const struct table_def *def, const struct table_key *key
     return false;
 }
 
-/* A record's key has a field for each column, and no other. */
+/* True: the record's key has a field for each column of `key`, and no other field. */
 static bool key_fits(const struct row_builder *builder, const struct table_key *key,
                      const struct change_part *part)
 {
@@ -63,8 +63,8 @@ static bool key_fits(const struct row_builder *builder, const struct table_key *
     return yyjson_obj_size(part->json) == key->count;
 }
 
-/* A field of the record's key that the table's key lacks; NULL = there is none. Records that differ
- * only there would be one row. */
+/* A field of the record's key that isn't in the table's key; NULL = there is none. Records that
+ * differ only in that field would overwrite each other. */
 static const char *key_surplus_field(const struct row_builder *builder, const struct table_key *key)
 {
     const struct table_def *def = builder->def;
@@ -84,8 +84,8 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
     return NULL;
 }
 
-/* With `auto`, warns of a key field that the primary key lacks. A single key column that matches no
- * field gets the whole key, so nothing is lost there. */
+/* With `auto`, warns of a key field that isn't in the primary key. A single key column that matches
+ * no field gets the whole key, so nothing is lost there. */
 static void warn_of_surplus_field(const struct row_builder *builder, const struct table_key *key)
 {
     struct table_def *def = builder->def;
@@ -121,7 +121,7 @@ static const struct table_key *key_of_a_record(const struct row_builder *builder
     bool tells_partition =
         builder->source->is_one_partition || key_has_source(def, primary, FROM_PARTITION);
 
-    if (def->dialect->is_ledger || key_is_made(def, primary)) {
+    if (def->dialect->is_ledger || key_is_generated(def, primary)) {
         return NULL;
     }
     return tells_topic && tells_partition ? primary : NULL;
@@ -169,7 +169,8 @@ const struct table_key *row_usual_key(const struct table_def *def,
     if (settings->key == TABLE_KEY_NONE || primary == NULL) {
         return NULL;
     }
-    return key_is_made(def, primary) || key_has_source(def, primary, FROM_OFFSET) ? NULL : primary;
+    return key_is_generated(def, primary) || key_has_source(def, primary, FROM_OFFSET) ? NULL
+                                                                                       : primary;
 }
 
 bool row_builder_choose_key(struct row_builder *builder)
@@ -203,7 +204,8 @@ bool row_builder_can_move(const struct row_builder *builder)
     const struct table_key *key = builder->row->key;
 
     return builder->finding == FIND_BY_KEY && !compat_keeps_whole_key(builder->def) &&
-           !key_is_made(builder->def, key) && key_fits(builder, key, &builder->change->new_key);
+           !key_is_generated(builder->def, key) &&
+           key_fits(builder, key, &builder->change->new_key);
 }
 
 /* ---- what looks wrong with output.table.key = auto ---- */
@@ -213,31 +215,32 @@ static const char *scalar_text(yyjson_val *json)
     return yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
 }
 
-/* `said`: what the record's key has for the column. */
+/* Warns if the record's key and value disagree about a key column. `key_text`: the key's side. */
 static void warn_of_contradiction(const struct row_builder *builder, const struct column *column,
-                                  const char *said)
+                                  const char *key_text)
 {
-    const char *own = scalar_text(part_field(builder->def, &builder->change->row, column).json);
+    const char *value_text =
+        scalar_text(part_field(builder->def, &builder->change->row, column).json);
 
-    if (said != NULL && own != NULL && strcmp(said, own) != 0 &&
+    if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
         warn_once(&builder->def->warned, WARN_OF_KEY)) {
         log_warning("%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. "
                     "Say which is meant: output.table.key = key, or value",
-                    builder->def->name, said, column->name, own);
+                    builder->def->name, key_text, column->name, value_text);
     }
 }
 
-/* A serial key is mostly meant to number the rows, and not to take the record's key. Warns when two
- * records have the same key. The offset tells them from one record whose batch runs again. */
+/* A serial column is mostly meant to number the rows, not to take the record's key. So warn when
+ * two records have the same key. Their offsets must differ: a batch may run more than once. */
 static void warn_of_serial(const struct row_builder *builder, const struct column *column,
-                           const char *said)
+                           const char *key_text)
 {
     struct table_def *def = builder->def;
     bool is_serial =
         !def->dialect->is_ledger &&
         (column->generation == GENERATED_BY_DEFAULT ||
          (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL));
-    uint64_t number = strtoull(said, NULL, 10);
+    uint64_t number = strtoull(key_text, NULL, 10);
     struct serial_key *seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
     int64_t offset = builder->change->record->offset;
 
@@ -254,7 +257,7 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     *seen = (struct serial_key){.number = number + 1, .offset = offset};
 }
 
-static bool is_watched(const struct row_builder *builder)
+static bool may_warn_of_key(const struct row_builder *builder)
 {
     return builder->source->settings->key == TABLE_KEY_AUTO && builder->change->row.json != NULL &&
            !builder->change->is_debezium && !was_warned(builder->def->warned, WARN_OF_KEY);
@@ -262,22 +265,23 @@ static bool is_watched(const struct row_builder *builder)
 
 /* ---- the key's cells ---- */
 
-/* A key that isn't an object may have a type, too. */
+/* Fills the only key column with the record's whole key. A key that isn't an object may have a
+ * logical type too. */
 static const char *fill_whole_key(struct row_builder *builder, struct cell *cell,
                                   struct column *column)
 {
     const struct change_part *key = &builder->change->key;
-    const struct bytes own = builder->change->record->key;
+    const struct bytes record_key = builder->change->record->key;
     yyjson_val scalar = {0};
 
     if (compat_keeps_whole_key(builder->def)) {
-        return cell_fill_text(cell, builder->def, column, true, own);
+        return cell_fill_text(cell, builder->def, column, true, record_key);
     }
     if (key->text.size < 0) {
         return cell_fill(cell, &builder->rules, column, true,
                          (struct field){.json = key->json, .type = key->type});
     }
-    if (is_watched(builder) && key->json == NULL) {
+    if (may_warn_of_key(builder) && key->json == NULL) {
         warn_of_contradiction(builder, column, key->text.at);
         warn_of_serial(builder, column, key->text.at);
     }
@@ -318,7 +322,7 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (!(is_only && compat_keeps_whole_key(def))) {
         field = part_field(def, key, column);
     }
-    if (field.json != NULL && is_watched(builder)) {
+    if (field.json != NULL && may_warn_of_key(builder)) {
         warn_of_contradiction(builder, column, scalar_text(field.json));
     }
     if (field.json == NULL && !is_only) {

@@ -8,7 +8,7 @@
 void strbuf_add(struct buffer *strbuf, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* The same for an item of a list: `between` stands before each but the first. */
+/* As strbuf_add, for an item of a list: `between` goes before each item but the first. */
 void strbuf_list(struct buffer *list, const char *between, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -18,11 +18,11 @@ static inline const char *strbuf_text(const struct buffer *strbuf)
     return strbuf->size == 0 ? "" : strbuf->at;
 }
 
-/* The same for the caller to free. Leaves the script zero. */
+/* Returns the text, which the caller frees, and leaves the buffer zero. */
 char *strbuf_take(struct buffer *strbuf);
 
-/* The text between two of `quote`, and each such letter in it twice: a name for SQL with '"', a
- * text with '\''. The caller frees it. */
+/* Quotes the text for SQL, and doubles each `quote` in it: '"' for an identifier, '\'' for a
+ * string. The caller frees the result. */
 char *strbuf_quote(const char *text, char quote);
 
 #endif

@@ -237,7 +237,7 @@ bool table_def_is_part_of(const struct table_def *def, const struct table_def *b
     return def->id != base->id && ids_have(def->bases, base->id);
 }
 
-/* Each letter is as `form` says: 9 a digit, x a small hex digit, else that very letter. */
+/* The text matches `form`, in which 9 is a digit, x a lower-case hex digit, and - itself. */
 static bool text_has_form(struct bytes text, const char *form)
 {
     if ((size_t)text.size != strlen(form)) {
@@ -282,6 +282,6 @@ bool column_tells_apart(const struct column *column, struct bytes text)
     if (column->kind == COLUMN_DATE) {
         return text_has_form(text, "9999-99-99");
     }
-    /* varchar(n) drops the blanks that it has no room for. */
+    /* varchar(n) silently drops trailing blanks that don't fit. */
     return column->is_literal && (text.size == 0 || text.at[text.size - 1] != ' ');
 }

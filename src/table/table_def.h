@@ -1,12 +1,12 @@
-/* A table, as its catalog tells it: PostgreSQL's, or that of the ledger's SQLite. Both answer in
- * the same JSON, which the ledger can keep:
+/* A table's definition, from the catalog of PostgreSQL or of the ledger's SQLite. Both catalog
+ * queries return the same JSON, which the ledger can store:
  *
  *     {"name": "sales.orders",          for SQL
  *      "database": true,                it is PostgreSQL's
  *      "columns": [{"name": "id", "type": "numeric(12,2)", "default": "0", "required": true}, …],
  *      "keys": [{"columns": ["id"], "primary": true}, …]}
  *
- * table_def.c reads the other members; what is missing is false. Main thread. */
+ * table_def.c has the other members; a missing one counts as false. Main thread. */
 #ifndef TABLE_DEF_H
 #define TABLE_DEF_H
 
@@ -14,7 +14,7 @@
 #include "table/dialect.h"
 
 enum column_kind {
-    COLUMN_OTHER, /* takes a text in its own form */
+    COLUMN_OTHER, /* any other type of PostgreSQL: it parses the text itself */
     COLUMN_ANY,   /* SQLite's: it keeps whatever it gets */
     COLUMN_TEXT,
     COLUMN_BOOLEAN,
@@ -35,7 +35,7 @@ enum column_kind {
     COLUMN_UUID,
 };
 
-/* What a column gets of a record, by its name. */
+/* Where a column's value comes from. The column's name decides. */
 enum column_source {
     FROM_FIELD,
     FROM_TOPIC, /* kafka_topic, and so on */
@@ -48,11 +48,11 @@ enum column_source {
     COLUMN_SOURCES,
 };
 
-/* The database makes the column's values. */
+/* Whether the database generates the column's values. */
 enum column_generation {
     GENERATED_NEVER,
-    GENERATED_BY_DEFAULT, /* an identity that takes other values, too; SQLite's INTEGER PRIMARY KEY */
-    GENERATED_ALWAYS,     /* an identity that takes them only with OVERRIDING SYSTEM VALUE */
+    GENERATED_BY_DEFAULT, /* an identity that accepts values; SQLite's INTEGER PRIMARY KEY */
+    GENERATED_ALWAYS,     /* an identity that needs OVERRIDING SYSTEM VALUE for that */
     GENERATED_STORED,     /* from other columns */
 };
 
@@ -62,8 +62,8 @@ struct column {
     const char *name;
     size_t name_size;
     char *sql_name;           /* in quotes */
-    const char *type;         /* of a domain, what it is made of */
-    const char *cast;         /* PostgreSQL's: a type to cast a text to, which cuts nothing off */
+    const char *type;         /* for a domain, its base type */
+    const char *cast;         /* PostgreSQL's: the type for a cast that doesn't truncate */
     const char *default_expr; /* its default, as SQL; NULL = it has none */
     enum column_kind kind;
     bool is_list; /* an array, of items of that kind */
@@ -71,12 +71,12 @@ struct column {
     enum column_source source;
     enum column_generation generation;
     bool is_required; /* NOT NULL */
-    bool is_checked;  /* a CHECK looks at it */
-    bool is_strict;   /* SQLite's: it takes only its own type */
-    bool is_literal;  /* a text that equals only the very same text */
+    bool is_checked;  /* a CHECK constraint uses it */
+    bool is_strict;   /* SQLite's: the table is STRICT */
+    bool is_literal;  /* a text type whose values are equal only if their bytes are */
 
     /* What the job has seen so far. */
-    bool has_field;  /* some record had one of its name */
+    bool has_field;  /* some record had a field of this name */
     unsigned warned; /* for warn_once */
 };
 
@@ -88,14 +88,15 @@ struct table_key {
     bool is_deferrable;
 };
 
-/* How rows may be written, so that the table ends as if they came one by one. */
+/* How far rows may be reordered and grouped (rounds.h), so that the table still ends up as if they
+ * came one by one. */
 enum table_order {
-    ORDER_FREE,   /* rows of different keys have nothing to do with each other */
-    ORDER_KEPT,   /* they have: another unique index, or a foreign key to the table itself */
-    ORDER_SINGLE, /* a trigger looks at each: a statement for each row */
+    ORDER_FREE,   /* rows with different keys are independent */
+    ORDER_KEPT,   /* not so: the table has another unique index, or a foreign key to itself */
+    ORDER_SINGLE, /* a trigger must see each row: one statement for each */
 };
 
-/* The last release that has filled the table before this program did (compat.h). */
+/* The earlier release of Oncesink that has filled the table, if any (compat.h). */
 enum table_release { RELEASE_NONE, RELEASE_0_3, RELEASE_0_2 };
 
 struct serial_key {
@@ -110,18 +111,18 @@ struct table_def {
     const struct dialect *dialect;
     struct column *columns;
     size_t count;
-    struct column *parts[COLUMN_SOURCES]; /* the column of each source but FROM_FIELD, or NULL */
+    struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = there is none */
     struct table_key *keys;               /* the primary key first, if there is one */
     size_t key_count;
 
     /* PostgreSQL's only. */
     enum table_order order;
-    bool takes_copy; /* a view doesn't, nor a table with row security */
-    /* A row may be refused by something that only an INSERT runs into: a CHECK, a domain, a
-     * partition's bounds. NOT NULL and the length of a varchar don't count here. */
+    bool takes_copy; /* COPY works: not for a view, or with row security */
+    /* The table has constraints that only writing a row can test: a CHECK, a domain, a partition's
+     * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;
     bool has_heirs; /* other tables inherit from it, and aren't its partitions */
-    bool is_utc;    /* the session's time zone */
+    bool is_utc;    /* the session's time zone is UTC */
     int64_t id;
     struct yyjson_val *parents; /* ids of the tables that its foreign keys point to */
     struct yyjson_val *bases;   /* … of those that it inherits from, or is a partition of */
@@ -129,13 +130,13 @@ struct table_def {
     enum table_release release;
     bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
     unsigned warned;     /* for warn_once */
-    struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* some that were seen */
+    struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* recent keys, for warn_of_serial */
 };
 
-/* What the log says once of a column, or of a table. */
+/* Warnings that are logged once for each column, or for each table. */
 enum warning {
     WARN_OF_DEFAULT,     /* a null or a missing field became the default */
-    WARN_OF_FORM,        /* the values may mean something else */
+    WARN_OF_FORM,        /* the values may be in another unit or encoding */
     WARN_OF_ZONE,        /* a time's zone is dropped, or guessed */
     WARN_OF_KEY,         /* the record's key may not be the row's */
     WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
@@ -143,8 +144,8 @@ enum warning {
     WARN_OF_EMPTY,       /* columns get no field */
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
-    WARN_OF_PLACEHOLDER, /* Debezium's is stored */
-    WARN_OF_BASE,        /* the job also fills the table that this one is a part of */
+    WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
+    WARN_OF_BASE,        /* the job fills both this partition and its parent table */
 };
 
 static inline bool was_warned(unsigned warned, enum warning warning)
@@ -165,12 +166,12 @@ static inline bool warn_once(unsigned *warned, enum warning warning)
 struct table_def *table_def_new(const char *json);
 void table_def_free(struct table_def *def); /* accepts NULL */
 
-/* `def` takes the place of `old`: it keeps what the job has seen and said of the table, and of the
- * columns that are as they were. Either may be NULL. */
+/* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
+ * the table and for each column whose type is unchanged. Either may be NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
-/* The column for a field of that name; NULL = there is none. The search begins at `near`, an index.
- * PostgreSQL cuts long names, so the field's name is cut as well. */
+/* The column for a field of that name; NULL = there is none. Case always counts here. The search
+ * begins at the index `near`. PostgreSQL truncates long names, so `name` is truncated too. */
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near);
 
@@ -182,10 +183,11 @@ bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL 
 /* A foreign key of `def` points to `parent`, which is another table. */
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent);
 
-/* The rows of `def` are rows of `base`, too. */
+/* `def` is a partition of `base`, or inherits from it. */
 bool table_def_is_part_of(const struct table_def *def, const struct table_def *base);
 
-/* No other text means the same value in this column. False also if that isn't certain: 07 is 7. */
+/* True: `text` is the only spelling of its value in this column, so keys can be compared as bytes.
+ * False if that isn't certain: 07 is 7. */
 bool column_tells_apart(const struct column *column, struct bytes text);
 
 #endif

@@ -65,7 +65,7 @@ static void target_name(struct target *target, const struct targets *targets, co
     free(table);
 }
 
-/* ---- all of them ---- */
+/* ---- the list of targets ---- */
 
 static void target_free(struct target *target)
 {
@@ -105,7 +105,7 @@ struct targets *targets_new(const struct config *config)
 
     targets->config = config;
     targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
-    /* A pattern may have found no topic yet. */
+    /* A table with a fixed name is a target even if input.topics' pattern matches nothing yet. */
     if (strchr(config->output_table, '{') == NULL) {
         (void)targets_add(targets, "");
     }
@@ -158,7 +158,8 @@ struct target *targets_find(struct targets *targets, const char *topic)
 
 /* ---- definitions ---- */
 
-/* Debezium's snapshot has a partition's rows in its own topic, and in that of the whole table. */
+/* For a partitioned table, Debezium's snapshot sends each row twice: to the partition's topic, and
+ * to the parent table's topic. */
 static void targets_warn_of_bases(const struct targets *targets, struct table_def *def)
 {
     for (size_t i = 0; def != NULL && def->bases != NULL && i < targets->count; i++) {
@@ -174,8 +175,8 @@ static void targets_warn_of_bases(const struct targets *targets, struct table_de
     }
 }
 
-/* A child's rank is above those of its parents. In a circle of foreign keys some can't be, and the
- * ranks stop growing after some passes. */
+/* A child's rank is above the ranks of its parents. In a cycle of foreign keys that is impossible,
+ * so the loop ends after RANKS_MAX passes. */
 void targets_rank(struct targets *targets)
 {
     bool has_changed = targets->needs_ranks;

@@ -1,8 +1,8 @@
-/* The tables that output.table fills, and which topic goes where.
+/* A *target* is a table that output.table fills. This file knows which topic goes to which.
  *
- *     targets_find ─► the catalog is asked ─► target_define ─► rows are made
- *                           ▲                                       │ the table lacks something
- *                           └────────── it is created ◄─────────────┘
+ *     targets_find ─► the catalog is asked ─► target_define ─► rows are built
+ *                           ▲                                       │ table or column missing
+ *                           └───────── the DDL is run ◄─────────────┘
  *
  * Main thread. */
 #ifndef TARGET_H
@@ -11,32 +11,32 @@
 #include "table/ddl.h"
 #include "table/row.h"
 
-/* Does each column find a field, and each field a column (target_warnings.c)? */
+/* State for the warnings about columns without a field, and fields without a column. */
 struct target_warnings {
     int64_t records;             /* with fields, so far */
     struct config_list left_out; /* fields without a column that the log has named */
-    uint64_t left_out_hash;      /* of those that the last record had */
-    bool has_batch;              /* one has ended since the start */
-    bool has_events;             /* of Debezium's, whose tombstones follow a delete event */
-    int64_t tombstones;          /* that were skipped, */
-    int64_t new_tombstones;      /* … and in this run */
-    size_t last_record;          /* of this run that had fields, plus 1; 0 = none */
+    uint64_t left_out_hash;      /* of the last record's fields without a column */
+    bool has_batch;              /* a batch with fields has ended since the start */
+    bool has_events;             /* change events were seen: tombstones only repeat deletes */
+    int64_t tombstones;          /* skipped since the start */
+    int64_t new_tombstones;      /* skipped in this run */
+    size_t last_record;          /* index of this run's last record with fields, plus 1; 0 = none */
 };
 
 struct target {
     size_t index;              /* among the targets */
-    char *name;                /* as target_name_in_database has it; in the ledger without quotes */
-    char *sql_name;            /* in quotes, since it may be a word of SQL */
+    char *name;                /* see target_name_in_database; unquoted in the ledger */
+    char *sql_name;            /* in quotes, since it may be an SQL keyword */
     char *schema;              /* in quotes; NULL = none is named */
     struct config_list topics; /* that fill it */
 
     struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
-    int64_t asked_ms;      /* CLOCK_MONOTONIC; 0 = never */
-    size_t rank;           /* its parents by foreign keys have lower ones */
-    bool is_parent;        /* of another target */
+    int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
+    size_t rank;           /* above the ranks of the targets that its foreign keys refer to */
+    bool is_parent;        /* another target's foreign key refers to it */
 
-    bool needs_ddl; /* the last run has ended, as the table is missing or lacks columns, */
-    struct ddl ddl; /* … which are these */
+    bool needs_ddl; /* the last run has failed, as the table or some columns are missing */
+    struct ddl ddl; /* the missing columns */
     struct change_schemas schemas;
     struct target_warnings warnings;
     bool is_sharing_told;
@@ -64,29 +64,31 @@ void targets_free(struct targets *targets); /* accepts NULL */
 /* The topic's table, which is added if it is new. */
 struct target *targets_find(struct targets *targets, const char *topic);
 
-/* The target has that table from now on. Takes `def`; NULL = the table is missing. If the table is
- * as before, the old definition stays, with what was said of it. True: it has changed. */
+/* Gives the target a definition. Takes `def`; NULL = the table is missing. If the definition is
+ * unchanged, the old one stays, so no warning is repeated. True: the definition has changed. */
 bool target_define(struct targets *targets, struct target *target, struct table_def *def);
 
 /* Brings `rank` and `is_parent` up to date. */
 void targets_rank(struct targets *targets);
 
-/* ERR_SETTINGS: no batch may be made for the target, as it is defined. */
+/* Checks the target against the settings. ERR_SETTINGS: the job can't fill this table. */
 MUST_CHECK bool target_check(const struct targets *targets, struct target *target, struct err *err);
 
 /* Forgets what the last run has found. */
 void target_begin_run(struct target *target);
 
-/* What it lacked was created, and it is defined anew. ERR_DECISION: it still lacks some of that. */
+/* Call it after the DDL has run and the target was defined again. ERR_DECISION: the table or a
+ * column is still missing. */
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
 
-/* Its table was created: warns if Debezium's records had no schema that told the types. */
+/* After the DDL has run: warns if column types were guessed, because Debezium's records had no
+ * schema with their logical types. */
 void target_warn_of_guesses(const struct target *target);
 
-/* For change_read. */
+/* The schema cache to pass to change_read; NULL for a table of release 0.2. */
 struct change_schemas *target_schemas(struct target *target);
 
-/* The statement that gives the table what it lacks; the caller frees it. */
+/* The DDL that creates the missing table or columns; the caller frees it. */
 char *target_statement(const struct targets *targets, const struct target *target);
 
 /* A name as PostgreSQL reads it, and as struct rows_table has it; the caller frees it. `schema` may
@@ -95,11 +97,11 @@ char *target_name_in_database(const char *schema, const char *table);
 
 /* ---- target_warnings.c ---- */
 
-/* The record at `index` has given that row. */
+/* Notes that the record at `index` has become `row`. Logs new fields that have no column. */
 void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
                          size_t index);
 
-/* The run counts: logs what looks wrong. */
+/* After a run that has succeeded: warns of skipped tombstones, and of columns that stay empty. */
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 

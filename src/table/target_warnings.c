@@ -1,5 +1,5 @@
-/* A column whose name no field has is NULL in each row, and a field without a column is left out.
- * Nobody sees either in time, so the log tells of them. */
+/* A column that matches no field stays NULL in each row, and a field that matches no column is
+ * dropped. Neither is an error, so users would notice late: the log warns of both. */
 #include "table/target.h"
 
 #include "base/log.h"
@@ -12,9 +12,9 @@
 #include <yyjson.h>
 
 enum {
-    SAMPLE_RECORDS = 1000, /* so many records should have each optional field once */
+    SAMPLE_RECORDS = 1000, /* an optional field should appear within so many records */
     SHOWN_MAX = 400,       /* bytes of names in a message */
-    LEFT_OUT_MAX = 200,    /* fields: with more, their names are data */
+    LEFT_OUT_MAX = 200,    /* fields: beyond that, the names are probably data */
 };
 
 static void list_add(struct buffer *list, const char *name)
@@ -37,7 +37,8 @@ char *target_field_names(const struct change *change)
 
 /* ---- fields without a column ---- */
 
-/* Fields of the first batch may be left out on purpose, so only later ones are a warning. */
+/* Fields of the first batch may be left out on purpose, so they are logged as info. A field that
+ * appears later gets a warning. */
 static void warnings_tell_left_out(const struct target *target, const struct ddl *ddl)
 {
     char *statement = ddl_statement(ddl, target->def, target->def->name, target->def->dialect);
@@ -65,7 +66,7 @@ static void warnings_extras(struct target *target, const struct change *change,
     for (size_t i = 0; i < row->extra_count; i++) {
         yyjson_val *name = row->extras[i];
 
-        /* With its zero byte if it has a value: only then is its type known. */
+        /* Hash the name's zero byte too if the field isn't null: only then is its type known. */
         hash = rounds_hash(hash,
                            (struct bytes){.at = change_json_name(name),
                                           .size = (int64_t)yyjson_get_len(name) +
@@ -151,8 +152,9 @@ static bool is_for_field(const struct table_def *def, size_t index)
            !change_is_envelope_name(column->name, column->name_size);
 }
 
-/* Warns of columns that no field fills. Those with a default may be meant so. It waits for many
- * records, since a field may be optional, unless a schema names all fields. */
+/* Warns of columns that no field fills. A column with a default may be meant that way. A field may
+ * be optional, so the warning waits for SAMPLE_RECORDS records, unless a schema names all fields, a
+ * name looks misspelt, or no column has got a field at all. */
 static void warnings_columns(struct target *target, const struct change *last)
 {
     struct table_def *def = target->def;
@@ -162,18 +164,18 @@ static void warnings_columns(struct target *target, const struct change *last)
 
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
-        bool is_spelt;
+        bool is_typo;
 
         if (!is_for_field(def, i) || column->has_field) {
             has_any |= is_for_field(def, i);
             continue;
         }
-        if (was_warned(column->warned, WARN_OF_EMPTY)) { /* before the table has changed */
+        if (was_warned(column->warned, WARN_OF_EMPTY)) { /* under the table's old definition */
             continue;
         }
-        is_spelt = is_misspelt(column, last);
-        is_certain |= is_spelt;
-        if (is_spelt || column->default_expr == NULL) {
+        is_typo = is_misspelt(column, last);
+        is_certain |= is_typo;
+        if (is_typo || column->default_expr == NULL) {
             list_add(&empty, column->name);
         }
     }

@@ -1,17 +1,18 @@
-/* A partition is read in the order of its offsets, so its later record always counts. That holds
- * also when the offsets begin anew, as in a topic that was made again. Only a record that is
- * retried has to be held against the row's offset. Between partitions the timestamps decide. */
+/* A partition is read in the order of its offsets, so its later record always wins. That holds even
+ * when the offsets start again, as in a topic that was deleted and created. Only a retried record
+ * is compared with the row's offset. Between partitions, timestamps decide. */
 #include "table/version_guard.h"
 
 #include "table/strbuf.h"
 
-/* A row that others have written may have NULL there. */
+/* IS NOT FALSE: a row that another program has written may have NULL in the column. */
 static char *version_guard_not_lower(const struct column *column, const char *values)
 {
     return mem_print("(%s.%s >= t.%s) IS NOT FALSE", values, column->sql_name, column->sql_name);
 }
 
-/* The table has kafka_partition. */
+/* True in SQL if the record and the row are from one partition. The table must have
+ * kafka_partition. */
 static char *version_guard_same_partition(const struct version_guard *guard, const char *values)
 {
     struct buffer same = {0};
@@ -26,8 +27,8 @@ static char *version_guard_same_partition(const struct version_guard *guard, con
     return strbuf_take(&same);
 }
 
-/* `within`, `between`: the column that decides within a partition, and between two; NULL = the
- * record counts. */
+/* `within`, `between`: the column that decides within a partition, and between two partitions. NULL
+ * = the record always wins. */
 static char *version_guard_by(const struct version_guard *guard, const struct column *within,
                               const struct column *between, const char *values)
 {
@@ -70,7 +71,7 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
     return NULL;
 }
 
-/* A tombstone has no version, and a delete counts when it is read. */
+/* A tombstone has no version, so a delete always wins, unless it is retried. */
 char *version_guard_for_delete(const struct version_guard *guard, const char *values)
 {
     return guard->is_retry ? version_guard_for_retry(guard, values) : NULL;

@@ -1,19 +1,20 @@
-/* When a record may replace a row: only if the row isn't newer, as far as the table can tell. Both
- * databases get the same SQL for that. Any thread. */
+/* The SQL condition that keeps an older record from overwriting a newer row. It compares
+ * output.table.version, or the kafka_* columns that the table has. Both databases get the same SQL.
+ * Any thread. */
 #ifndef VERSION_GUARD_H
 #define VERSION_GUARD_H
 
 #include "table/table_def.h"
 
 struct version_guard {
-    const struct column *parts[COLUMN_SOURCES]; /* those that are written; NULL = it isn't */
+    const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_retry;                              /* the record was set aside earlier */
-    bool is_one_partition;                      /* … fills the table */
+    bool is_one_partition;                      /* only one partition fills the table */
 };
 
-/* The condition for a write, in which the row is called `t` and the record's values `values`. The
- * caller frees it. NULL: there is none. */
+/* The condition for a write. In it, `t` is the table's row, and `values` is the alias of the new
+ * values. The caller frees it. NULL: the write needs no condition. */
 char *version_guard_for_write(const struct version_guard *guard, const char *values);
 
 /* The same for a delete. */
