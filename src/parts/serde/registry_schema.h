@@ -44,7 +44,7 @@ void registry_schema_free(struct registry_schema *schema); /* accepts NULL */
 /* The caller frees it. NULL: ERR_CONTENT. */
 struct schema *registry_schema_compile(const struct registry_schema *schema, struct err *err);
 
-/* Are they the same schema, apart from the layout of their texts? */
+/* Are they the same schema, apart from the formatting of their texts? */
 bool registry_schema_is_same(const struct registry_schema *a, const struct registry_schema *b);
 
 /* Appends all that registry_schema_compile reads: equal bytes give equal schemas. */

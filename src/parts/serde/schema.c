@@ -1,5 +1,5 @@
-/* A key is often one text. Then SQL gets the text itself, without the quotes that make JSON of it,
- * and may send such a text. Where such a record can also be null, SQL gets NULL for that. */
+/* A key is often one text. Then the pipeline gets the text itself, without JSON's quotes, and SQL
+ * may send such a text. Where such a record can also be null, the pipeline gets NULL for that. */
 #include "parts/serde/schema.h"
 
 #include "base/hash.h"
@@ -30,13 +30,13 @@ struct schema {
     struct json_schema *json;
     const struct proto_message *message; /* which the settings name; NULL = none */
     bool has_text;                       /* a record may be one text */
-    bool lacks_length;      /* Avro: a record is bytes, without their number before them */
+    bool has_no_length;     /* Avro: a record is bytes, without their number before them */
     bool is_warned;         /* of a keyword that isn't checked */
     struct field_type type; /* of its records, but for Protobuf: */
     struct message_type *message_types;
 };
 
-/* ---- making it ---- */
+/* ---- compiling ---- */
 
 static bool compile(struct schema *schema, const struct schema_file *files, size_t count,
                     const char *message, struct err *err)
@@ -49,7 +49,7 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
             schema->has_text = avro_has_text(schema->avro);
             /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
              * `message` is a registry's. */
-            schema->lacks_length = message == NULL && avro_is_bytes(schema->avro);
+            schema->has_no_length = message == NULL && avro_is_bytes(schema->avro);
         }
         return schema->avro != NULL;
     case SCHEMA_PROTOBUF:
@@ -183,7 +183,7 @@ static bool decode_avro(const struct schema *schema, struct bytes data,
     struct buffer datum = {0};
     bool ok;
 
-    if (!schema->lacks_length) {
+    if (!schema->has_no_length) {
         return avro_decode(schema->avro, data.at, (size_t)data.size, choices, room, err);
     }
     avro_put_long_number(&datum, data.size);
@@ -326,7 +326,7 @@ static bool encode_avro(const struct schema *schema, const struct bytes *text,
     if (!avro_encode_bare(schema->avro, text->at, (size_t)text->size, choices, data, err)) {
         return false;
     }
-    if (schema->lacks_length) {
+    if (schema->has_no_length) {
         while ((data->at[start + length - 1] & 0x80) != 0) {
             length++;
         }

@@ -25,14 +25,14 @@ void schema_free(struct schema *schema); /* accepts NULL */
 /* `index`: where a Protobuf record says which message it is, if not in front of `data` (NULL).
  * `choices`: gets the types that Avro's unions had, for schema_encode; may be NULL.
  *
- * made_out->text is what SQL sees: JSON, or the text itself where all of the record is one text. It
- * is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT: the data
- * don't fit the schema. */
+ * made_out->text is what the pipeline sees: JSON, or the text itself where all of the record is one
+ * text. It is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT:
+ * the data don't fit the schema. */
 MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
                               struct avro_choices *choices, struct buffer *room,
                               struct translated *made_out, struct err *err);
 
-/* `text` is what SQL sees already: gives it the type that schema_decode would. With Protobuf, the
+/* `text` is decoded already: gives it the type that schema_decode would. With Protobuf, the
  * settings must have named the message. */
 struct translated schema_describe(struct schema *schema, struct bytes text);
 

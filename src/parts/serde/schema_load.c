@@ -1,5 +1,5 @@
-/* A .proto file is tried alone at first, since an import that is only there for options needs no
- * file. If that fails, its imports are read, and theirs.
+/* A .proto file is first compiled without its imports, since an import that is only there for
+ * options needs no file. If that fails, its imports are read, and theirs.
  *
  * An import is looked for in the file's folder. One with a folder in its name is looked for in the
  * folders above, too: shop/order.proto imports the file beside it as "shop/money.proto". An import

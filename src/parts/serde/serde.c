@@ -29,7 +29,7 @@ struct subject {
     struct schema *schema; /* NULL = it must be asked for */
     uint32_t id;
     int64_t asked_ms; /* CLOCK_MONOTONIC */
-    bool is_newest;   /* it was asked for in this batch */
+    bool is_fresh;    /* it was asked for in this batch */
     bool is_wanted;
 };
 
@@ -139,7 +139,7 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
 
 /* Its schema is named by a header, or in front of it. */
 static bool read_framed(struct serde *serde, const struct input_record *record, const char *topic,
-                        enum part part, struct bytes own, const struct patience *patience,
+                        enum part part, struct bytes raw, const struct patience *patience,
                         struct translated *made_out, struct err *err)
 {
     struct schema *schema;
@@ -150,7 +150,7 @@ static bool read_framed(struct serde *serde, const struct input_record *record, 
                       find_header(record->headers, ID_HEADERS[part], &header) &&
                       framing_read(header.at, (size_t)header.size, &framing);
 
-    if (!has_header && !framing_read(own.at, (size_t)own.size, &framing)) {
+    if (!has_header && !framing_read(raw.at, (size_t)raw.size, &framing)) {
         return err_set(err, ERR_CONTENT, 0,
                        "doesn't begin with the id of a schema, as records of a schema registry do");
     }
@@ -162,9 +162,9 @@ static bool read_framed(struct serde *serde, const struct input_record *record, 
         index = (struct bytes){.at = header.at + framing.size,
                                .size = header.size - (int64_t)framing.size};
     } else {
-        own = (struct bytes){.at = own.at + framing.size, .size = own.size - (int64_t)framing.size};
+        raw = (struct bytes){.at = raw.at + framing.size, .size = raw.size - (int64_t)framing.size};
     }
-    return schema_decode(schema, own, has_header ? &index : NULL, serde->noted, &serde->rooms[part],
+    return schema_decode(schema, raw, has_header ? &index : NULL, serde->noted, &serde->rooms[part],
                          made_out, err);
 }
 
@@ -174,19 +174,19 @@ static bool begins_with(struct bytes bytes, const char *head)
 }
 
 /* The bytes don't fit a file's schema. Their beginning may tell why, or only look so by chance. */
-static void add_guess(bool is_avro, enum part part, struct bytes own, struct err *err)
+static void add_guess(bool is_avro, enum part part, struct bytes raw, struct err *err)
 {
     const struct err cause = *err;
 
-    if (framing_is_likely(own.at, (size_t)own.size)) {
+    if (framing_is_likely(raw.at, (size_t)raw.size)) {
         err_set(err, cause.kind, 0,
                 "%s; if it begins with the id of a schema registry, %s.format = registry reads it",
                 cause.text, PART_NAMES[part]);
-    } else if (is_avro && begins_with(own, "Obj\1")) {
+    } else if (is_avro && begins_with(raw, "Obj\1")) {
         err_set(err, cause.kind, 0,
                 "%s; it begins as a container file of Avro, but a record must be one bare value",
                 cause.text);
-    } else if (is_avro && begins_with(own, "\xc3\1")) {
+    } else if (is_avro && begins_with(raw, "\xc3\1")) {
         err_set(
             err, cause.kind, 0,
             "%s; it begins as Avro's single-object encoding, but a record must be one bare value",
@@ -198,22 +198,22 @@ static bool read_part(struct serde *serde, const struct input_record *record, co
                       enum part part, const struct patience *patience, struct translated *made_out,
                       struct err *err)
 {
-    struct bytes own = part == KEY ? record->key : record->value;
+    struct bytes raw = part == KEY ? record->key : record->value;
 
-    *made_out = (struct translated){.text = own};
-    if (own.size < 0 || serde->in[part].kind == FORMAT_PLAIN) {
+    *made_out = (struct translated){.text = raw};
+    if (raw.size < 0 || serde->in[part].kind == FORMAT_PLAIN) {
         return true;
     }
     if (serde->fixed[part] == NULL) {
-        return read_framed(serde, record, topic, part, own, patience, made_out, err);
+        return read_framed(serde, record, topic, part, raw, patience, made_out, err);
     }
-    if (schema_decode(serde->fixed[part], own, NULL, serde->noted, &serde->rooms[part], made_out,
+    if (schema_decode(serde->fixed[part], raw, NULL, serde->noted, &serde->rooms[part], made_out,
                       err)) {
         return true;
     }
     /* A small number begins with zeros, as the id of a schema does. */
     if (serde->in[part].kind != FORMAT_NUMBER) {
-        add_guess(serde->in[part].kind == FORMAT_AVRO, part, own, err);
+        add_guess(serde->in[part].kind == FORMAT_AVRO, part, raw, err);
     }
     return false;
 }
@@ -302,16 +302,17 @@ static bool encode_as_input(struct serde *serde, const struct subject *subject,
 {
     const struct batch *batch = serde->run->batch;
     const char *topic = batch->definition.inputs[batch->ranges[input->range].input].topic;
-    const struct raw_bytes own = records_raw(serde->run->records, input);
-    const struct input_record raw = {.key = own.key, .value = own.value, .headers = input->headers};
+    const struct raw_bytes raw = records_raw(serde->run->records, input);
+    const struct input_record undecoded = {
+        .key = raw.key, .value = raw.value, .headers = input->headers};
     struct avro_choices choices = {0};
     struct translated made;
     struct err unread;
     bool ok;
 
     serde->noted = &choices;
-    ok = read_part(serde, &raw, topic, subject->part, NULL, &made, &unread) && choices.count > 0 &&
-         encode_part(serde, subject, text, &choices, err);
+    ok = read_part(serde, &undecoded, topic, subject->part, NULL, &made, &unread) &&
+         choices.count > 0 && encode_part(serde, subject, text, &choices, err);
     serde->noted = NULL;
     avro_choices_deinit(&choices);
     return ok;
@@ -340,7 +341,7 @@ static bool write_part(struct serde *serde, const char *topic, enum part part,
         }
         return true;
     }
-    if (!subject->is_newest && wait_now_ms() - subject->asked_ms >= STALE_MS) {
+    if (!subject->is_fresh && wait_now_ms() - subject->asked_ms >= STALE_MS) {
         subject->is_wanted = true; /* there may be a newer one that it fits */
         return true;
     }
@@ -349,7 +350,7 @@ static bool write_part(struct serde *serde, const char *topic, enum part part,
 }
 
 /* True: an unchanged key or value leaves with the input's own bytes. */
-static bool keeps_own(const struct serde *serde, enum part part, const struct input_record *input,
+static bool keeps_raw(const struct serde *serde, enum part part, const struct input_record *input,
                       const struct outbox_record *record)
 {
     struct bytes header;
@@ -385,7 +386,7 @@ static void drop_header(struct outbox_record *record, const char *name, char **m
 }
 
 static bool write_row(void *arg, const char *topic, const struct input_record *input,
-                      const struct raw_bytes *own, struct outbox_record *record, char **made,
+                      const struct raw_bytes *raw, struct outbox_record *record, char **made,
                       struct err *err)
 {
     static const unsigned SAME[] = {[KEY] = OUTBOX_KEY, [VALUE] = OUTBOX_VALUE};
@@ -399,9 +400,9 @@ static bool write_row(void *arg, const char *topic, const struct input_record *i
         if (serde->in[part].kind == FORMAT_PLAIN && serde->out[part] == OUTPUT_PLAIN) {
             continue;
         }
-        if (is_same && keeps_own(serde, part, input, record)) {
+        if (is_same && keeps_raw(serde, part, input, record)) {
             if (!serde->is_trial) {
-                *bytes = part == KEY ? own->key : own->value;
+                *bytes = part == KEY ? raw->key : raw->value;
             }
             continue;
         }
@@ -423,7 +424,7 @@ static bool write_row(void *arg, const char *topic, const struct input_record *i
 void serde_join(struct serde *serde, struct batch_run *run)
 {
     for (size_t i = 0; serde != NULL && i < serde->subject_count; i++) {
-        serde->subjects[i].is_newest = false;
+        serde->subjects[i].is_fresh = false;
     }
     if (serde != NULL) {
         serde->run = run;
@@ -462,7 +463,7 @@ bool serde_learn(struct serde *serde, const struct patience *patience, struct er
         schema_free(subject->schema);
         subject->schema = schema;
         subject->asked_ms = wait_now_ms();
-        subject->is_newest = true;
+        subject->is_fresh = true;
         subject->is_wanted = false;
     }
     return true;

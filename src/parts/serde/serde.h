@@ -1,7 +1,7 @@
-/* Makes JSON of the records' bytes for SQL, and bytes of what SQL sends (value.format and the other
- * formats).
+/* Deserializes records to JSON for the SQL or output.table, and serializes what the SQL sends
+ * (value.format and the other formats).
  *
- * A record keeps its own bytes beside the JSON. Set aside, it leaves with these, and so do a key
+ * A record keeps its raw bytes beside the JSON. Its dead letter has these bytes, and so do a key
  * and a value that the SQL sends on unchanged, if input and output have the same format. All else
  * is encoded before the outbox is stored, so a later delivery has the same bytes.
  *
@@ -25,9 +25,9 @@ MUST_CHECK bool serde_open(const struct config *config, struct ledger *ledger,
                            struct serde **serde_out, struct err *err);
 void serde_close(struct serde *serde); /* accepts NULL */
 
-/* SQL shall see the record at `index`, which is of `topic`. One that can't be read gets a fault
+/* Decodes the record at `index`, which is of `topic`. One that can't be read gets a fault
  * (records_translate). `patience` NULL: nobody is asked; ERR_TEMPORARY: the record stays as it is,
- * since the registry must be asked. Accepts NULL as translator. */
+ * since the registry must be asked. Accepts NULL as `serde`. */
 MUST_CHECK bool serde_read(struct serde *serde, struct records *records, size_t index,
                            const char *topic, const struct patience *patience, struct err *err);
 

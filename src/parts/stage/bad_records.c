@@ -1,4 +1,4 @@
-/* Finds the records with which the SQL fails, in one pass over the batch.
+/* Finds the records with which the pipeline fails, in one pass over the batch.
  *
  *     a part of the batch fails ─► its shortest beginning that fails ends in a bad record ─► what
  *     comes before that record stays in the tables ─► the next part begins after it
@@ -7,10 +7,10 @@
  * left them: a record may need an earlier one, or must not repeat it. SQL has to work however the
  * records are divided into batches.
  *
- * In the end all of it is rolled back. The caller runs the SQL over the whole batch again, without
- * the bad records, and only this run counts. If it fails, some records only fail together and were
- * in different parts: then the search begins again. Each search finds one at least, as its first
- * part is the whole batch. */
+ * In the end all of it is rolled back. The caller runs the pipeline over the whole batch again,
+ * without the bad records, and only this run counts. If it fails, some records only fail together
+ * and were in different parts: then the search begins again. Each search finds one at least, as its
+ * first part is the whole batch. */
 #include "parts/stage/bad_records.h"
 
 #include "base/log.h"
@@ -36,7 +36,7 @@ struct search {
     uint32_t aside_count;
 };
 
-/* Runs the SQL over the part up to `until`, instead of what was run since the part began. */
+/* Runs the pipeline over the part up to `until`, instead of what was run since the part began. */
 static bool try_until(struct search *search, size_t until, struct err *err)
 {
     struct err why;
@@ -140,12 +140,12 @@ static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *
 {
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
-    const struct ledger_record place = {.topic = run->batch->definition.inputs[range->input].topic,
-                                        .partition = range->partition,
-                                        .offset = input->offset};
+    const struct ledger_record id = {.topic = run->batch->definition.inputs[range->input].topic,
+                                     .partition = range->partition,
+                                     .offset = input->offset};
 
     *allowed_out = run->batch->definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE;
-    return *allowed_out || ledger_is_skipped(ledger, &place, allowed_out, err);
+    return *allowed_out || ledger_is_skipped(ledger, &id, allowed_out, err);
 }
 
 /* The log names only the first ones. */
@@ -197,7 +197,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
     return true;
 }
 
-/* The record makes the SQL fail (`search->why`): sets it aside, if that is allowed. */
+/* The record makes the run fail (`search->why`): sets it aside, if that is allowed. */
 static bool set_aside(const struct config *config, struct search *search, size_t bad,
                       struct err *err)
 {
@@ -251,7 +251,7 @@ static bool search_all(const struct config *config, struct search *search, struc
         if (!set_aside(config, search, bad, err)) {
             return false;
         }
-        until = bad - search->from + 1; /* the next one is mostly as far away */
+        until = bad - search->from + 1; /* expect the next bad record after a similar gap */
         search->from = bad + 1;
         if (!find_part(search, until, &until, err)) {
             return false;

@@ -1,4 +1,4 @@
-/* Reads a batch's input into memory, for a SQL pipeline. Main thread. */
+/* Reads a batch's input into memory, for the SQL or output.table. Main thread. */
 #ifndef BATCH_LOAD_H
 #define BATCH_LOAD_H
 
@@ -10,7 +10,7 @@
 struct batch_loader {
     struct records *records;
     size_t bytes_max;                /* of `records`: then they are full; 0 = never */
-    struct serde *serde;             /* makes what SQL sees; NULL = records stay as they are */
+    struct serde *serde;             /* decodes to JSON; NULL = records stay as they are */
     const struct patience *patience; /* as for serde_read */
 };
 

@@ -180,23 +180,23 @@ char *pipeline_default_topic(const struct config *config)
 struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
                                  int64_t offset)
 {
-    struct provenance place = {.partition = partition, .offset = offset};
+    struct provenance origin = {.partition = partition, .offset = offset};
     char text[PROVENANCE_TEXT_SIZE];
     size_t size = headers.size < 0 ? 0 : (size_t)headers.size;
     char *block = mem_array(1, size);
 
-    memcpy(place.topic, topic, strlen(topic));
+    memcpy(origin.topic, topic, strlen(topic));
     if (size > 0) {
         memcpy(block, headers.at, size);
     }
     packed_headers_add(
         &block, &size, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
-        (struct bytes){.at = text, .size = (int64_t)provenance_write_input(&place, text)});
+        (struct bytes){.at = text, .size = (int64_t)provenance_write_input(&origin, text)});
     return (struct bytes){.at = block, .size = (int64_t)size};
 }
 
-/* A record that is set aside goes to its error topic as it is, with the reason. A sample's shows
- * what the SQL saw. */
+/* A record that is set aside goes to its dead-letter topic as it is, with the reason. A sample's
+ * record shows what the pipeline saw. */
 static void add_error_records(const struct batch_run *run)
 {
     const struct batch *batch = run->batch;
@@ -205,10 +205,10 @@ static void add_error_records(const struct batch_run *run)
         const struct input_record *input = &run->records->items[run->asides[i].record];
         const struct range *range = &batch->ranges[input->range];
         const struct definition_input *from = &batch->definition.inputs[range->input];
-        const struct raw_bytes own = records_raw(run->records, input);
+        const struct raw_bytes raw = records_raw(run->records, input);
         struct outbox_record record = {
-            .key = run->lines != NULL ? input->key : own.key,
-            .value = run->lines != NULL ? input->value : own.value,
+            .key = run->lines != NULL ? input->key : raw.key,
+            .value = run->lines != NULL ? input->value : raw.value,
             .headers =
                 pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
             .timestamp_ms = input->timestamp_ms,

@@ -1,5 +1,5 @@
-/* What a job runs over each batch: the user's SQL, or output.table. A running job and a trial
- * (check/trial.h) share this. Main thread. */
+/* A *pipeline* is what a job runs over each batch: the user's SQL, or output.table. A running job
+ * and a trial (check/trial.h) share this. Main thread. */
 #ifndef PIPELINE_H
 #define PIPELINE_H
 
@@ -22,7 +22,7 @@ MUST_CHECK bool pipeline_compile(const struct config *config, const struct user_
                                  struct ledger *ledger, int64_t wall_ms,
                                  struct pipeline **pipeline_out, struct err *err);
 
-/* Both steps. ERR_SETTINGS also if the text doesn't go with the settings. */
+/* Both calls above in one. ERR_SETTINGS also if the text doesn't go with the settings. */
 MUST_CHECK bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
                               struct pipeline **pipeline_out, struct err *err);
 
@@ -46,11 +46,12 @@ char *pipeline_default_topic(const struct config *config);
 MUST_CHECK bool pipeline_run(const struct config *config, struct ledger *ledger,
                              struct pipeline *pipeline, struct batch_run *run, struct err *err);
 
-/* [txn] Only the first step of pipeline_run: output_table_run, or else user_sql_run. */
+/* [txn] Only output_table_run or user_sql_run, without pipeline_run's checks and dead letters. */
 MUST_CHECK bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct err *err);
 
 /* The headers of a record's dead letter: its own, and one that says which record it is. So it can
- * go through the SQL again when only the error topic still has it. The caller frees them. */
+ * go through the pipeline again when only the dead-letter topic still has it. The caller frees
+ * them. */
 struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
                                  int64_t offset);
 

@@ -55,7 +55,7 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
     if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &met_again)) {
         return false;
     }
-    ahead->lacks_schema =
+    ahead->needs_schema =
         !batch_load_add(&loader, range, reading, messages, taken.count, &met_again);
     *count_out = taken.count;
     ahead->done += reading->done ? 1 : 0;
@@ -63,7 +63,7 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
         reading->next = taken.empty_from;
         reading->epoch = epoch;
     }
-    return taken.trouble == SOURCE_FINE && taken.empty_from < 0 && !ahead->lacks_schema;
+    return taken.trouble == SOURCE_FINE && taken.empty_from < 0 && !ahead->needs_schema;
 }
 
 static bool is_full(const struct read_ahead *ahead)
@@ -95,7 +95,7 @@ bool read_ahead_step(struct read_ahead *ahead)
 void read_ahead_take(struct read_ahead *ahead, int64_t *from, int32_t *epochs,
                      struct records *records_out)
 {
-    assert(!ahead->lacks_schema); /* SQL would see that record's own bytes */
+    assert(!ahead->needs_schema); /* that record isn't decoded */
     for (size_t i = 0; i < ahead->count; i++) {
         from[i] = ahead->readings[i].next;
         epochs[i] = ahead->readings[i].epoch;

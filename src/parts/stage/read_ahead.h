@@ -1,4 +1,4 @@
-/* Reads a SQL pipeline's next batch while one is delivered.
+/* Reads a pipeline's next batch while one is delivered.
  *
  *     read_ahead_begin → read_ahead_step… → read_ahead_take
  *
@@ -16,7 +16,7 @@ struct read_ahead {
     struct source *source; /* NULL = it doesn't read */
     struct serde *serde;   /* NULL = records stay as they are */
     size_t bytes_max;
-    bool lacks_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
+    bool needs_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
     struct source_reading *readings; /* of the batch's ranges */
     size_t count;
     size_t done;            /* so many of them are */

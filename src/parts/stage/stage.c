@@ -1,16 +1,16 @@
-/* A SQL pipeline's batch, from its plan to its outbox.
+/* Stages a batch: runs the pipeline (the user's SQL, or output.table), and stores its results.
  *
- *     planned (in memory) → input read → one ledger transaction: the user's SQL, its tables, the
+ *     planned (in memory) → input read → one ledger transaction: the pipeline, its tables, the
  *     plan, the records set aside, the outbox, the inputs' next offsets → staged
  *          ├ a row names a topic that isn't known: rolled back, the brokers are asked, again
  *          ├ a row needs a schema that isn't known: the same with the schema registry
- *          ├ output.table lacks a table or a column: rolled back, that is created, again
+ *          ├ output.table needs a new table or column: rolled back, the DDL is run, again
  *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
- *          │ aside and the SQL runs again, or the job stops (on.bad.record)
- *          └ somebody asks the job to stop while the SQL runs: rolled back
+ *          │ aside and the pipeline runs again, or the job stops (on.bad.record)
+ *          └ somebody asks the job to stop while the pipeline runs: rolled back
  *
- * So SQL has run exactly once when the transaction is committed, and never runs again for that
- * batch. What can go wrong besides: the input is lost, the ledger can't be written.
+ * So the pipeline has run exactly once when the transaction is committed, and never runs again for
+ * that batch. What can go wrong besides: the input is lost, the ledger can't be written.
  *
  * A member of a shared job stores nothing in that transaction (G10, the batch in memory). Its batch
  * counts only when Kafka or the database commits it, and the ledger hears of it afterwards.
@@ -32,8 +32,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Until the batch is staged nothing of it is kept, so a stop needn't wait for its SQL, or for a
- * schema. */
+/* Until the batch is staged nothing of it is kept, so a stop needn't wait for the pipeline, or for
+ * a schema. */
 static bool is_stopped(void *arg)
 {
     struct loop *loop = arg;
@@ -169,17 +169,17 @@ struct ledger_record stage_ledger_record(const struct batch *batch, const struct
                                          const struct input_record *input)
 {
     const struct range *range = &batch->ranges[input->range];
-    const struct raw_bytes own = records_raw(records, input);
+    const struct raw_bytes raw = records_raw(records, input);
 
     return (struct ledger_record){
         .topic = batch->definition.inputs[range->input].topic,
         .partition = range->partition,
         .offset = input->offset,
         .timestamp_ms = input->timestamp_ms,
-        .key = own.key.at,
-        .key_size = own.key.size,
-        .value = own.value.at,
-        .value_size = own.value.size,
+        .key = raw.key.at,
+        .key_size = raw.key.size,
+        .value = raw.value.at,
+        .value_size = raw.value.size,
         .headers = input->headers.at,
         .headers_size = input->headers.size,
     };
@@ -283,7 +283,7 @@ static void staging_count_partitions(struct staging *staging)
     staging->run.partitions = staging->partitions;
 }
 
-/* Runs the SQL over the records, and finds the outputs. */
+/* Runs the pipeline over the records, and finds the outputs. */
 static bool staging_run(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
@@ -297,9 +297,9 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.limit = active->records.count;
     staging->run.is_retry = staging->retry != NULL;
     staging_count_partitions(staging);
-    staging->has_sql = staging->is_idle || staging->run.limit > 0;
-    if (staging->has_sql && !pipeline_run(job->runtime.config, job->runtime.ledger, job->pipeline,
-                                          &staging->run, err)) {
+    staging->runs_pipeline = staging->is_idle || staging->run.limit > 0;
+    if (staging->runs_pipeline && !pipeline_run(job->runtime.config, job->runtime.ledger,
+                                                job->pipeline, &staging->run, err)) {
         return false;
     }
     if (serde_needs_schemas(job->serde)) {
@@ -316,7 +316,7 @@ static bool is_in_memory(const struct staging *staging)
     return !staging->job->topics.keeper->stores_plans;
 }
 
-static bool steps(void *arg, struct err *err)
+static bool staging_transaction(void *arg, struct err *err)
 {
     struct staging *staging = arg;
 
@@ -420,9 +420,10 @@ static bool staging_commit(struct staging *staging, stage_table_creator *create,
     bool syncs_later = !is_in_memory(staging) && client_can_hold_sending();
 
     for (;;) {
-        bool is_committed = syncs_later
-                                ? runtime_transaction_unsynced(&job->runtime, steps, staging, err)
-                                : runtime_transaction(&job->runtime, steps, staging, err);
+        bool is_committed =
+            syncs_later
+                ? runtime_transaction_unsynced(&job->runtime, staging_transaction, staging, err)
+                : runtime_transaction(&job->runtime, staging_transaction, staging, err);
 
         if (is_committed) {
             break;
@@ -447,8 +448,8 @@ static void staging_finish(struct staging *staging)
 {
     struct job *job = staging->job;
 
-    staging_mark_reached(staging);
-    if (staging->has_sql) {
+    staging_note_reached(staging);
+    if (staging->runs_pipeline) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }
     if (!is_in_memory(staging)) {

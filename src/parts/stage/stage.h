@@ -1,10 +1,11 @@
-/* SQL pipelines, as core sees them. Main thread.
+/* Staging, as core/ sees it: the pipeline (the user's SQL, or output.table) runs over a batch, and
+ * its results are stored before they are delivered. Main thread.
  *
- *     stage_open → (plan → stage_batch ─► staged → delivered: OUTBOX_SUPPLY → settled)… → stage_close
+ *     stage_open → (plan → stage_batch → delivered: OUTBOX_SUPPLY → settled)… → stage_close
  *
  * With a backlog the next batch is read while one is delivered: stage_plan_next … stage_begin_next.
  *
- * A member of a shared job stages a batch only in memory (G10):
+ * A member of a shared job stages a batch only in memory (G10, the batch in memory):
  *
  *     stage_batch ─► delivered ─► stage_store, in the settlement ─► stage_stored
  *         └───────────┴─► stage_give_up */
@@ -21,13 +22,13 @@ struct job;
 /* The records of a staged batch: its outbox, in order. */
 extern const struct supply OUTBOX_SUPPLY;
 
-/* Reads and compiles pipeline.sql, if there is one. */
+/* Opens the pipeline, if the job has one: compiles pipeline.sql, and opens output.table. */
 MUST_CHECK bool stage_open(struct job *job, struct err *err);
 
-/* Creates the tables and columns that output.table lacks, outside the ledger. */
+/* Creates the missing tables and columns of output.table, outside the ledger. */
 typedef bool stage_table_creator(struct job *job, struct err *err);
 
-/* Phase PLANNED: reads the batch, runs the SQL over it and stores what it leaves. Phase STAGED.
+/* Phase PLANNED: reads the batch, runs the pipeline over it and stores its results. Phase STAGED.
  * `create`: NULL = the tables are the ledger's. */
 MUST_CHECK bool stage_batch(struct job *job, stage_table_creator *create, struct err *err);
 
@@ -40,14 +41,14 @@ struct ledger_record stage_ledger_record(const struct batch *batch, const struct
 
 /* ── a member's batch ────────────────────────────────────────────────────────────────────────── */
 
-/* Plans a batch of these ranges that reads nothing, and runs no SQL: phase PLANNED. Takes the
+/* Plans a batch of these ranges that reads nothing, and runs no pipeline: phase PLANNED. Takes the
  * array. */
 void stage_plan_unread(struct job *job, struct range *ranges, size_t count);
 
-/* From stage_batch until the batch is settled: what the SQL saw, and what it has set aside. */
+/* From stage_batch until the batch is settled: the pipeline's input, and what it has set aside. */
 const struct batch_run *stage_last_run(const struct job *job);
 
-/* [txn] What a job that runs alone stores when it stages the batch, but without the outbox. */
+/* [txn] What a job that isn't shared stores when it stages the batch, but without the outbox. */
 MUST_CHECK bool stage_store(struct job *job, struct err *err);
 
 /* That is committed: the inputs go on after the batch. */
@@ -61,7 +62,7 @@ void stage_close(struct job *job);
 
 /* ── stage_retry.c: records that were set aside ──────────────────────────────────────────────── */
 
-/* Fills job->retries: a person wants some to go through the SQL again. */
+/* Fills job->retries: a person wants some to go through the pipeline again. */
 MUST_CHECK bool stage_retry_open(struct job *job, struct err *err);
 
 /* Where they wait. The calls are like ledger_refused_load and ledger_retry_load. */
@@ -98,7 +99,7 @@ struct next_batch {
 
 /* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. An
  * error is dropped, and comes again in that batch's turn. To stop now would leave the batch under
- * way unsettled, and its input might be gone by the next start (S3). */
+ * way unsettled, and its input might be gone by the next start (S3, references to the input). */
 void stage_plan_next(struct job *job);
 
 /* Reads some of its records. Returns how many ms later there may be more; 0 = there are. */

@@ -1,5 +1,5 @@
-/* A SQL pipeline's batch on its way to its outbox, as the files stage….c see it. Nobody else
- * includes this. Main thread. */
+/* A batch on its way to its outbox, as the files stage….c see it. Nobody else includes this. Main
+ * thread. */
 #ifndef STAGE_INTERNAL_H
 #define STAGE_INTERNAL_H
 
@@ -10,7 +10,7 @@ struct staging {
     bool is_idle;       /* pipeline.idle.ms: the SQL runs though there is nothing to read */
     bool is_read_ahead; /* job->ahead has the batch's first records */
     bool is_loaded;     /* the input is in memory, and the plan ends where it does */
-    bool has_sql;       /* ranges may have no records, but a transaction's end: then no SQL runs */
+    bool runs_pipeline; /* false if the ranges have only transaction markers */
     struct batch_run run;
     struct config_list unknown; /* output topics that rows name and the job doesn't know */
     char *default_topic;
@@ -18,7 +18,7 @@ struct staging {
     uint32_t turn;       /* of the next row without a key; another one in each batch */
     struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
 
-    bool *reached; /* beside the outputs that there were when the SQL ran: a row goes there */
+    bool *reached; /* for each output known when the pipeline ran: a row goes there */
     size_t reached_count;
     void *packed; /* the outbox as the ledger keeps it */
     size_t packed_size;
@@ -59,6 +59,6 @@ void staging_name_topics(struct topics *topics, const struct config_list *names)
 MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
 
 /* Tells the outputs whether rows go there. */
-void staging_mark_reached(const struct staging *staging);
+void staging_note_reached(const struct staging *staging);
 
 #endif

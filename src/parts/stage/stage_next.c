@@ -1,4 +1,4 @@
-/* The input of a SQL pipeline's next batch is read while one batch is delivered.
+/* The input of a pipeline's next batch is read while one batch is delivered.
  *
  *     a staged batch ─► there is a backlog: the next plan ─► its input is read ─► the batch before
  *     is settled ─► the next one is the batch under way, and stage.c reads the rest of it
@@ -28,7 +28,7 @@ void stage_drop_next(struct job *job)
 }
 
 /* A member's inputs move only when its batch is settled. So the plan has got the leader epochs from
- * before that batch, and brokers would take these for a truncated log (I1). */
+ * before that batch, and brokers would take these for a truncated log (I1, the leader epoch). */
 static void next_take_epochs(struct job *job)
 {
     struct batch *plan = &job->next.plan;
@@ -90,7 +90,7 @@ int stage_read_next(struct job *job)
         job->next.read_ms = 0;
         return 0;
     }
-    if (job->ahead.lacks_schema) {
+    if (job->ahead.needs_schema) {
         stage_drop_next(job);
         return REST_MS;
     }
@@ -104,7 +104,7 @@ void stage_begin_next(struct job *job)
     if (!next_is_planned(job)) {
         return;
     }
-    if (job->ahead.lacks_schema || stop_requested(&job->runtime.loop.stop)) {
+    if (job->ahead.needs_schema || stop_requested(&job->runtime.loop.stop)) {
         stage_drop_next(job);
         return;
     }

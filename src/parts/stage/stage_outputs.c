@@ -1,6 +1,6 @@
 /* Where the rows go that a batch's SQL has given: the output partition of each.
  *
- *     SQL has run ─► staging_find_outputs ─► staged ─► staging_mark_reached
+ *     SQL has run ─► staging_find_outputs ─► staged ─► staging_note_reached
  *                     └ rows name topics that the job doesn't know: rolled back,
  *                       staging_learn_topics, and the SQL runs again */
 #include "parts/stage/stage_internal.h"
@@ -83,7 +83,7 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
     return ok;
 }
 
-void staging_mark_reached(const struct staging *staging)
+void staging_note_reached(const struct staging *staging)
 {
     struct outputs *outputs = &staging->job->topics.outputs;
 

@@ -1,7 +1,7 @@
 /* A staged batch after a crash, or after its producer was replaced: what is still to be sent.
  *
  *     outbox, from the ledger ─► the outputs tell what is delivered ─► the rest needs bytes that
- *     only the input has (S3): it is read again ─► sent
+ *     only the input has (S3, references to the input): it is read again ─► sent
  *
  * Input records can be gone by then. The batch goes on without the output records that need them if
  * on.data.loss=continue, or if a person has accepted that (oncesink-recover accept-loss). */
@@ -47,7 +47,7 @@ static const struct ledger_input *input_of(const struct job *job, const struct r
     return topics_inputs_find(&job->topics, topic, range->partition);
 }
 
-/* True: oncesink-recover accept-loss has covered all input records that the outbox lacks. */
+/* True: oncesink-recover accept-loss has covered all lost input records that the outbox needs. */
 static bool is_loss_accepted(const struct job *job)
 {
     const struct outbox *outbox = &job->active.outbox;
@@ -104,8 +104,8 @@ static bool is_of_other_topic(const struct job *job, const struct range *range)
            strcmp(info->topic_id, input->topic_id) != 0;
 }
 
-/* Of each range the leader epoch of the last record that the SQL read: it is the input's, as the
- * batch moved that to the range's end. */
+/* Of each range the leader epoch of the last record that the pipeline read: it is the input's, as
+ * the batch moved that to the range's end. */
 static int32_t *list_epochs(const struct job *job)
 {
     const struct batch *batch = &job->active.plan;

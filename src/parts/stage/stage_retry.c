@@ -1,17 +1,18 @@
-/* Records that were set aside go through today's SQL once more, because a person wants that
+/* Records that were set aside go through today's pipeline once more, because a person wants that
  * (oncesink-recover retry).
  *
  *     wanted records ─► from the ledger into memory, up to batch.max.bytes ─► a batch without
- *     ranges ─► stage.c: the SQL's tables, the outbox, and that these records are done, in one
+ *     ranges ─► stage.c: the user's tables, the outbox, and that these records are done, in one
  *     transaction ─► delivered as every staged batch ─► the next ones, before anything else is read
  *
- * For the SQL they have the topics, partitions and offsets that they came from, so a batch in
+ * For the pipeline they have the topics, partitions and offsets that they came from, so a batch in
  * memory has ranges for them. It isn't stored: no input moves. The outbox has all of their bytes,
  * since the inputs may have deleted them. What fails again is set aside again, also with
  * on.bad.record=stop.
  *
  * Rows that the database has refused come the same way, if the ledger has their records. The others
- * come first, in batches of their own: these have the rows as they were, and no SQL runs. */
+ * come first, in batches of their own: these have the rows as they were, and the pipeline doesn't
+ * run. */
 #include "parts/stage/stage_internal.h"
 
 #include "base/log.h"
@@ -27,7 +28,7 @@
 enum { RETRY_TABLES_MAX = 64 };
 
 struct retry {
-    struct batch from; /* what the SQL sees */
+    struct batch from; /* what the pipeline sees */
     int64_t *rows;     /* their ids in the source */
     size_t count;
     size_t strange; /* records of topics that the job doesn't read */
