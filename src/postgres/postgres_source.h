@@ -1,0 +1,34 @@
+/* The table oncesink_source in the copy's database. For each input topic it says which table the job
+ * fills, and what the change events tell of their source (table/source_table.h). Only a job with
+ * source.database writes it. Main thread. */
+#ifndef POSTGRES_SOURCE_H
+#define POSTGRES_SOURCE_H
+
+#include "postgres/postgres.h"
+#include "table/source_table.h"
+
+struct source_topic {
+    char *topic;
+    char *copy; /* the table that it fills, as struct target names it */
+    struct source_table source;
+};
+
+struct source_topics {
+    struct source_topic *items; /* by topic */
+    size_t count;
+};
+
+void source_topics_deinit(struct source_topics *topics);
+
+/* Inside a transaction: creates the table if it is missing. */
+MUST_CHECK bool postgres_source_make_table(struct postgres *postgres, struct err *err);
+
+/* Inside a transaction: adds or replaces the topic's row. `json`: of source_table_write. */
+MUST_CHECK bool postgres_source_put(struct postgres *postgres, const char *job, const char *topic,
+                                    const char *copy, const char *json, struct err *err);
+
+/* The job's rows. There are none if the table is missing. */
+MUST_CHECK bool postgres_source_read(struct postgres *postgres, const char *job,
+                                     struct source_topics *topics_out, struct err *err);
+
+#endif

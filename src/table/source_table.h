@@ -1,0 +1,48 @@
+/* What a topic's change events tell of the table that they come from. The job keeps it as JSON, so
+ * that it notices a migration also across a restart. With source.database it also writes the JSON
+ * to the table oncesink_source, where oncesink-recover compare and repair read it:
+ *
+ *     {"connector": "postgresql", "db": "shop", "schema": "public", "table": "orders",
+ *      "has_schema": true, "key": ["id"],
+ *      "fields": [{"name": "id", "type": "int32", "required": true},
+ *                 {"name": "iban", "type": "string", "masked": true}, …]}
+ *
+ * A member that is missing is false, zero or "". Later releases must read this form. Any thread. */
+#ifndef SOURCE_TABLE_H
+#define SOURCE_TABLE_H
+
+#include "config/config.h"
+#include "formats/field_type.h"
+
+struct source_field {
+    char *name;
+    enum field_kind kind; /* of a list, that of its items; FIELD_ANY = no schema tells it */
+    bool is_list;
+    int digits, precision; /* as in struct field_type */
+    bool is_required;
+    bool is_masked; /* the connector masks, hashes or truncates its values */
+};
+
+/* Zero is empty. The names are owned. */
+struct source_table {
+    char *connector, *db, *schema, *table; /* as the events' `source` has them */
+    bool has_schema;                       /* without one, the fields are those that were seen */
+    bool has_several_sources;              /* events of other tables came in this topic, too */
+    bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
+    struct config_list key;                /* the names of the key's fields; none = it has no key */
+    struct source_field *fields;
+    size_t count;
+};
+
+void source_table_deinit(struct source_table *source);
+
+/* NULL = it has no field of that name. */
+const struct source_field *source_table_field(const struct source_table *source, const char *name);
+
+/* Equal descriptions give equal texts. The caller frees it. */
+char *source_table_write(const struct source_table *source);
+
+/* False: the text is no such JSON. */
+MUST_CHECK bool source_table_read(const char *json, struct source_table *source_out);
+
+#endif
