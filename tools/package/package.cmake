@@ -14,7 +14,8 @@ foreach(program oncesinkd oncesink-recover oncesink-simulate)
 endforeach()
 
 # systemd looks in the lib of /usr and of /usr/local.
-install(FILES tools/systemd/oncesinkd@.service DESTINATION lib/systemd/system)
+install(FILES tools/systemd/oncesinkd@.service tools/systemd/oncesink-repair@.service
+        DESTINATION lib/systemd/system)
 install(FILES tools/systemd/oncesink.sysusers DESTINATION lib/sysusers.d RENAME oncesink.conf)
 
 # The unit reads /etc/oncesink, also when the programs are in /usr/local. Another prefix has an etc

@@ -16,6 +16,7 @@ from machine import CHECKOUT, Machine
 from manual import blocks
 from secured import SecuredKafka
 from service import PRESET, SLOWNESS
+from trouble import await_true
 
 PAGE = "oncesinkd.8"
 COUNT = 3000
@@ -232,3 +233,19 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)
     await_copied(machine, at, 3 * COUNT)
     assert "nothing has to be decided" in machine.run(mend, timeout_s=120 * SLOWNESS).stdout
+
+
+def test_the_repair_gets_the_password_but_no_ledger_and_waits_for_a_person_after_78(machine):
+    """The unit alone, with a stand-in for the program."""
+    run(machine, f"{INSTALL}\nsystemd-sysusers\nsystemctl daemon-reload")
+    machine.run("echo secret | install -D -m 600 /dev/stdin /etc/credstore/oncesinkd.orders.password;"
+                "install -d -o oncesink /var/lib/oncesink/orders")
+    tool(machine, "oncesink-recover", 'echo "$(id -un) $(cat "$CREDENTIALS_DIRECTORY/password") $*" >/tmp/said\n'
+         'touch /var/lib/oncesink/orders/file 2>>/tmp/said\ncat /tmp/said; sleep 1; exit 78')
+    machine.run("systemctl enable --now oncesink-repair@orders")
+    await_true("it has ended for good", lambda: machine.run(
+        "systemctl show --value -p SubState oncesink-repair@orders").stdout == "failed\n")
+    said = machine.run("journalctl --sync; journalctl -o cat -u oncesink-repair@orders").stdout
+    assert "oncesink secret repair --watch --yes /etc/oncesink/orders.conf\n" in said, said
+    assert "Read-only file system" in said, said
+    assert machine.run("systemctl show --value -p ExecMainStatus oncesink-repair@orders").stdout == "78\n"

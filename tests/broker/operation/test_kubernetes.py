@@ -81,7 +81,7 @@ def test_all_pods_have_the_same_image_user_and_files():
     job, shared = manifest("job.yaml")["StatefulSet"], manifest("shared.yaml")["Deployment"]
     pods = [job["spec"]["template"], shared["spec"]["template"],
             manifest("recover.yaml")["Pod"], manifest("recover-shared.yaml")["Pod"]]
-    assert len(list(MANIFESTS.iterdir())) == len(pods)
+    assert len(list(MANIFESTS.iterdir())) == len(pods) + 1      # repair.yaml has the next test
     first, *others = [pod["spec"] for pod in pods]
     assert others[0]["containers"] == first["containers"]
     for other in others:
@@ -89,6 +89,24 @@ def test_all_pods_have_the_same_image_user_and_files():
         for field in ("image", "workingDir", "securityContext", "volumeMounts"):
             assert other["containers"][0][field] == first["containers"][0][field]
     assert f" -t {first['containers'][0]['image']} " in blocks(PAGE, "STARTING A JOB")[0]
+
+
+def test_the_repair_pod_is_confined_like_the_job_has_no_ledger_and_never_deletes():
+    job = manifest("job.yaml")["StatefulSet"]["spec"]["template"]
+    repair = manifest("repair.yaml")["Deployment"]["spec"]["template"]
+    (theirs,), (ours,) = job["spec"]["containers"], repair["spec"]["containers"]
+    assert ours["command"] == ["oncesink-recover", "repair", "--watch", "--yes", *theirs["args"]] and "args" not in ours
+    for field in ("securityContext", "automountServiceAccountToken"):
+        assert repair["spec"][field] == job["spec"][field]
+    for field in ("image", "securityContext"):
+        assert ours[field] == theirs[field]
+    assert [each for each in ours["volumeMounts"] if each not in theirs["volumeMounts"]] == [
+        {"name": "keys", "mountPath": "/tmp"}]
+    assert {each["name"] for each in ours["volumeMounts"]} == {"settings", "secrets", "keys"}
+    assert [each for each in repair["spec"]["volumes"] if each not in job["spec"]["volumes"]] == [
+        {"name": "keys", "emptyDir": {}}]
+    # The job's Service, and the manual's `kubectl wait`, select by this label.
+    assert repair["metadata"]["labels"]["app"] != job["metadata"]["labels"]["app"]
 
 
 def test_a_start_that_waits_for_brokers_is_not_ready_and_is_not_killed(node):

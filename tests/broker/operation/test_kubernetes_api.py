@@ -81,6 +81,13 @@ def test_the_shared_copy_gets_its_pods(plane):
     plane.kubectl("delete", "-f", "shared.yaml", "-f", "recover-shared.yaml")
 
 
+def test_the_repair_gets_its_pod(plane):
+    _, start = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
+    follow(plane, start)
+    await_pods(plane, "metadata.labels.app", "orders-repair")
+    plane.kubectl("delete", "-f", "repair.yaml")
+
+
 @pytest.mark.parametrize("field, refusal", [("runAsNonRot", "unknown field"), ("runAsNonRoot", "violates PodSecurity")])
 def test_the_server_refuses_a_spoiled_manifest(plane, field, refusal):
     pod = manifest("recover.yaml")["Pod"]

@@ -53,15 +53,25 @@ def test_it_installs_upgrades_and_goes(package, new_job):
         job.await_committed(COUNT)
         machine.run("runuser -u nobody -- env PATH=/usr/bin:/bin oncesinkd --version")
 
-        # An upgrade gives the job the new program, and keeps its ledger.
-        before = machine.run("systemctl show -p MainPID oncesinkd@orders").stdout
+        # This job has no database to repair. The package's scripts only need a unit that runs.
+        drop_in = "/run/systemd/system/oncesink-repair@.service.d"
+        machine.run(f"mkdir -p {drop_in}; printf '[Service]\\nExecStart=\\nExecStart=sleep 3600\\n' >{drop_in}/idle.conf;"
+                    "systemctl daemon-reload; systemctl enable --now oncesink-repair@orders")
+
+        def processes():
+            return {machine.run(f"systemctl show --value -p MainPID {unit}@orders").stdout.strip()
+                    for unit in ("oncesinkd", "oncesink-repair")}
+
+        # An upgrade gives both the new program, and keeps the job's ledger.
+        before = processes()
         machine.run(f"apt-get install --reinstall {package}", timeout_s=120)
-        assert machine.run("systemctl show -p MainPID oncesinkd@orders").stdout != before
+        assert "0" not in before and not processes() & {"0", *before}
         job.feed(COUNT, first=COUNT)
         job.await_committed(2 * COUNT)
 
         machine.run("apt-get remove -y oncesink", timeout_s=120)
         assert "stopped: everything is settled" in machine.run("journalctl -o cat -u oncesinkd@orders").stdout
+        assert processes() == {"0"}
         assert machine.run("command -v oncesinkd", check=False).returncode != 0
         machine.run("apt-get purge -y oncesink", timeout_s=120)
         left = machine.run("find /usr /etc /var/lib -name '*oncesink*' -not -path '/usr/local/*'").stdout.split()
