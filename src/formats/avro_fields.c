@@ -81,6 +81,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
             return;
         }
         for (const struct avro_part *part = from->parts; part < from->parts + from->count; part++) {
+            const struct field_source member = {.describe = avro_describe, .part = part->type};
             char *name = NULL;
 
             if (from->kind == AVRO_RECORD) {
@@ -89,12 +90,13 @@ static void avro_describe(struct field_build *build, struct field_type *type,
 
                 name = mem_print("%.*s", (int)size, at);
             }
-            field_build_add(build, name,
-                            (struct field_source){.describe = avro_describe, .part = part->type});
+            field_build_add(build, name, member)->has_default = part->has_default;
             free(name);
         }
     }
     type->is_required = !has_null;
+    type->is_masked = from->logical_type.is_masked;
+    type->labels = mem_text(from->logical_type.labels);
     if (from->logical_type.kind != FIELD_ANY) {
         type->kind = from->logical_type.kind;
         type->digits = from->logical_type.digits;

@@ -251,6 +251,7 @@ static bool build_field(struct build *build, struct avro_part *part, yyjson_val 
     if (preset != NULL) {
         part->preset = mem_zero(sizeof(*part->preset));
         part->preset->value = preset;
+        part->has_default = !yyjson_is_null(preset);
     }
     return true;
 }
@@ -497,6 +498,7 @@ void avro_free(struct avro *avro)
             free(type->parts[i].json);
         }
         free(type->parts);
+        field_type_deinit(&type->logical_type);
         free(type->by_name);
         free(type->name);
         free(type);

@@ -52,6 +52,7 @@ struct avro_part {
     char *json; /* of a field or a symbol: `,"name":`; there are at least AVRO_NAME_ROOM bytes */
     size_t json_size;
     struct avro_default *preset; /* of a field; NULL = none */
+    bool has_default;            /* … and that default isn't null */
 };
 
 struct avro_type {
@@ -66,7 +67,7 @@ struct avro_type {
     /* Of a union with several types beside null: the hash of its field's name. Else 0. */
     uint64_t choice_field;
     char *name;                     /* with its namespace; NULL = none */
-    struct field_type logical_type; /* beyond what `kind` says; FIELD_ANY = none. It owns nothing */
+    struct field_type logical_type; /* beyond what `kind` says; FIELD_ANY = none */
     struct avro_type *next;
 };
 

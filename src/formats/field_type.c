@@ -63,6 +63,7 @@ void field_type_deinit(struct field_type *type)
     }
     free(type->members);
     free(type->name);
+    free(type->labels);
     *type = (struct field_type){0};
 }
 
@@ -128,8 +129,15 @@ void field_type_make_decimal(struct field_type *type, const char *scale, const c
 
 void field_type_set_logical(struct field_type *type, const char *name, yyjson_val *parameters)
 {
+    const char *labels = field_text(parameters, "allowed");
     size_t at = 0;
 
+    /* A hashed column has `masked`, too. */
+    type->is_masked = yyjson_obj_get(parameters, "masked") != NULL ||
+                      yyjson_obj_get(parameters, "truncateLength") != NULL;
+    if (name != NULL && strcmp(name, DEBEZIUM "data.Enum") == 0) {
+        type->labels = mem_text(labels != NULL ? labels : "");
+    }
     while (at < sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0]) &&
            (name == NULL || strcmp(LOGICAL_TYPES[at].name, name) != 0)) {
         at++;
@@ -154,12 +162,14 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
 {
     const char *keys = field_text(yyjson_obj_get(schema, "keys"), "type");
     yyjson_arr_iter fields = yyjson_arr_iter_with(yyjson_obj_get(schema, "fields"));
+    yyjson_val *preset = yyjson_obj_get(schema, "default");
 
     if (depth >= FIELD_DEPTH_MAX) {
         return;
     }
     type->kind = field_kind_named(field_text(schema, "type"));
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
+    type->has_default = preset != NULL && !yyjson_is_null(preset);
     if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
         struct field_type *pair = field_type_add(type, NULL);
 

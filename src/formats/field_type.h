@@ -64,6 +64,9 @@ struct field_type {
     int digits;
     int precision;    /* of a decimal; 0 = unknown */
     bool is_required; /* never null */
+    bool has_default; /* of a struct's member: one that isn't null */
+    bool is_masked;   /* Debezium masks, hashes or truncates its values */
+    char *labels;     /* of Debezium's Enum, with commas between; else NULL */
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
      * integer, and null can be 0 or "". */
     bool has_lost_logical_types;
@@ -87,7 +90,7 @@ const struct field_type *field_type_member(const struct field_type *type, const 
 const struct field_type *field_type_item(const struct field_type *type);
 
 /* The type has its base kind, and Kafka Connect calls it `name`: gives it that logical type. An
- * unknown name or NULL changes nothing. `parameters`: Connect's, an object of texts; may be
+ * unknown name or NULL leaves its kind. `parameters`: Connect's, an object of texts; may be
  * NULL. */
 void field_type_set_logical(struct field_type *type, const char *name,
                             struct yyjson_val *parameters);

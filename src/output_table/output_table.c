@@ -23,7 +23,7 @@ struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
     struct batch_run *run;
     struct targets *targets;
-    struct target **inputs; /* the target of each input topic */
+    struct topic_target **inputs; /* of each input topic */
     struct row row;
     struct fk_order fk_order;
     uint32_t *order;
@@ -33,11 +33,16 @@ struct table_run {
 
 /* ---- a record ---- */
 
-static struct target *table_run_target(const struct table_run *table_run, size_t record)
+static struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
 {
     const struct batch_run *run = table_run->run;
 
     return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
+}
+
+static struct target *table_run_target(const struct table_run *table_run, size_t record)
+{
+    return table_run_topic(table_run, record)->target;
 }
 
 /* True: only one partition fills the record's table. For a sample (--try) only the partitions that
@@ -194,8 +199,12 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     size_t record = table_run->order[at];
     struct target *target = table_run_target(table_run, record);
     struct row *row = &table_run->row;
+    const struct table_settings *settings = &table_run->targets->config->table;
+    struct drift *drift = &table_run_topic(table_run, record)->drift;
     bool fits;
 
+    change->is_debezium |= target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM;
+    drift_observe(drift, change, settings->create_columns ? target->def : NULL);
     if (target->def == NULL) {
         return table_run_note_missing(table_run, target, change, record, err);
     }
@@ -288,7 +297,7 @@ static bool table_run_init(struct table_run *table_run, struct output_table *tab
     *table_run = (struct table_run){.sqlite = table->sqlite, .run = run, .targets = targets};
     table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
     for (size_t i = 0; i < definition->input_count; i++) {
-        table_run->inputs[i] = targets_find(targets, definition->inputs[i].topic);
+        table_run->inputs[i] = targets_find_topic(targets, definition->inputs[i].topic);
     }
     for (size_t i = 0; ok && table->sqlite != NULL && i < targets->count; i++) {
         struct target *target = targets->items[i];
@@ -306,7 +315,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     bool ok;
 
     batch_run_begin(run, &(struct rows){0});
-    ok = table_run_init(&table_run, table, run, err);
+    ok = table_run_init(&table_run, table, run, err) && output_table_load_sources(table, err);
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
     }

@@ -62,4 +62,21 @@ MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *r
 char *output_table_explain(struct output_table *table, struct batch_run *run,
                            const struct batch_aside *aside);
 
+/* ---- output_table_source.c ---- */
+
+/* [txn] After a run that has succeeded: stores what its events have told of their source tables,
+ * and an event for each sign of drift (table/drift.h). */
+MUST_CHECK bool output_table_store_sources(struct output_table *table, int64_t wall_ms,
+                                           struct err *err);
+
+/* After that transaction is committed: logs the signs. Accepts NULL. */
+void output_table_warn_of_drift(struct output_table *table);
+
+/* Merges what oncesink_source has for the topic into the ledger's description, in a transaction of
+ * its own. Takes what `theirs` owns; NULL = it has nothing. *json_out: what oncesink_source should
+ * have, for the caller to free; NULL = nothing is known. */
+MUST_CHECK bool output_table_merge_source(struct output_table *table, struct topic_target *topic,
+                                          struct source_table *theirs, int64_t wall_ms,
+                                          char **json_out, struct err *err);
+
 #endif

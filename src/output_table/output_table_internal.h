@@ -16,4 +16,8 @@ struct output_table {
 MUST_CHECK bool output_table_load(struct output_table *table, struct target *target,
                                   struct err *err);
 
+/* Before a run: forgets the last run's signs, and what it has learned of the sources unless the
+ * ledger has committed that. */
+MUST_CHECK bool output_table_load_sources(struct output_table *table, struct err *err);
+
 #endif

@@ -29,7 +29,7 @@ static bool postgres_source_find_table(struct postgres *postgres, bool *is_there
 }
 
 /* IF NOT EXISTS needs the right to create tables even if the table is there. */
-bool postgres_source_make_table(struct postgres *postgres, struct err *err)
+static bool postgres_source_make_table(struct postgres *postgres, struct err *err)
 {
     bool is_there;
 
@@ -41,6 +41,27 @@ bool postgres_source_make_table(struct postgres *postgres, struct err *err)
             err_wrap(err, "source.database: the job can't make its table oncesink_source; "
                           "oncesink-postgres(7), "
                           "Permissions, has the statement for somebody who may"));
+}
+
+bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    bool ok = postgres_run(
+        postgres,
+        mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                  "SELECT pg_advisory_xact_lock(hashtext('oncesink_source'), hashtext(%s))",
+                  name),
+        err);
+
+    free(name);
+    return ok && postgres_source_make_table(postgres, err);
+}
+
+/* No job has the name ''. */
+bool postgres_source_try(struct postgres *postgres, struct err *err)
+{
+    return postgres_source_make_table(postgres, err) &&
+           postgres_source_put(postgres, "", "", "", "{}", err);
 }
 
 bool postgres_source_put(struct postgres *postgres, const char *job, const char *topic,

@@ -20,8 +20,12 @@ struct source_topics {
 
 void source_topics_deinit(struct source_topics *topics);
 
-/* Inside a transaction: creates the table if it is missing. */
-MUST_CHECK bool postgres_source_make_table(struct postgres *postgres, struct err *err);
+/* Begins a transaction in which no other member changes the job's rows. Creates the table if it is
+ * missing. */
+MUST_CHECK bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err);
+
+/* Inside a transaction that will be rolled back: tries the permissions that the job needs. */
+MUST_CHECK bool postgres_source_try(struct postgres *postgres, struct err *err);
 
 /* Inside a transaction: adds or replaces the topic's row. `json`: of source_table_write. */
 MUST_CHECK bool postgres_source_put(struct postgres *postgres, const char *job, const char *topic,

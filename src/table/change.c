@@ -71,6 +71,7 @@ static yyjson_doc *read_first_value(const char *text, size_t size)
 
 struct known_schema {
     struct field_type type;
+    uintptr_t number; /* not its address, which a later schema may get */
     size_t size;
     char head[]; /* the bytes of a record before its payload */
 };
@@ -129,6 +130,7 @@ static const struct known_schema *change_schemas_find(struct change_schemas *sch
         if (found == NULL) {
             return NULL;
         }
+        found->number = ++schemas->last_number;
         if (schemas->count == SCHEMAS_MAX) {
             known_schema_free(schemas->items[--schemas->count]);
         }
@@ -184,15 +186,18 @@ static bool is_connect_envelope(yyjson_val *json, bool is_key)
 static struct change_part part_read(struct change *change, struct change_schemas *schemas,
                                     struct bytes text, const struct field_type *type, bool is_key)
 {
+    uintptr_t *number = is_key ? &change->key_schema : &change->value_schema;
     struct change_part part;
     yyjson_val *schema;
 
     if (schemas != NULL && part_read_known(change, schemas, text, &part)) {
+        *number = schemas->items[0]->number;
         return part;
     }
     part = part_of_text(change, text);
     part.type = type;
     if (schemas == NULL || !is_connect_envelope(part.json, is_key)) {
+        *number = (uintptr_t)type; /* the serde never frees one */
         return part;
     }
     schema = yyjson_obj_get(part.json, "schema");
@@ -374,14 +379,21 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
 }
 
 /* A flattened event (ExtractNewRecordState) names its connector only in a header. */
-enum change_connector change_connector(const struct change *change)
+struct bytes change_connector_name(const struct change *change)
 {
     yyjson_val *member = yyjson_obj_get(yyjson_obj_get(change->event, "source"), "connector");
     struct bytes name = {.at = yyjson_get_str(member), .size = (int64_t)yyjson_get_len(member)};
 
     if (name.at == NULL && !find_header(change->record->headers, "context.connectorName", &name)) {
-        return CONNECTOR_OTHER;
+        return (struct bytes){.size = -1};
     }
+    return name;
+}
+
+enum change_connector change_connector(const struct change *change)
+{
+    struct bytes name = change_connector_name(change);
+
     if (name.size == (int64_t)strlen("mysql") && memcmp(name.at, "mysql", strlen("mysql")) == 0) {
         return CONNECTOR_MYSQL;
     }

@@ -45,6 +45,9 @@ struct change {
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
 
+    /* Records with the same number have the same schema; 0 = there is none, or it has no number. */
+    uintptr_t key_schema, value_schema;
+
     const struct input_record *record;
     const char *topic;
     int32_t partition;
@@ -61,6 +64,7 @@ struct change {
 struct change_schemas {
     struct known_schema **items; /* the most recently used first */
     size_t count;
+    uintptr_t last_number;
 };
 
 void change_schemas_deinit(struct change_schemas *schemas);
@@ -79,6 +83,10 @@ static inline bool change_part_is_null(const struct change_part *part)
 /* A member of the change event or of Connect's envelope, such as `op`; NULL = neither has it. */
 struct yyjson_val *change_envelope_member(struct change *change, const char *name);
 bool change_is_envelope_name(const char *name, size_t size);
+
+/* The name of the connector that has written the record, such as "postgresql"; null = the record
+ * doesn't tell. */
+struct bytes change_connector_name(const struct change *change);
 
 enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 

@@ -41,6 +41,7 @@ void source_table_deinit(struct source_table *source)
 {
     for (size_t i = 0; i < source->count; i++) {
         free(source->fields[i].name);
+        free(source->fields[i].labels);
     }
     free(source->fields);
     config_list_deinit(&source->key);
@@ -61,7 +62,40 @@ const struct source_field *source_table_field(const struct source_table *source,
     return NULL;
 }
 
+void source_table_merge(struct source_table *source, struct source_table *other)
+{
+    bool are_named = source->table[0] != '\0' && other->table[0] != '\0';
+    bool is_same = strcmp(source->db, other->db) == 0 &&
+                   strcmp(source->schema, other->schema) == 0 &&
+                   strcmp(source->table, other->table) == 0;
+    bool has_several =
+        source->has_several_sources || other->has_several_sources || (are_named && !is_same);
+
+    if (source_position_is_after(other->since, source->since)) {
+        const struct source_table older = *source;
+
+        *source = *other;
+        *other = older;
+    }
+    if (source_position_is_after(other->snapshot, source->snapshot)) {
+        source->snapshot = other->snapshot;
+    }
+    source->has_several_sources = has_several;
+    source_table_deinit(other);
+}
+
 /* ---- writing ---- */
+
+static void object_add_position(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *name,
+                                struct source_position position)
+{
+    if (position.time_ms != 0 || position.order != 0) {
+        yyjson_mut_val *pair = yyjson_mut_obj_add_arr(doc, object, name);
+
+        yyjson_mut_arr_add_sint(doc, pair, position.time_ms);
+        yyjson_mut_arr_add_sint(doc, pair, position.order);
+    }
+}
 
 static void object_add_flag(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *name,
                             bool is_set)
@@ -85,6 +119,14 @@ static void source_field_write(const struct source_field *field, yyjson_mut_doc 
     }
     object_add_flag(doc, object, "required", field->is_required);
     object_add_flag(doc, object, "masked", field->is_masked);
+    object_add_flag(doc, object, "default", field->has_default);
+    if (field->labels != NULL) {
+        yyjson_mut_obj_add_str(doc, object, "labels", field->labels);
+    }
+    if (field->old_kind != FIELD_ANY) {
+        yyjson_mut_obj_add_str(doc, object, "old_type", TYPE_NAMES[field->old_kind]);
+    }
+    object_add_flag(doc, object, "joined_key", field->has_joined_key);
 }
 
 char *source_table_write(const struct source_table *source)
@@ -104,6 +146,8 @@ char *source_table_write(const struct source_table *source)
     object_add_flag(doc, root, "has_schema", source->has_schema);
     object_add_flag(doc, root, "several_sources", source->has_several_sources);
     object_add_flag(doc, root, "old_forms", source->keeps_old_forms);
+    object_add_position(doc, root, "since", source->since);
+    object_add_position(doc, root, "snapshot", source->snapshot);
     list = yyjson_mut_obj_add_arr(doc, root, "key");
     for (size_t i = 0; i < source->key.count; i++) {
         yyjson_mut_arr_add_str(doc, list, source->key.items[i]);
@@ -125,23 +169,37 @@ static char *json_copy_text(yyjson_val *json)
 }
 
 /* A type that a later release has written is FIELD_ANY. */
+static enum field_kind json_read_kind(yyjson_val *json)
+{
+    for (size_t kind = 0; kind < sizeof(TYPE_NAMES) / sizeof(TYPE_NAMES[0]); kind++) {
+        if (yyjson_equals_str(json, TYPE_NAMES[kind])) {
+            return (enum field_kind)kind;
+        }
+    }
+    return FIELD_ANY;
+}
+
+static struct source_position json_read_position(yyjson_val *pair)
+{
+    return (struct source_position){.time_ms = yyjson_get_sint(yyjson_arr_get(pair, 0)),
+                                    .order = yyjson_get_sint(yyjson_arr_get(pair, 1))};
+}
+
 static struct source_field source_field_read(yyjson_val *json)
 {
-    struct source_field field = {
+    return (struct source_field){
+        .kind = json_read_kind(yyjson_obj_get(json, "type")),
         .name = json_copy_text(yyjson_obj_get(json, "name")),
         .is_list = yyjson_is_true(yyjson_obj_get(json, "list")),
         .digits = yyjson_get_int(yyjson_obj_get(json, "digits")),
         .precision = yyjson_get_int(yyjson_obj_get(json, "precision")),
         .is_required = yyjson_is_true(yyjson_obj_get(json, "required")),
         .is_masked = yyjson_is_true(yyjson_obj_get(json, "masked")),
+        .has_default = yyjson_is_true(yyjson_obj_get(json, "default")),
+        .labels = mem_text(yyjson_get_str(yyjson_obj_get(json, "labels"))),
+        .old_kind = json_read_kind(yyjson_obj_get(json, "old_type")),
+        .has_joined_key = yyjson_is_true(yyjson_obj_get(json, "joined_key")),
     };
-
-    for (size_t kind = 0; kind < sizeof(TYPE_NAMES) / sizeof(TYPE_NAMES[0]); kind++) {
-        if (yyjson_equals_str(yyjson_obj_get(json, "type"), TYPE_NAMES[kind])) {
-            field.kind = (enum field_kind)kind;
-        }
-    }
-    return field;
 }
 
 bool source_table_read(const char *json, struct source_table *source_out)
@@ -163,6 +221,8 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .has_schema = yyjson_is_true(yyjson_obj_get(root, "has_schema")),
         .has_several_sources = yyjson_is_true(yyjson_obj_get(root, "several_sources")),
         .keeps_old_forms = yyjson_is_true(yyjson_obj_get(root, "old_forms")),
+        .since = json_read_position(yyjson_obj_get(root, "since")),
+        .snapshot = json_read_position(yyjson_obj_get(root, "snapshot")),
         .fields = mem_array(fields.max, sizeof(*source_out->fields)),
     };
     for (yyjson_val *name; (name = yyjson_arr_iter_next(&key)) != NULL;) {

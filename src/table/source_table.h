@@ -7,7 +7,8 @@
  *      "fields": [{"name": "id", "type": "int32", "required": true},
  *                 {"name": "iban", "type": "string", "masked": true}, …]}
  *
- * A member that is missing is false, zero or "". Later releases must read this form. Any thread. */
+ * source_table.c has the other members. One that is missing is false, zero or "". Later releases
+ * must read this form. Any thread. */
 #ifndef SOURCE_TABLE_H
 #define SOURCE_TABLE_H
 
@@ -21,6 +22,18 @@ struct source_field {
     int digits, precision; /* as in struct field_type */
     bool is_required;
     bool is_masked; /* the connector masks, hashes or truncates its values */
+    bool has_default;
+    char *labels; /* as in struct field_type */
+
+    /* What migrations have done to it. */
+    enum field_kind old_kind; /* before its type changed last; FIELD_ANY = it never did */
+    bool has_joined_key;      /* the key didn't have it at first */
+};
+
+/* When an event happened in the source. */
+struct source_position {
+    int64_t time_ms;
+    int64_t order; /* among the events of one millisecond */
 };
 
 /* Zero is empty. The names are owned. */
@@ -32,12 +45,23 @@ struct source_table {
     struct config_list key;                /* the names of the key's fields; none = it has no key */
     struct source_field *fields;
     size_t count;
+    struct source_position since;    /* of the event that has told the key and the fields */
+    struct source_position snapshot; /* of the last full snapshot; zero = none was seen */
 };
 
 void source_table_deinit(struct source_table *source);
 
 /* NULL = it has no field of that name. */
 const struct source_field *source_table_field(const struct source_table *source, const char *name);
+
+static inline bool source_position_is_after(struct source_position a, struct source_position b)
+{
+    return a.time_ms != b.time_ms ? a.time_ms > b.time_ms : a.order > b.order;
+}
+
+/* Adds what another process knows of the same topic: the later key and fields count. Takes what
+ * `other` owns. */
+void source_table_merge(struct source_table *source, struct source_table *other);
 
 /* Equal descriptions give equal texts. The caller frees it. */
 char *source_table_write(const struct source_table *source);

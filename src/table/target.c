@@ -123,22 +123,26 @@ void targets_free(struct targets *targets)
     for (size_t i = 0; i < targets->count; i++) {
         target_free(targets->items[i]);
     }
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        drift_deinit(&targets->topics[i]->drift);
+        free(targets->topics[i]);
+    }
     free(targets->items);
     free(targets->topics);
     free(targets);
 }
 
-struct target *targets_find(struct targets *targets, const char *topic)
+struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
 {
     struct target *target;
     size_t low = 0;
 
     for (size_t high = targets->topic_count; low < high;) {
         size_t middle = low + (high - low) / 2;
-        int order = strcmp(targets->topics[middle].topic, topic);
+        int order = strcmp(targets->topics[middle]->topic, topic);
 
         if (order == 0) {
-            return targets->topics[middle].target;
+            return targets->topics[middle];
         }
         if (order < 0) {
             low = middle + 1;
@@ -151,9 +155,22 @@ struct target *targets_find(struct targets *targets, const char *topic)
     targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
     memmove(&targets->topics[low + 1], &targets->topics[low],
             (targets->topic_count++ - low) * sizeof(*targets->topics));
-    targets->topics[low] = (struct topic_target){
-        .topic = target->topics.items[target->topics.count - 1], .target = target};
-    return target;
+    targets->topics[low] = mem_zero(sizeof(**targets->topics));
+    targets->topics[low]->topic = target->topics.items[target->topics.count - 1];
+    targets->topics[low]->target = target;
+    return targets->topics[low];
+}
+
+struct target *targets_find(struct targets *targets, const char *topic)
+{
+    return targets_find_topic(targets, topic)->target;
+}
+
+void targets_unpublish(struct targets *targets)
+{
+    for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
+        targets->topics[i]->is_published = false;
+    }
 }
 
 /* ---- definitions ---- */
@@ -211,6 +228,11 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     if (def != NULL && target->def != NULL && strcmp(def->text, target->def->text) == 0) {
         table_def_free(def);
         return false;
+    }
+    if (def != NULL && (target->def == NULL || def->release != target->def->release)) {
+        for (size_t i = 0; i < target->topics.count; i++) { /* for keeps_old_forms */
+            targets_find_topic(targets, target->topics.items[i])->is_published = false;
+        }
     }
     table_def_inherit(def, target->def);
     table_def_free(target->def);

@@ -9,6 +9,7 @@
 #define TARGET_H
 
 #include "table/ddl.h"
+#include "table/drift.h"
 #include "table/row.h"
 
 /* State for the warnings about columns without a field, and fields without a column. */
@@ -45,6 +46,9 @@ struct target {
 struct topic_target {
     char *topic;
     struct target *target;
+    struct drift drift;
+    bool is_loaded;    /* `drift` has the ledger's description, unless it has changed since */
+    bool is_published; /* oncesink_source has that description, too */
 };
 
 struct targets {
@@ -52,7 +56,7 @@ struct targets {
     const struct dialect *dialect;
     struct target **items;
     size_t count;
-    struct topic_target *topics; /* by name */
+    struct topic_target **topics; /* by name */
     size_t topic_count;
     bool needs_ranks; /* a definition has changed */
 };
@@ -63,6 +67,10 @@ void targets_free(struct targets *targets); /* accepts NULL */
 
 /* The topic's table, which is added if it is new. */
 struct target *targets_find(struct targets *targets, const char *topic);
+struct topic_target *targets_find_topic(struct targets *targets, const char *topic);
+
+/* All topics need to be compared with oncesink_source again. Accepts NULL. */
+void targets_unpublish(struct targets *targets);
 
 /* Gives the target a definition. Takes `def`; NULL = the table is missing. If the definition is
  * unchanged, the old one stays, so no warning is repeated. True: the definition has changed. */

@@ -135,6 +135,8 @@ static void database_disconnect(struct database *database, struct err *err)
 {
     postgres_disconnect(database->postgres);
     postgres_tables_invalidate(&database->tables);
+    targets_unpublish(
+        output_table_targets(database->job->pipeline->table)); /* it may be restored */
     if (err->kind == ERR_CONTENT) {
         err->kind = ERR_DECISION; /* no row has caused it, so none can be set aside */
     }
@@ -197,7 +199,8 @@ static bool database_load_columns(struct database *database, void *arg, struct e
 
     (void)arg;
     if (!database_reach(database, err) ||
-        !database_columns_load(&columns, &database->job->active.plan, err)) {
+        !database_columns_load(&columns, &database->job->active.plan, err) ||
+        !database_publish_sources(database, err)) {
         return false;
     }
     if (database->is_shared && !database->has_warned) {
@@ -340,7 +343,7 @@ static bool database_write(struct database *database, void *arg, struct err *err
 
     (void)arg;
     postgres_wait_with(postgres, patience, database_read_next, job);
-    if (!database_reach(database, err) ||
+    if (!database_reach(database, err) || !database_publish_sources(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, false, &found, err) ||
         !postgres_write_begin(postgres, &database->begun, err) ||
         !database_check_progress(database, &found, &is_there, err)) {

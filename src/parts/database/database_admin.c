@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "parts/database/database_columns.h"
+#include "postgres/postgres_source.h"
 #include "postgres/postgres_write.h"
 
 #include <stdlib.h>
@@ -151,6 +152,10 @@ bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipel
     }
     if (is_shared && (!postgres_offset_make_tables(admin->postgres, err) ||
                       !postgres_offset_try(admin->postgres, err))) {
+        return false;
+    }
+    if (admin->config->source_database != NULL && pipeline->table != NULL &&
+        !postgres_source_try(admin->postgres, err)) {
         return false;
     }
     return postgres_job_try(admin->postgres, err);

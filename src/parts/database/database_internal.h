@@ -3,6 +3,7 @@
  *     database.c           the connection, and a batch of a job that runs alone
  *     database_shared.c    a member's partitions, and its batch
  *     database_entries.c   what a member sets aside, sends as dead letters, and retries
+ *     database_source.c    the table oncesink_source
  *     database_handover.c  a partition's first row; from alone to shared, and back
  *
  * The rules are in protocol/README.md: "Rows in PostgreSQL", and "Members and PostgreSQL". Main
@@ -13,6 +14,7 @@
 #include "core/job_internal.h"
 #include "parts/database/database.h"
 #include "parts/database/database_refused.h"
+#include "parts/stage/pipeline.h"
 #include "postgres/postgres_aside.h"
 #include "postgres/postgres_write.h"
 
@@ -60,6 +62,11 @@ MUST_CHECK bool database_write_rows(struct database *database, struct database_r
 
 /* For postgres_wait_with: reads the next batch while PostgreSQL is at work. */
 int database_read_next(void *job);
+
+/* ---- database_source.c ---- */
+
+/* Between two transactions: writes the topics that aren't `is_published` to oncesink_source. */
+MUST_CHECK bool database_publish_sources(struct database *database, struct err *err);
 
 /* ---- database_shared.c ---- */
 

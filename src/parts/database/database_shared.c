@@ -153,6 +153,8 @@ bool database_acquire(struct database *database, struct group_offset *items, siz
     for (size_t i = 0; ok && i < count; i++) {
         ok = acquiring_hold(database, &acquiring, &items[i], err);
     }
+    /* Their last owner may have seen a migration. */
+    targets_unpublish(output_table_targets(database->job->pipeline->table));
     /* Poll at once: these partitions may have retries or skips waiting. */
     database->poll_ms = 0;
     shared_offsets_deinit(&acquiring.wanted);
@@ -264,7 +266,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     struct database_refused refused;
     bool ok;
 
-    if (!database_reach(database, err) ||
+    if (!database_reach(database, err) || !database_publish_sources(database, err) ||
         !postgres_offset_begin(postgres, job_name(database), ranges, err) ||
         !postgres_write_begin(postgres, &database->begun, err)) {
         return false;

@@ -433,6 +433,7 @@ static bool staging_commit(struct staging *staging, stage_table_creator *create,
         }
     }
     job->delivery.unsynced |= syncs_later;
+    output_table_warn_of_drift(job->pipeline->table);
     return failpoint("stage-after-commit", err);
 }
 

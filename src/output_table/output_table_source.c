@@ -1,0 +1,121 @@
+/* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
+ * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
+ * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once. */
+#include "output_table/output_table_internal.h"
+
+#include "base/log.h"
+#include "config/config_list.h"
+
+#define KEPT_AS "source" /* its name in the ledger's table of schema registry answers */
+
+bool output_table_load_sources(struct output_table *table, struct err *err)
+{
+    for (size_t i = 0; i < table->targets->topic_count; i++) {
+        struct topic_target *topic = table->targets->topics[i];
+        char *json = NULL;
+
+        if (topic->is_loaded && !topic->drift.has_changed) {
+            continue;
+        }
+        if (!ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &json, err)) {
+            return false;
+        }
+        drift_reset(&topic->drift, json);
+        topic->is_loaded = true;
+        free(json);
+    }
+    return true;
+}
+
+/* The caller frees the text. */
+static char *source_sign_text(const struct topic_target *topic, size_t sign)
+{
+    return mem_print("%s may differ from its source now. In the events of '%s', %s",
+                     topic->target->name, topic->topic, topic->drift.signs.items[sign]);
+}
+
+static bool source_store(struct output_table *table, struct topic_target *topic, int64_t wall_ms,
+                         struct err *err)
+{
+    char *json = source_table_write(&topic->drift.source);
+    bool ok = ledger_answer_put(table->ledger, KEPT_AS, topic->topic, json, wall_ms, err);
+
+    free(json);
+    for (size_t i = 0; ok && i < topic->drift.signs.count; i++) {
+        char *text = source_sign_text(topic, i);
+
+        ok = ledger_event(table->ledger, EVENT_TOPIC, 0, wall_ms, err, LEDGER_DRIFT "%s", text);
+        free(text);
+    }
+    topic->is_published = false;
+    return ok;
+}
+
+bool output_table_store_sources(struct output_table *table, int64_t wall_ms, struct err *err)
+{
+    for (size_t i = 0; i < table->targets->topic_count; i++) {
+        struct topic_target *topic = table->targets->topics[i];
+
+        if (topic->drift.has_changed && !source_store(table, topic, wall_ms, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void output_table_warn_of_drift(struct output_table *table)
+{
+    for (size_t i = 0; table != NULL && i < table->targets->topic_count; i++) {
+        struct topic_target *topic = table->targets->topics[i];
+
+        for (size_t sign = 0; sign < topic->drift.signs.count; sign++) {
+            char *text = source_sign_text(topic, sign);
+
+            log_warning("%s. If source and copy are in PostgreSQL, oncesink-recover compare %s "
+                        "finds the rows that differ. Otherwise fill the table again from a new "
+                        "snapshot of Debezium; see oncesink-tables(7), Signs of drift",
+                        text, config_path(table->targets->config));
+            free(text);
+        }
+        config_list_deinit(&topic->drift.signs);
+    }
+}
+
+bool output_table_merge_source(struct output_table *table, struct topic_target *topic,
+                               struct source_table *theirs, int64_t wall_ms, char **json_out,
+                               struct err *err)
+{
+    const struct table_def *def = topic->target->def;
+    struct source_table source = {0};
+    char *stored = NULL;
+    char *json;
+    bool ok = ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &stored, err);
+    bool is_ours = stored != NULL && source_table_read(stored, &source);
+
+    *json_out = NULL;
+    if (!ok || (!is_ours && theirs == NULL)) {
+        free(stored);
+        return ok;
+    }
+    if (!is_ours) {
+        source = *theirs;
+        *theirs = (struct source_table){0};
+    } else if (theirs != NULL) {
+        source_table_merge(&source, theirs);
+    }
+    source.keeps_old_forms = false; /* the ledger knows that by itself */
+    json = source_table_write(&source);
+    if (stored == NULL || strcmp(stored, json) != 0) {
+        topic->is_loaded = false;
+        ok = ledger_begin(table->ledger, err) &&
+             ledger_finish(
+                 table->ledger,
+                 ledger_answer_put(table->ledger, KEPT_AS, topic->topic, json, wall_ms, err), err);
+    }
+    source.keeps_old_forms = def != NULL && def->release != RELEASE_NONE;
+    *json_out = ok ? source_table_write(&source) : NULL;
+    source_table_deinit(&source);
+    free(stored);
+    free(json);
+    return ok;
+}

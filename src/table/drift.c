@@ -1,0 +1,432 @@
+#include "table/drift.h"
+
+#include "base/err.h"
+#include "base/text.h"
+#include "config/config_list.h"
+#include "table/rounds.h"
+#include "table/strbuf.h"
+
+#include <yyjson.h>
+
+#define IS_TEXT(json, literal) yyjson_equals_strn(json, literal, sizeof(literal) - 1)
+
+enum { NAMES_SHOWN = 200 }; /* bytes of them in a sign */
+
+void drift_deinit(struct drift *drift)
+{
+    drift_reset(drift, NULL);
+    config_list_deinit(&drift->without_column);
+}
+
+/* `without_column` stays: the run that has added these columns is rolled back and repeated. */
+void drift_reset(struct drift *drift, const char *json)
+{
+    source_table_deinit(&drift->source);
+    config_list_deinit(&drift->signs);
+    *drift = (struct drift){.without_column = drift->without_column};
+    if (json != NULL && !source_table_read(json, &drift->source)) {
+        drift->source = (struct source_table){0};
+    }
+}
+
+/* ---- what an event tells ---- */
+
+/* Members of the event's `source`; NULL = it lacks that one. */
+struct origin {
+    yyjson_val *db, *schema, *table, *snapshot, *time_ms;
+    yyjson_val *log; /* its position in the source's log */
+};
+
+static void origin_take(struct origin *origin, const char *name, yyjson_val *value)
+{
+    switch (name[0]) {
+    case 'd':
+        origin->db = strcmp(name, "db") == 0 ? value : origin->db;
+        break;
+    case 'l':
+    case 'p':
+        origin->log = strcmp(name, "lsn") == 0 || strcmp(name, "pos") == 0 ? value : origin->log;
+        break;
+    case 's':
+        origin->schema = strcmp(name, "schema") == 0 ? value : origin->schema;
+        origin->snapshot = strcmp(name, "snapshot") == 0 ? value : origin->snapshot;
+        break;
+    case 't':
+        origin->table = strcmp(name, "table") == 0 ? value : origin->table;
+        origin->time_ms = strcmp(name, "ts_ms") == 0 ? value : origin->time_ms;
+        break;
+    default:
+        break;
+    }
+}
+
+/* A flattened event has what add.fields has copied: `__table`, or `__source_table`. Its `__ts_ms`
+ * is the connector's time, and not the source's. */
+static struct origin origin_read(const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(
+        change->event != NULL ? yyjson_obj_get(change->event, "source") : change->row.json);
+    struct origin origin = {0};
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+
+        if (change->event != NULL) {
+            origin_take(&origin, text, yyjson_obj_iter_get_val(name));
+        } else if (text[0] == '_' && text[1] == '_' && !IS_TEXT(name, "__ts_ms")) {
+            text += strncmp(text, "__source_", strlen("__source_")) == 0 ? strlen("__source_") : 2;
+            origin_take(&origin, text, yyjson_obj_iter_get_val(name));
+        }
+    }
+    return origin;
+}
+
+static int64_t number_or(yyjson_val *json, int64_t otherwise)
+{
+    int64_t number = yyjson_is_raw(json) ? strtoll(yyjson_get_raw(json), NULL, 10) : 0;
+
+    return number > 0 ? number : otherwise;
+}
+
+/* A repeated event is a later record, so the record's own time and offset are the second choice. */
+static struct source_position origin_position(const struct origin *origin,
+                                              const struct change *change)
+{
+    return (struct source_position){.time_ms =
+                                        number_or(origin->time_ms, change->record->timestamp_ms),
+                                    .order = number_or(origin->log, change->record->offset)};
+}
+
+/* PostgreSQL refuses JSON with other texts. */
+static const char *valid_or_empty(const char *text)
+{
+    return text != NULL && text_valid(text, strlen(text)) == strlen(text) ? text : "";
+}
+
+static bool name_is(const char *name, yyjson_val *json)
+{
+    return yyjson_equals_str(json, name) || strcmp(name, valid_or_empty(yyjson_get_str(json))) == 0;
+}
+
+static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintptr_t schema)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
+
+    if (part->type != NULL) {
+        return rounds_hash(shape, (struct bytes){.at = (char *)&schema, .size = sizeof(schema)});
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        shape = rounds_hash(shape, (struct bytes){.at = change_json_name(name),
+                                                  .size = (int64_t)yyjson_get_len(name) + 1});
+    }
+    return shape + 1;
+}
+
+/* Events of one shape have the same key and fields. 0 = that can't be told cheaply. */
+static uint64_t shape_of(const struct change *change, const struct change_part *row)
+{
+    if ((row->type != NULL && change->value_schema == 0) ||
+        (change->key.type != NULL && change->key_schema == 0)) {
+        return 0;
+    }
+    return shape_add(shape_add(ROUNDS_HASH_FIRST, &change->key, change->key_schema), row,
+                     change->value_schema);
+}
+
+/* `type`: NULL = it has no schema. */
+static void source_add_field(struct source_table *source, const char *name,
+                             const struct field_type *type)
+{
+    static const struct field_type UNKNOWN = {0};
+    const struct field_type *whole = type != NULL ? type : &UNKNOWN;
+    const struct field_type *item = whole->kind == FIELD_LIST ? field_type_item(whole) : NULL;
+    const struct field_type *each = item != NULL ? item : whole;
+
+    if (valid_or_empty(name)[0] == '\0' || strcmp(name, CHANGE_DELETED_FIELD) == 0) {
+        return;
+    }
+    source->fields = mem_grow(source->fields, source->count + 1, sizeof(*source->fields));
+    source->fields[source->count++] = (struct source_field){
+        .name = mem_text(name),
+        .kind = each->kind,
+        .is_list = item != NULL,
+        .digits = each->digits,
+        .precision = each->precision,
+        .is_required = whole->is_required,
+        .is_masked = whole->is_masked || each->is_masked,
+        .has_default = whole->has_default,
+        .labels = each->labels != NULL ? mem_text(valid_or_empty(each->labels)) : NULL,
+    };
+}
+
+static struct source_table source_of_event(const struct change *change,
+                                           const struct change_part *row,
+                                           const struct origin *origin)
+{
+    struct bytes name = change_connector_name(change);
+    char *connector = name.size > 0 ? mem_print("%.*s", (int)name.size, name.at) : NULL;
+    struct source_table source = {
+        .connector = mem_text(valid_or_empty(connector)),
+        .db = mem_text(valid_or_empty(yyjson_get_str(origin->db))),
+        .schema = mem_text(valid_or_empty(yyjson_get_str(origin->schema))),
+        .table = mem_text(valid_or_empty(yyjson_get_str(origin->table))),
+        .has_schema = row->type != NULL,
+    };
+    yyjson_obj_iter key = yyjson_obj_iter_with(change->key.json);
+    yyjson_obj_iter fields = yyjson_obj_iter_with(row->type == NULL ? row->json : NULL);
+
+    free(connector);
+    for (yyjson_val *each; (each = yyjson_obj_iter_next(&key)) != NULL;) {
+        config_list_add(&source.key, mem_text(valid_or_empty(change_json_name(each))));
+    }
+    for (yyjson_val *each; (each = yyjson_obj_iter_next(&fields)) != NULL;) {
+        source_add_field(&source, change_json_name(each), NULL);
+    }
+    for (size_t i = 0; row->type != NULL && i < row->type->count; i++) {
+        source_add_field(&source, row->type->members[i].name, &row->type->members[i]);
+    }
+    return source;
+}
+
+/* ---- signs ---- */
+
+static void names_add(struct buffer *names, const char *name)
+{
+    if (names->size < NAMES_SHOWN) {
+        strbuf_list(names, ", ", "%.*s", err_fit(name, NAMES_SHOWN), name);
+    }
+}
+
+/* No sign if there are no names. Frees them. */
+static void drift_add_sign(struct drift *drift, const char *what, struct buffer *names,
+                           const char *effect)
+{
+    if (names->size > 0) {
+        config_list_add(&drift->signs, mem_print("%s: %s. %s", what, names->at, effect));
+    }
+    buffer_deinit(names);
+}
+
+static void drift_add_new_fields(struct drift *drift, struct buffer *names)
+{
+    drift_add_sign(drift, "new fields are required, or have a default", names,
+                   "The source's older rows have values there, and the copy's don't");
+}
+
+/* An enum that only gains labels keeps its rows. One that loses a label has renamed it. */
+static bool labels_are_kept(const char *old, const char *now)
+{
+    char *all = mem_print(",%s,", now);
+    bool are_kept = true;
+
+    for (const char *at = old; are_kept && *at != '\0';) {
+        size_t size = strcspn(at, ",");
+        char *label = mem_print(",%.*s,", (int)size, at);
+
+        are_kept = strstr(all, label) != NULL;
+        at += size + (at[size] == ',');
+        free(label);
+    }
+    free(all);
+    return are_kept;
+}
+
+static bool field_is_retyped(const struct source_field *old, const struct source_field *now)
+{
+    if (old->kind == FIELD_ANY || now->kind == FIELD_ANY) {
+        return false;
+    }
+    if (old->labels != NULL && now->labels != NULL && !labels_are_kept(old->labels, now->labels)) {
+        return true;
+    }
+    return old->kind != now->kind || old->is_list != now->is_list || old->digits != now->digits ||
+           old->precision != now->precision;
+}
+
+/* Also gives the fields of `now` their history. */
+static void drift_compare_fields(struct drift *drift, struct source_table *now)
+{
+    const struct source_table *old = &drift->source;
+    struct buffer added = {0};
+    struct buffer retyped = {0};
+    struct buffer gone = {0};
+
+    for (struct source_field *field = now->fields; field < now->fields + now->count; field++) {
+        const struct source_field *before = source_table_field(old, field->name);
+
+        field->has_joined_key =
+            config_list_has(&now->key, field->name) && (!config_list_has(&old->key, field->name) ||
+                                                        (before != NULL && before->has_joined_key));
+        if (before == NULL) {
+            if (field->is_required || field->has_default) {
+                names_add(&added, field->name);
+            }
+        } else if (field_is_retyped(before, field)) {
+            names_add(&retyped, field->name);
+            field->old_kind = before->kind;
+        } else {
+            field->old_kind = before->old_kind;
+        }
+    }
+    for (size_t i = 0; i < old->count; i++) {
+        if (source_table_field(now, old->fields[i].name) == NULL) {
+            names_add(&gone, old->fields[i].name);
+        }
+    }
+    drift_add_new_fields(drift, &added);
+    drift_add_sign(drift, "fields have another type than before", &retyped,
+                   "The source may have changed their values in older rows");
+    drift_add_sign(drift, "fields are gone", &gone,
+                   "If the source has renamed them, the copy's older rows have their values in the "
+                   "old columns");
+}
+
+static void drift_compare_keys(struct drift *drift, const struct config_list *now)
+{
+    struct buffer names = {0};
+    bool is_same = now->count == drift->source.key.count;
+
+    for (size_t i = 0; i < now->count; i++) {
+        is_same &= config_list_has(&drift->source.key, now->items[i]);
+        names_add(&names, now->items[i]);
+    }
+    if (now->count == 0) {
+        names_add(&names, "none");
+    }
+    names.size = is_same ? 0 : names.size;
+    drift_add_sign(drift, "the key has other fields than before", &names,
+                   "Changes may miss the copy's older rows, or hit others");
+}
+
+/* The first event that this process sees needn't be the first that the table gets. */
+static void drift_compare_columns(struct drift *drift, const struct source_table *now,
+                                  const struct table_def *def)
+{
+    struct buffer added = {0};
+
+    for (size_t i = 0; i < now->count; i++) {
+        const struct source_field *field = &now->fields[i];
+
+        if (def != NULL && table_def_column(def, field->name, strlen(field->name), i) == NULL &&
+            !config_list_has(&drift->without_column, field->name)) {
+            config_list_add(&drift->without_column, mem_text(field->name));
+        }
+        if ((field->is_required || field->has_default) &&
+            config_list_has(&drift->without_column, field->name)) {
+            names_add(&added, field->name);
+        }
+    }
+    drift_add_new_fields(drift, &added);
+}
+
+/* All rows of one snapshot have the same position in the source's log. Where there is none, or the
+ * source was idle, the mark on a table's first row tells. */
+static void drift_observe_snapshot(struct drift *drift, const struct origin *origin,
+                                   const struct change *change)
+{
+    struct source_table *source = &drift->source;
+    const char *mark = yyjson_get_str(origin->snapshot);
+    struct source_position position;
+
+    if (mark == NULL || strcmp(mark, "false") == 0 || strcmp(mark, "incremental") == 0) {
+        return;
+    }
+    position = (struct source_position){.time_ms = origin_position(origin, change).time_ms,
+                                        .order = number_or(origin->log, 0)};
+    if (position.time_ms <= source->snapshot.time_ms || position.time_ms < source->since.time_ms) {
+        return;
+    }
+    if (source->snapshot.time_ms != 0 && position.order == source->snapshot.order &&
+        strncmp(mark, "first", strlen("first")) != 0) {
+        return;
+    }
+    source->snapshot = position;
+    drift->has_changed = true;
+    if (drift_is_known(drift)) {
+        config_list_add(
+            &drift->signs,
+            mem_print("a full snapshot begins again. %s",
+                      source->key.count > 0
+                          ? "Rows that the source has deleted meanwhile stay in the copy"
+                          : "The table has no key, so the copy gets all rows twice"));
+    }
+}
+
+/* ---- an event ---- */
+
+static bool sources_are_equal(const struct source_table *a, const struct source_table *b)
+{
+    char *first = source_table_write(a);
+    char *second = source_table_write(b);
+    bool are_equal = strcmp(first, second) == 0;
+
+    free(first);
+    free(second);
+    return are_equal;
+}
+
+/* Takes `now`. */
+static void drift_take(struct drift *drift, struct source_table *now,
+                       struct source_position position)
+{
+    now->has_several_sources = drift->source.has_several_sources;
+    now->snapshot = drift->source.snapshot;
+    now->since = drift->source.since;
+    if (!drift_is_known(drift) || !sources_are_equal(&drift->source, now)) {
+        now->since = position;
+        drift->has_changed = true;
+    }
+    source_table_deinit(&drift->source);
+    drift->source = *now;
+}
+
+/* The row image that has all fields of the source's table; NULL = the record has none. MongoDB's
+ * documents come as strings, and each has fields of its own. */
+static const struct change_part *event_row(const struct change *change)
+{
+    const struct change_part *row = change->op == CHANGE_DELETE ? &change->before : &change->row;
+
+    if (!change->is_debezium || !yyjson_is_obj(row->json) || row->is_string) {
+        return NULL;
+    }
+    return row->type != NULL || change->op != CHANGE_DELETE ? row : NULL;
+}
+
+void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)
+{
+    const struct change_part *row = event_row(change);
+    struct source_table *source = &drift->source;
+    struct source_table now;
+    struct origin origin;
+    uint64_t shape;
+
+    /* Other programs imitate Debezium's events, and may leave out fields that are null. */
+    if (row == NULL || (row->type == NULL && change_connector_name(change).size < 0)) {
+        return;
+    }
+    origin = origin_read(change);
+    /* Each table in a topic has its own migrations, so only the first one is followed. */
+    if (drift_is_known(drift) && source->table[0] != '\0' && origin.table != NULL &&
+        !(name_is(source->table, origin.table) && name_is(source->schema, origin.schema) &&
+          name_is(source->db, origin.db))) {
+        drift->has_changed |= !source->has_several_sources;
+        source->has_several_sources = true;
+        return;
+    }
+    drift_observe_snapshot(drift, &origin, change);
+    shape = shape_of(change, row);
+    if (drift_is_known(drift) &&
+        ((shape != 0 && shape == drift->shape) ||
+         !source_position_is_after(origin_position(&origin, change), source->since))) {
+        return;
+    }
+    now = source_of_event(change, row, &origin);
+    if (drift_is_known(drift)) {
+        drift_compare_fields(drift, &now);
+        drift_compare_keys(drift, &now.key);
+    } else {
+        drift_compare_columns(drift, &now, change->record->offset > 0 ? def : NULL);
+    }
+    drift_take(drift, &now, origin_position(&origin, change));
+    drift->shape = shape;
+}
