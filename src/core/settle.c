@@ -270,6 +270,7 @@ bool settle_batch(struct job *job, bool join, struct err *err)
         tick_settled(&job->planner.tick,
                      plan_next_at_once(&job->runtime, job->active.plan.limited_by));
     }
+    status_delivered(job);
     settlement_init(&settling.settlement, job);
     ok = commit_all(&settling, join, err);
     if (ok) {

@@ -3,6 +3,7 @@
 #include "protocol/packed_headers.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
 
@@ -376,6 +377,19 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
         change->whole = part_of_text(change, change->record->value).json;
     }
     return yyjson_obj_get(change->whole, name);
+}
+
+int64_t change_source_ms(const struct change *change)
+{
+    yyjson_val *time = change->event != NULL
+                           ? yyjson_obj_get(yyjson_obj_get(change->event, "source"), "ts_ms")
+                           : yyjson_obj_get(change->row.json, "__source_ts_ms");
+    /* Protobuf's JSON has an int64 as a string. */
+    const char *digits = yyjson_is_str(time) ? yyjson_get_str(time) : yyjson_get_raw(time);
+    char *end = NULL;
+    int64_t source_ms = digits == NULL ? 0 : strtoll(digits, &end, 10);
+
+    return source_ms > 0 && source_ms < INT64_MAX && *end == '\0' ? source_ms : 0;
 }
 
 /* A flattened event (ExtractNewRecordState) names its connector only in a header. */

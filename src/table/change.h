@@ -93,6 +93,10 @@ enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 /* Which of Debezium's connectors has written the record. */
 enum change_connector change_connector(const struct change *change);
 
+/* When the source made the change: `source.ts_ms`, or `__source_ts_ms` in a flattened event. 0 =
+ * the record doesn't tell. */
+int64_t change_source_ms(const struct change *change);
+
 /* Debezium sends a change of a primary key as a delete and an insert. For that insert, returns the
  * old key as JSON. Returns null for any other record. */
 struct bytes change_old_key(const struct input_record *record);

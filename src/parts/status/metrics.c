@@ -134,6 +134,11 @@ static void print_sample(FILE *out, const struct metrics *metrics, const char *n
     fputc('"', out);
 }
 
+static void print_seconds(FILE *out, int64_t value_ms)
+{
+    fprintf(out, "} %" PRId64 ".%03d\n", value_ms / 1000, (int)(value_ms % 1000));
+}
+
 static void print_numbers(FILE *out, const struct metrics *metrics, const struct number *numbers,
                           size_t count)
 {
@@ -145,7 +150,7 @@ static void print_numbers(FILE *out, const struct metrics *metrics, const struct
         print_family(out, number->name, number->type, number->help);
         print_sample(out, metrics, number->name, NULL, NULL);
         if (number->unit == MILLISECONDS) {
-            fprintf(out, "} %" PRId64 ".%03d\n", value / 1000, (int)(value % 1000));
+            print_seconds(out, value);
         } else {
             fprintf(out, "} %" PRId64 "\n", value);
         }
@@ -238,6 +243,49 @@ static void print_partitions(FILE *out, const struct metrics *metrics)
     }
 }
 
+static int64_t lag_ms(const struct ledger_age *age, int64_t now_ms)
+{
+    if (age->since_ms <= 0) {
+        return age->since_ms;
+    }
+    return now_ms > age->since_ms ? now_ms - age->since_ms : 0;
+}
+
+static int64_t source_ms(const struct ledger_age *age, int64_t now_ms)
+{
+    (void)now_ms;
+    return age->source_ms > 0 ? age->source_ms : -1;
+}
+
+static void print_ages(FILE *out, const struct metrics *metrics)
+{
+    static const struct {
+        const char *name;
+        const char *help;
+        int64_t (*value_ms)(const struct ledger_age *age, int64_t now_ms); /* −1 = unknown */
+    } AGES[] = {
+        {"input_lag_seconds",
+         "Age of the oldest record that isn't delivered, 0 when there is none.", lag_ms},
+        {"input_source_timestamp_seconds",
+         "source.ts_ms of the newest change event that this process has applied, Unix time.",
+         source_ms},
+    };
+
+    for (size_t i = 0; metrics->ages != NULL && i < COUNT(AGES); i++) {
+        print_family(out, AGES[i].name, GAUGE, AGES[i].help);
+        for (size_t p = 0; p < metrics->input_count; p++) {
+            const struct ledger_age *age = &metrics->ages[p];
+            int64_t value_ms = AGES[i].value_ms(age, metrics->wall_ms);
+
+            if (value_ms >= 0) {
+                print_sample(out, metrics, AGES[i].name, "topic", age->topic);
+                fprintf(out, ",partition=\"%d\"", (int)age->partition);
+                print_seconds(out, value_ms);
+            }
+        }
+    }
+}
+
 char *metrics_text(const struct metrics *metrics)
 {
     char *text = NULL;
@@ -257,6 +305,7 @@ char *metrics_text(const struct metrics *metrics)
     }
     print_events(out, metrics);
     print_partitions(out, metrics);
+    print_ages(out, metrics);
     fclose(out);
     return text;
 }

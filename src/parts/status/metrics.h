@@ -8,7 +8,7 @@
 #define METRICS_H
 
 #include "base/err.h"
-#include "ledger/ledger.h"
+#include "ledger/ledger_status.h"
 
 #include <stddef.h>
 
@@ -33,6 +33,7 @@ struct metrics {
     int64_t waiting;        /* records in a shared job's oncesink_set_aside; −1 = unknown */
     struct ledger_figures figures;
     const struct ledger_input *inputs; /* borrowed */
+    const struct ledger_age *ages;     /* beside them; NULL = none */
     size_t input_count;
 };
 

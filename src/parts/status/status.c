@@ -24,6 +24,7 @@ enum {
     METRICS_MS_MIN = 100,
     METRICS_MS = 2000,
     TELL_MS = 100,
+    AGES_MS = 1000,
     HELD_MS_MIN = 2000, /* what was over sooner is no event */
     WORK_SIZE = 200,
 };
@@ -142,6 +143,30 @@ static void look_at_job(struct job *job)
     trouble_find(job, &job->status->trouble);
 }
 
+static bool has_metrics(const struct status *status)
+{
+    return status->metrics_path != NULL || status->http != NULL;
+}
+
+/* True: they differ from those in the ledger's lock. A job without metrics fetches no record for
+ * its age: oncesink-recover status does that itself. */
+static bool renew_ages(struct job *job)
+{
+    struct status *status = job->status;
+    char *before = status->ages_in_lock;
+    bool differ;
+
+    if (wait_now_ms() - status->aged_ms < AGES_MS) {
+        return false;
+    }
+    status->aged_ms = wait_now_ms();
+    input_ages_look(&status->ages, &job->planner, has_metrics(status));
+    status->ages_in_lock = ledger_status_ages(status->ages.items, status->ages.count);
+    differ = before == NULL || strcmp(before, status->ages_in_lock) != 0;
+    free(before);
+    return differ;
+}
+
 /* To whoever shows the state: the service manager, http.listen, and readers of the ledger. */
 static void tell_state(struct job *job)
 {
@@ -162,9 +187,10 @@ static void tell_state(struct job *job)
         status->held_wall_ms =
             status->held_wall_ms > 0 ? status->held_wall_ms : clock_wall_ms(&runtime->clock);
     }
-    if (runtime->ledger != NULL && strcmp(status->in_lock, trouble->text) != 0) {
+    if (runtime->ledger != NULL &&
+        (renew_ages(job) || strcmp(status->in_lock, trouble->text) != 0)) {
         memcpy(status->in_lock, trouble->text, sizeof(status->in_lock));
-        ledger_tell_trouble(runtime->ledger, trouble->text);
+        ledger_tell_state(runtime->ledger, trouble->text, status->ages_in_lock);
     }
 }
 
@@ -188,6 +214,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
     char *text;
 
     look_at_job(job);
+    input_ages_look(&status->ages, &job->planner, true);
     metrics = (struct metrics){
         .job = runtime->config->job_name,
         .version = ONCESINK_VERSION,
@@ -212,6 +239,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .waiting = waiting_of(job),
         .figures = status->figures,
         .inputs = job->topics.inputs.items,
+        .ages = status->ages.items,
         .input_count = job->topics.inputs.count,
     };
     text = metrics_text(&metrics);
@@ -242,8 +270,7 @@ static void count_and_write(struct job *job, bool up, int exit_code)
 
 static bool wants_metrics(const struct status *status, int64_t age_ms)
 {
-    return (status->metrics_path != NULL || status->http != NULL) &&
-           wait_now_ms() - status->written_ms >= age_ms;
+    return has_metrics(status) && wait_now_ms() - status->written_ms >= age_ms;
 }
 
 /* ---- events and the log ---- */
@@ -348,6 +375,7 @@ static void step_state(struct job *job)
         input_lag_turn(&status->lag, &job->planner);
     }
     if (wait_now_ms() - status->told_ms >= TELL_MS) {
+        input_ages_turn(&status->ages, &job->runtime);
         tell_state(job);
     }
     if (stop_requested(&job->runtime.loop.stop) && status->notify.phase != SD_NOTIFY_STOPPING) {
@@ -390,6 +418,11 @@ void status_idle(struct job *job)
     input_lag_warn(&job->status->lag, &job->planner);
 }
 
+void status_delivered(struct job *job)
+{
+    input_ages_delivered(&job->status->ages, &job->topics);
+}
+
 void status_settled(struct job *job, const struct ledger_settlement *row)
 {
     batch_log_settled(&job->status->log, &job->active, row, clock_now_ms(&job->runtime.clock));
@@ -425,6 +458,8 @@ void status_ended(struct job *job, bool ok, const struct err *err)
         }
     }
     input_lag_deinit(&status->lag);
+    input_ages_deinit(&status->ages);
+    free(status->ages_in_lock);
     free(status);
     job->status = NULL;
 }

@@ -2,7 +2,7 @@
  * the ledger oncesink-recover status.
  *
  *     status_open → status_listen → status_ready → status_started →
- *     (status_turn | status_idle | status_settled)… → status_ended
+ *     (status_turn | status_idle | status_delivered | status_settled)… → status_ended
  *
  * The job says when something happens; everything else is looked up in struct job. Only
  * status_listen fails: what can't be written is a warning. Main thread. */
@@ -34,6 +34,9 @@ void status_alive(struct job *job);
 
 /* Nothing is under way, and the job waits for its next batch. */
 void status_idle(struct job *job);
+
+/* The batch under way is delivered, and still has its records. */
+void status_delivered(struct job *job);
 
 /* The last batch was settled, with this outcome. */
 void status_settled(struct job *job, const struct ledger_settlement *row);

@@ -5,6 +5,7 @@
 #include "core/job_internal.h"
 #include "parts/status/batch_log.h"
 #include "parts/status/http.h"
+#include "parts/status/input_ages.h"
 #include "parts/status/input_lag.h"
 #include "parts/status/sd_notify.h"
 
@@ -34,11 +35,14 @@ struct status {
     struct batch_log log;
     struct session_pace pace;
     struct input_lag lag;
+    struct input_ages ages;
     struct standstill still;
 
     /* CLOCK_MONOTONIC */
-    int64_t turned_ms; /* the main loop's last turn */
-    int64_t told_ms;   /* when the state was last told */
+    int64_t turned_ms;  /* the main loop's last turn */
+    int64_t told_ms;    /* when the state was last told */
+    int64_t aged_ms;    /* when the ledger's lock last got the ages */
+    char *ages_in_lock; /* of ledger_status_ages; NULL = none yet */
 
     struct trouble trouble;            /* as it was last told, */
     char in_lock[LEDGER_TROUBLE_SIZE]; /* … and as the ledger's lock has it */

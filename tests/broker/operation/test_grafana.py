@@ -18,6 +18,7 @@ from full import in_full_size
 from job import Job
 from job_status import LISTEN, address, get
 from kafka import cache_dir, die_with_parent, free_ports
+from sql_case import Case
 from trouble import await_true
 
 DASHBOARD = json.loads((pathlib.Path(__file__).resolve().parents[3] / "tools/grafana/oncesink.json").read_text())
@@ -29,6 +30,8 @@ WORDS = {"sum", "max", "topk", "rate", "increase", "time", "bool", "and"}     # 
 SELECTOR = re.compile(r"(\w+)\{([^}]*)\}(\[[$\w]+\])?")
 GROUPING = re.compile(r"\b(?:by|on) \(([^)]*)\)")
 
+SOURCE_TIME = "oncesink_input_source_timestamp_seconds"
+
 # The one metric that isn't ours, as the kubelet has it.
 KUBELETS = ("# HELP container_memory_working_set_bytes Memory.\n# TYPE container_memory_working_set_bytes gauge\n"
             'container_memory_working_set_bytes{container="oncesinkd",namespace="default",pod="orders-0"} 1e7\n')
@@ -36,17 +39,27 @@ KUBELETS = ("# HELP container_memory_working_set_bytes Memory.\n# TYPE container
 
 @pytest.fixture(scope="module")
 def jobs(topics, tmp_path_factory):
-    """A job that runs, and the metrics.file that it has left at an earlier end with 77."""
+    """A job that runs, and the metrics.file that it has left at an earlier end with 77, with the source's time of a
+    job that applies change events."""
     job = Job(topics, tmp_path_factory.mktemp("grafana"), "grafana",
               settings={"http.listen": LISTEN, "metrics.file": "m.prom"})
+    copy = Case(topics, tmp_path_factory.mktemp("grafana"), "grafana-copy", {"in": 1},
+                **{"http.listen": LISTEN, "output.table": "t", "output.create.tables": "true"})
     try:
+        copy.feed(({"id": 1}, {"op": "c", "before": None, "after": {"id": 1}, "source": {"ts_ms": 1700000000000}}))
+        copy.service.start()
+        await_true("the event is applied", lambda: f"{SOURCE_TIME}{{" in get(copy.service, "/metrics")[1])
+        source_time = "".join(re.findall(f".*{SOURCE_TIME}.*\n", get(copy.service, "/metrics")[1]))
+        copy.service.stop()
         assert job.service.run("--until-end", "--set", "output.topic=grafana-missing") == 77
         ended = (job.service.folder / "m.prom").read_text().replace('"grafana"', '"ended"')
+        ended = re.sub(f".*{SOURCE_TIME}.*\n", "", ended) + source_time
         job.feed(300)
         job.service.start()
         await_true("a batch is settled", lambda: "oncesink_last_batch_records" in get(job.service, "/metrics")[1])
         yield job, ended
     finally:
+        copy.service.close()
         job.close()
 
 

@@ -1,0 +1,131 @@
+/* A partition is assigned at its offset, and unassigned with its first message: a record, the
+ * partition's end, or an error. librdkafka then drops what else it has fetched of the partition. */
+#include "kafka/first_records.h"
+
+#include "base/mem.h"
+#include "kafka/client.h"
+#include "kafka/client_reaper.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct first_records {
+    rd_kafka_t *client;
+    struct first_record *items;
+    size_t count;
+    size_t unanswered;
+    bool is_reset[FIRST_RECORDS_MAX]; /* the item is read from its log's start */
+};
+
+bool first_records_new(const struct config *config, struct first_records **records_out,
+                       struct err *err)
+{
+    /* The more partitions share the memory, the smaller are the fetches and the queue. */
+    const struct client_options options = {
+        .purpose = CLIENT_INPUT_LOG, .partitions = UINT32_MAX, .spare = true};
+    rd_kafka_t *client = NULL;
+
+    if (!client_new(config, &options, &client, err)) {
+        return false;
+    }
+    rd_kafka_poll_set_consumer(client);
+    *records_out = mem_zero(sizeof(**records_out));
+    (*records_out)->client = client;
+    return true;
+}
+
+void first_records_free(struct first_records *records)
+{
+    if (records != NULL) {
+        first_records_end(records);
+        client_reaper_add(records->client);
+        free(records);
+    }
+}
+
+/* `change` assigns or unassigns. If that fails, the item stays unanswered. */
+static void change_assignment(rd_kafka_t *client, const struct first_record *item, int64_t offset,
+                              __typeof__(&rd_kafka_incremental_assign) change)
+{
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+
+    rd_kafka_topic_partition_list_add(list, item->topic, item->partition)->offset = offset;
+    rd_kafka_error_destroy(change(client, list));
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
+void first_records_ask(struct first_records *records, struct first_record *items, size_t count)
+{
+    assert(records->count == 0);
+    assert(count <= FIRST_RECORDS_MAX);
+    records->items = items;
+    records->count = records->unanswered = count;
+    for (size_t i = 0; i < count; i++) {
+        /* A new handle asks for the topic's leaders at once, and not up to a second later. */
+        rd_kafka_topic_t *topic = rd_kafka_topic_new(records->client, items[i].topic, NULL);
+
+        items[i].answer = FIRST_RECORD_UNANSWERED;
+        records->is_reset[i] = false;
+        change_assignment(records->client, &items[i], items[i].offset, rd_kafka_incremental_assign);
+        if (topic != NULL) {
+            rd_kafka_topic_destroy(topic);
+        }
+    }
+}
+
+static void first_records_take(struct first_records *records, size_t at,
+                               const rd_kafka_message_t *message)
+{
+    struct first_record *item = &records->items[at];
+
+    change_assignment(records->client, item, item->offset, rd_kafka_incremental_unassign);
+    if (message->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && !records->is_reset[at]) {
+        records->is_reset[at] = true;
+        change_assignment(records->client, item, RD_KAFKA_OFFSET_BEGINNING,
+                          rd_kafka_incremental_assign);
+        return;
+    }
+    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
+        item->answer = FIRST_RECORD_NONE;
+        item->end_offset = message->offset;
+    } else if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset >= item->offset) {
+        item->answer = FIRST_RECORD_FOUND;
+        item->timestamp_ms = rd_kafka_message_timestamp(message, NULL);
+    } else {
+        item->answer = FIRST_RECORD_FAILED; /* also if the offset lies beyond the log's end */
+    }
+    records->unanswered--;
+}
+
+size_t first_records_wait(struct first_records *records, int timeout_ms)
+{
+    rd_kafka_message_t *message;
+
+    while ((message = rd_kafka_consumer_poll(records->client, timeout_ms)) != NULL) {
+        for (size_t i = 0; message->rkt != NULL && i < records->count; i++) {
+            const struct first_record *item = &records->items[i];
+
+            if (item->answer == FIRST_RECORD_UNANSWERED && item->partition == message->partition &&
+                strcmp(item->topic, rd_kafka_topic_name(message->rkt)) == 0) {
+                first_records_take(records, i, message);
+            }
+        }
+        rd_kafka_message_destroy(message);
+        timeout_ms = 0;
+    }
+    return records->unanswered;
+}
+
+void first_records_end(struct first_records *records)
+{
+    for (size_t i = 0; i < records->count; i++) {
+        const struct first_record *item = &records->items[i];
+
+        if (item->answer == FIRST_RECORD_UNANSWERED) {
+            change_assignment(records->client, item, item->offset, rd_kafka_incremental_unassign);
+        }
+    }
+    records->items = NULL;
+    records->count = records->unanswered = 0;
+}

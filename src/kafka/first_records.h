@@ -1,0 +1,55 @@
+/* The timestamp of the first record at or after an offset, for some input partitions at once.
+ *
+ *     first_records_new → (first_records_ask → first_records_wait… → first_records_end)…
+ *     → first_records_free
+ *
+ * ListOffsets finds an offset by a time, but not a time by an offset. So a consumer fetches the
+ * record. It passes over transaction markers and compacted gaps, and also finds records that aren't
+ * committed. Main thread. */
+#ifndef FIRST_RECORDS_H
+#define FIRST_RECORDS_H
+
+#include "base/err.h"
+#include "config/config.h"
+
+/* Partitions in one question. Each may bring a whole record batch, so this bounds the traffic. */
+enum { FIRST_RECORDS_MAX = 100 };
+
+enum first_record_answer {
+    FIRST_RECORD_UNANSWERED,
+    FIRST_RECORD_FOUND,
+    FIRST_RECORD_NONE,   /* the log has no record from that offset on */
+    FIRST_RECORD_FAILED, /* the topic is missing, or may not be read */
+};
+
+struct first_record {
+    /* The question. If retention has deleted the offset, the log's first record answers. */
+    const char *topic; /* borrowed until first_records_end */
+    int32_t partition;
+    int64_t offset;
+    /* The answer. */
+    enum first_record_answer answer;
+    int64_t timestamp_ms; /* FIRST_RECORD_FOUND; −1 = the record has none */
+    int64_t end_offset;   /* FIRST_RECORD_NONE */
+};
+
+struct first_records;
+
+/* Makes the consumer; waits neither for a broker nor for threads. Errors are those of
+ * client_new. */
+MUST_CHECK bool first_records_new(const struct config *config, struct first_records **records_out,
+                                  struct err *err);
+
+/* Also while a question is under way. Doesn't wait (client_reaper.h). Accepts NULL. */
+void first_records_free(struct first_records *records);
+
+/* `items` are borrowed: at most FIRST_RECORDS_MAX, and no partition twice. */
+void first_records_ask(struct first_records *records, struct first_record *items, size_t count);
+
+/* Waits at most timeout_ms. Returns how many items are still unanswered. */
+size_t first_records_wait(struct first_records *records, int timeout_ms);
+
+/* Ends the question, also one that isn't answered. */
+void first_records_end(struct first_records *records);
+
+#endif
