@@ -13,6 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "support"))
 # These have assertions without a message: pytest shall print their values.
 pytest.register_assert_rewrite("fidelity", "recover")
 
+from comparing import Drift     # noqa: E402
 from copies import Copy, whole_database     # noqa: E402
 from debezium import LOGICAL, Capture, Connect  # noqa: E402
 from full import FULL       # noqa: E402
@@ -205,6 +206,14 @@ def whole_database_job(topics, tmp_path, name, database):
     service = Service(tmp_path / name, whole_database(topics.bootstrap, name, database))
     yield service
     service.close()
+
+
+@pytest.fixture
+def drift(topics, own_topics, tmp_path, name, source, database):
+    """A job that copies `source` into `database`, from events that the test makes."""
+    database.run("CREATE TABLE gate (id int PRIMARY KEY)")     # for Drift.start_held
+    with Drift(topics, tmp_path, name, source, database) as running:
+        yield running
 
 
 @pytest.fixture(scope="session")

@@ -91,7 +91,7 @@ const char *config_address_database_fault(const char *address)
     rest = strstr(address, "://") + strlen("://");
     if (strchr(rest, '@') != NULL && rest + strcspn(rest, "@/?") != strrchr(rest, '@')) {
         return "has an @ that doesn't stand before the host: write it as %40, or put the password "
-               "into output.database.password";
+               "into a setting of its own, which has this name and .password";
     }
     return NULL;
 }

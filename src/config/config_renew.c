@@ -186,7 +186,7 @@ static bool renew_row_secret(struct config *config, const char *name)
         free(value);
         return false;
     }
-    if (strcmp(name, "output.database") == 0) {
+    if (strcmp(name, "output.database") == 0 || strcmp(name, "source.database") == 0) {
         fault = config_address_database_fault(value);
     }
     if (fault == NULL && !config_value_set(config, row, NULL, value, &err)) {
@@ -244,6 +244,10 @@ bool config_renew_secrets(const struct config *config, enum config_login_to to)
     case CONFIG_TO_DATABASE:
         is_new |= renew_row_secret(own, "output.database");
         is_new |= renew_row_secret(own, "output.database.password");
+        break;
+    case CONFIG_TO_SOURCE:
+        is_new |= renew_row_secret(own, "source.database");
+        is_new |= renew_row_secret(own, "source.database.password");
         break;
     case CONFIG_TO_REGISTRY: /* each question reads the files of its certificates */
         is_new |= renew_row_secret(own, "schema.registry.basic.auth.user.info");

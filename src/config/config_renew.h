@@ -13,7 +13,7 @@ void config_renew(struct config *config, struct config *fresh, bool *login_out);
  * so it takes none if one of their settings was added or left out. */
 bool config_renew_has_tls(const struct config *config, const struct config *fresh);
 
-enum config_login_to { CONFIG_TO_KAFKA, CONFIG_TO_DATABASE, CONFIG_TO_REGISTRY };
+enum config_login_to { CONFIG_TO_KAFKA, CONFIG_TO_DATABASE, CONFIG_TO_SOURCE, CONFIG_TO_REGISTRY };
 
 /* After a refused log-in: reads the files again that its settings name with ${file:PATH}. Returns
  * whether a value has changed, and logs each change. A file that can't be read, or is empty, leaves

@@ -43,6 +43,14 @@ struct postgres *postgres_new(const struct config *config)
     return postgres;
 }
 
+struct postgres *postgres_new_source(const struct config *config)
+{
+    struct postgres *postgres = postgres_new(config);
+
+    postgres->is_source = true;
+    return postgres;
+}
+
 void postgres_free(struct postgres *postgres)
 {
     if (postgres != NULL) {
@@ -168,22 +176,29 @@ static void postgres_forget_rows(struct postgres *postgres)
     postgres->rows = NULL;
 }
 
-bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
+bool postgres_ask(struct postgres *postgres, char *sql, struct err *err)
 {
     bool is_sent = pq.PQsendQuery(postgres->connection, sql) != 0;
 
     free(sql);
     postgres_forget_rows(postgres);
     postgres->is_unreplicated = false;
-    if (!is_sent) {
-        return postgres_lost(postgres, err);
-    }
+    return is_sent ? postgres_flush(postgres, err) : postgres_lost(postgres, err);
+}
+
+bool postgres_take_answer(struct postgres *postgres, struct err *err)
+{
     if (!postgres_read_results(postgres, err)) {
         return false;
     }
     return !postgres->is_unreplicated ||
            err_set(err, ERR_TEMPORARY, 0,
                    "PostgreSQL: a COMMIT was cancelled while it waited for a synchronous standby");
+}
+
+bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
+{
+    return postgres_ask(postgres, sql, err) && postgres_take_answer(postgres, err);
 }
 
 bool postgres_send(struct postgres *postgres, const char *sql, const struct buffer *parameters,

@@ -1,5 +1,5 @@
-/* The connection to the database of output.database, through libpq, which is loaded by the first
- * postgres_connect.
+/* The connection to the database of output.database or of source.database, through libpq, which is
+ * loaded by the first postgres_connect.
  *
  *     postgres_new → (postgres_connect → postgres_run, postgres_copy_…)… → postgres_free
  *
@@ -24,8 +24,10 @@
 
 struct postgres;
 
-/* `config` is borrowed. */
+/* `config` is borrowed. The first is for output.database. The second is for source.database, whose
+ * server may be a standby. */
 struct postgres *postgres_new(const struct config *config);
+struct postgres *postgres_new_source(const struct config *config);
 void postgres_free(struct postgres *postgres); /* accepts NULL */
 
 /* How each call waits from now on. During a wait, `meanwhile` is called to do a little other work,
@@ -47,6 +49,11 @@ int postgres_row_count(const struct postgres *postgres);
 const char *postgres_text(const struct postgres *postgres, int row, int column); /* null is "" */
 int64_t postgres_number(const struct postgres *postgres, int row, int column);   /* null is 0 */
 bool postgres_is_true(const struct postgres *postgres, int row, int column);
+
+/* postgres_run in two halves, so that two servers can work at the same time. Between the two, the
+ * connection can only be ended. */
+MUST_CHECK bool postgres_ask(struct postgres *postgres, char *sql, struct err *err);
+MUST_CHECK bool postgres_take_answer(struct postgres *postgres, struct err *err);
 
 /* After postgres_run with a COPY … FROM STDIN as its last statement: these send the lines, and end
  * the COPY. */

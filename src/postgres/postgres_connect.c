@@ -1,6 +1,6 @@
-/* libpq goes through the servers of the address, and uses the first one that can write. But a
- * connection that doesn't block has no connect_timeout, so libpq would wait for ever for a server
- * that hangs. We keep the time ourselves:
+/* libpq goes through the servers of the address, and uses the first one that can write; for the
+ * source, the first one that answers. But a connection that doesn't block has no connect_timeout,
+ * so libpq would wait for ever for a server that hangs. We keep the time ourselves:
  *
  *     a server is silent for connect_timeout ─► libpq begins again with all others
  *                                                └ there are none ─► ERR_TEMPORARY */
@@ -154,15 +154,26 @@ static struct servers servers_without_silent(PGconn *connection)
 
 /* ---- the log-in ---- */
 
-/* libpq's own message about a bad address would show the password. */
-static bool postgres_check_address(const char *address, struct err *err)
+static const char *postgres_setting(const struct postgres *postgres)
 {
-    PQconninfoOption *options = pq.PQconninfoParse(address, NULL);
+    return postgres->is_source ? "source.database" : "output.database";
+}
+
+static const char *postgres_address(const struct postgres *postgres)
+{
+    return postgres->is_source ? postgres->config->source_database : postgres->config->database;
+}
+
+/* libpq's own message about a bad address would show the password. */
+static bool postgres_check_address(const struct postgres *postgres, struct err *err)
+{
+    PQconninfoOption *options = pq.PQconninfoParse(postgres_address(postgres), NULL);
 
     if (options == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "output.database: libpq can't read this address. Look at what follows the "
-                       "'?', and put the password into output.database.password");
+                       "%s: libpq can't read this address. Look at what follows the "
+                       "'?', and put the password into %s.password",
+                       postgres_setting(postgres), postgres_setting(postgres));
     }
     pq.PQconninfoFree(options);
     return true;
@@ -170,16 +181,17 @@ static bool postgres_check_address(const char *address, struct err *err)
 
 /* libpq expands the address (dbname) in order: it overrides the settings before it, and those after
  * it override the address unless they are empty. */
-static PGconn *postgres_start(const struct config *config, const struct servers *servers)
+static PGconn *postgres_start(const struct postgres *postgres, const struct servers *servers)
 {
+    const struct config *config = postgres->config;
     const char *const settings[][2] = {
         {"fallback_application_name", config->job_name},
         {"keepalives_idle", "10"},
         {"keepalives_interval", "5"},
         {"tcp_user_timeout", "30000"},
-        {"target_session_attrs", "read-write"},
-        {"dbname", config->database},
-        {"password", config->database_password},
+        {"target_session_attrs", postgres->is_source ? "any" : "read-write"},
+        {"dbname", postgres_address(postgres)},
+        {"password", postgres->is_source ? config->source_password : config->database_password},
         {"client_encoding", "UTF8"},
         {"host", strbuf_text(&servers->hosts)},
         {"hostaddr", strbuf_text(&servers->addresses)},
@@ -265,7 +277,7 @@ static bool postgres_log_in(struct postgres *postgres, const struct servers *ser
 
     *is_silent_out = false;
     postgres_disconnect(postgres);
-    connection = postgres->connection = postgres_start(postgres->config, servers);
+    connection = postgres->connection = postgres_start(postgres, servers);
     pq.PQsetErrorVerbosity(connection, PQERRORS_VERBOSE); /* with the SQLSTATE */
     pq.PQsetNoticeReceiver(connection, postgres_on_notice, postgres);
     patience.timeout_ms = postgres_connect_ms(postgres);
@@ -320,16 +332,19 @@ static bool postgres_find_server(struct postgres *postgres, struct err *err)
 
 bool postgres_connect(struct postgres *postgres, struct err *err)
 {
+    enum config_login_to to = postgres->is_source ? CONFIG_TO_SOURCE : CONFIG_TO_DATABASE;
+    const char *setting = postgres_setting(postgres);
+
     postgres->may_be_transient = false;
-    if (!postgres_load(err) || !postgres_check_address(postgres->config->database, err)) {
+    if (!postgres_load(err) || !postgres_check_address(postgres, err)) {
         return false;
     }
     if (postgres_find_server(postgres, err)) {
         return true;
     }
     /* The password's file may have a new one by now. */
-    if (err->kind == ERR_SETTINGS && config_renew_secrets(postgres->config, CONFIG_TO_DATABASE)) {
-        if (!postgres_check_address(postgres->config->database, err)) {
+    if (err->kind == ERR_SETTINGS && config_renew_secrets(postgres->config, to)) {
+        if (!postgres_check_address(postgres, err)) {
             return false;
         }
         if (postgres_find_server(postgres, err)) {
@@ -344,10 +359,10 @@ bool postgres_connect(struct postgres *postgres, struct err *err)
         err->kind = ERR_TEMPORARY;
     }
     if (strstr(err->text, "to set parameter") != NULL) {
-        return err_wrap(err, "output.database has an option for which its role needs GRANT SET ON "
-                             "PARAMETER");
+        return err_wrap(err, "%s has an option for which its role needs GRANT SET ON PARAMETER",
+                        setting);
     }
-    return err_wrap(err, "output.database or output.database.password");
+    return err_wrap(err, "%s or %s.password", setting, setting);
 }
 
 void postgres_disconnect(struct postgres *postgres)

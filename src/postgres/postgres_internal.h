@@ -36,6 +36,7 @@ enum { POSTGRES_NAME_SIZE = 256 };
 
 struct postgres {
     const struct config *config;
+    bool is_source; /* the address is source.database */
     struct patience patience;
     int (*meanwhile)(void *arg);
     void *arg;

@@ -19,7 +19,20 @@
 #include <unistd.h>
 
 /* Options without a short name. */
-enum { KEY_TO = 256, KEY_TO_TIME, KEY_TO_CUT, KEY_TO_LAST_COPIED, KEY_ROW };
+enum {
+    KEY_TO = 256,
+    KEY_TO_TIME,
+    KEY_TO_CUT,
+    KEY_TO_LAST_COPIED,
+    KEY_ROW,
+    KEY_TABLE,
+    KEY_WAIT,
+    KEY_METRICS,
+    KEY_DELETE,
+    KEY_WATCH
+};
+
+enum { WAIT_S = 30, WAIT_S_MAX = 24 * 3600 };
 
 /* Each option, and the commands that have it: 0 = all. */
 static const struct {
@@ -69,6 +82,16 @@ static const struct {
     {TAKES_LAST_COPIED,
      {"to-last-copied", KEY_TO_LAST_COPIED, NULL, 0,
       "A shared job: go on after the last record that was copied, not at the group's offset", 0}},
+    {TAKES_TABLES, {"table", KEY_TABLE, "NAME", 0, "Only this table; may be given again", 0}},
+    {TAKES_TABLES,
+     {"wait", KEY_WAIT, "SECONDS", 0, "How long a change may take to reach Kafka; without this, 30",
+      0}},
+    {TAKES_TABLES,
+     {"metrics", KEY_METRICS, "FILE", 0, "Also write the result to this file, for Prometheus", 0}},
+    {TAKES_REPAIR,
+     {"delete", KEY_DELETE, NULL, 0, "Also delete the rows that the source doesn't have", 0}},
+    {TAKES_REPAIR,
+     {"watch", KEY_WATCH, NULL, 0, "Keep running, and repair each table after a migration", 0}},
 };
 enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 
@@ -220,6 +243,37 @@ static void check_all_there(struct argp_state *state, const struct command_line_
     }
 }
 
+/* The options of compare and repair. */
+static error_t parse_comparing(int key, char *text, struct argp_state *state,
+                               struct command_line *line)
+{
+    const char *at = text;
+
+    switch (key) {
+    case KEY_TABLE:
+        line->tables = mem_grow(line->tables, line->table_count + 1, sizeof(*line->tables));
+        line->tables[line->table_count++] = text;
+        return 0;
+    case KEY_WAIT:
+        if (!read_number(&at, '\0', WAIT_S_MAX, &line->wait_ms)) {
+            argp_error(state, "--wait takes seconds from 0 to %d, not '%s'", WAIT_S_MAX, text);
+        }
+        line->wait_ms *= 1000;
+        return 0;
+    case KEY_METRICS:
+        line->metrics = text;
+        return 0;
+    case KEY_DELETE:
+        line->deletes = true;
+        return 0;
+    case KEY_WATCH:
+        line->watch = true;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
 static error_t parse_command(int key, char *text, struct argp_state *state)
 {
     const struct parsing *parsing = state->input;
@@ -287,7 +341,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         check_all_there(state, parsing->usage, line);
         return 0;
     default:
-        return ARGP_ERR_UNKNOWN;
+        return parse_comparing(key, text, state, line);
     }
 }
 
@@ -307,7 +361,10 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
             options[count++] = OPTIONS[i].option;
         }
     }
-    *line_out = (struct command_line){.from_batch = 1, .to_batch = INT64_MAX, .to_time_ms = -1};
+    *line_out = (struct command_line){.from_batch = 1,
+                                      .to_batch = INT64_MAX,
+                                      .to_time_ms = -1,
+                                      .wait_ms = (int64_t)WAIT_S * 1000};
     argp_parse(&argp, argc, argv, 0, NULL, &parsing);
     as_service(argc, argv, line_out);
 }

@@ -30,6 +30,8 @@ enum {
     TAKES_LAST_COPIED = 512,
     TAKES_LEDGER = 1024,  /* before the settings: it stands for ledger.path then */
     TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
+    TAKES_TABLES = 4096,  /* --table, --wait and --metrics */
+    TAKES_REPAIR = 8192,  /* --delete and --watch */
 };
 
 struct command_line_usage {
@@ -68,6 +70,12 @@ struct command_line {
     enum assumption assume;
     const char *outputs[COMMAND_LINE_OUTPUTS_MAX]; /* TOPIC[PARTITION], as written */
     size_t output_count;
+    const char **tables; /* --table; the caller's to free; NULL = all */
+    size_t table_count;
+    int64_t wait_ms;
+    const char *metrics; /* NULL = none */
+    bool deletes;
+    bool watch;
 };
 
 /* The exit code when something was checked and isn't as it must be. */
@@ -128,6 +136,8 @@ const char *command_line_number(int64_t number, char text[NUMBER_SIZE]);
 int cmd_status(int argc, char **argv);
 int cmd_verify(int argc, char **argv);
 int cmd_audit(int argc, char **argv);
+int cmd_compare(int argc, char **argv);
+int cmd_repair(int argc, char **argv);
 int cmd_backup(int argc, char **argv);
 int cmd_resolve(int argc, char **argv);
 int cmd_accept_loss(int argc, char **argv);

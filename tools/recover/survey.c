@@ -55,6 +55,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     config_free(survey.config);
     answer_reset(&survey.answer);
     free(survey.line.offsets);
+    free(survey.line.tables);
     return ok ? survey.code : command_line_failed(&err);
 }
 

@@ -1,0 +1,423 @@
+/* The two servers, and the list of tables. */
+#include "parts/database/database_diff_internal.h"
+
+#include "config/config_inputs.h"
+#include "config/config_list.h"
+#include "postgres/postgres_job.h"
+#include "postgres/postgres_offset.h"
+#include "postgres/postgres_table.h"
+#include "table/strbuf.h"
+#include "table/target.h"
+
+#include <inttypes.h>
+
+/* Before PostgreSQL 14 a table is read by one statement. A dead server is noticed much sooner. */
+enum { ANSWER_MS = 3600 * 1000 };
+
+static void diff_table_deinit(struct diff_table *table)
+{
+    comparison_deinit(&table->comparison);
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        free(table->sql_names[side]);
+        relation_deinit(&table->relations[side]);
+        table_def_free(table->defs[side]);
+    }
+    for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
+        config_list_deinit(&table->examples[kind]);
+    }
+    free(table->topic);
+    free(table->name);
+    free(table->signature);
+    free(table->columns_differ);
+    free(table->refused_why);
+}
+
+static void diff_reset(struct database_diff *diff)
+{
+    for (size_t i = 0; i < diff->count; i++) {
+        diff_table_deinit(&diff->tables[i]);
+    }
+    free(diff->tables);
+    source_topics_deinit(&diff->notes);
+    diff_file_close(diff->suspects);
+    diff->tables = NULL;
+    diff->count = 0;
+    diff->suspects = NULL;
+}
+
+struct database_diff *database_diff_new(const struct config *config,
+                                        const struct diff_options *options)
+{
+    struct database_diff *diff = mem_zero(sizeof(*diff));
+
+    diff->config = config;
+    diff->options = *options;
+    diff->servers[IN_COPY] = postgres_new(config);
+    diff->servers[IN_SOURCE] = postgres_new_source(config);
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = ANSWER_MS}, NULL,
+                           NULL);
+    }
+    return diff;
+}
+
+void database_diff_free(struct database_diff *diff)
+{
+    if (diff != NULL) {
+        diff_reset(diff);
+        postgres_free(diff->servers[IN_COPY]);
+        postgres_free(diff->servers[IN_SOURCE]);
+        free(diff);
+    }
+}
+
+/* ---- the servers ---- */
+
+bool diff_blame(enum table_side side, struct err *err)
+{
+    if (err->kind == ERR_CONTENT) {
+        err->kind = ERR_DECISION; /* no row can be set aside here */
+    }
+    return err_wrap(err, "%s", side == IN_COPY ? "the copy" : "the source");
+}
+
+void diff_disconnect(struct database_diff *diff)
+{
+    postgres_disconnect(diff->servers[IN_COPY]);
+    postgres_disconnect(diff->servers[IN_SOURCE]);
+}
+
+/* After an error outside of any table. */
+static bool diff_fail(struct database_diff *diff, enum table_side side, struct err *err)
+{
+    diff_disconnect(diff);
+    return diff_blame(side, err);
+}
+
+bool diff_reach(struct database_diff *diff, struct err *err)
+{
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        if (!postgres_is_connected(diff->servers[side]) &&
+            !postgres_connect(diff->servers[side], err)) {
+            diff_disconnect(diff);
+            return err->kind != ERR_SETTINGS && /* that names its setting */
+                   err_wrap(err, "%s", side == IN_COPY ? "output.database" : "source.database");
+        }
+    }
+    return true;
+}
+
+bool database_diff_ask_source(struct database_diff *diff, struct err *err)
+{
+    return diff_reach(diff, err) &&
+           (postgres_server_ask(diff->servers[IN_SOURCE], &diff->source, err) ||
+            diff_fail(diff, IN_SOURCE, err));
+}
+
+bool database_diff_ask_offsets(struct database_diff *diff, struct shared_offsets *offsets,
+                               struct err *err)
+{
+    struct postgres *copy = diff->servers[IN_COPY];
+    const char *job = diff->config->job_name;
+    struct ledger_inputs inputs = {0};
+    struct postgres_job found;
+    bool has_tables = false;
+    bool ok;
+
+    if (!diff_reach(diff, err)) {
+        return false;
+    }
+    ok = postgres_job_read(copy, job, false, &found, err);
+    if (ok && found.is_shared) {
+        ok = postgres_offset_find_tables(copy, &has_tables, err) &&
+             (!has_tables || postgres_offset_read(copy, job, offsets, err));
+    } else if (ok) {
+        ok = postgres_job_read_inputs(copy, job, &found, &inputs, err);
+    }
+    for (size_t i = 0; i < inputs.count; i++) {
+        const struct ledger_input *input = &inputs.items[i];
+        struct shared_offset offset = {.topic = input->topic,
+                                       .partition = input->partition,
+                                       .next_offset = input->next_offset};
+
+        memcpy(offset.topic_id, input->topic_id, TOPIC_ID_SIZE);
+        shared_offsets_put(offsets, &offset);
+    }
+    ledger_inputs_deinit(&inputs);
+    return ok || diff_fail(diff, IN_COPY, err);
+}
+
+/* ---- the list of tables ---- */
+
+static const struct source_table *diff_find_note(const struct database_diff *diff,
+                                                 const char *topic)
+{
+    for (size_t i = 0; i < diff->notes.count; i++) {
+        if (strcmp(diff->notes.items[i].topic, topic) == 0) {
+            return &diff->notes.items[i].source;
+        }
+    }
+    return NULL;
+}
+
+/* Without a note, the topic's name tells the source's table: PREFIX.SCHEMA.TABLE. */
+static void diff_table_init(struct diff_table *table, const struct database_diff *diff,
+                            const char *topic, const struct target *target)
+{
+    const struct source_table *note = diff_find_note(diff, topic);
+    bool is_named = note != NULL && note->table[0] != '\0';
+    char *schema = is_named ? mem_text(note->schema) : config_table_name("{schema}", topic);
+    char *name = is_named ? mem_text(note->table) : config_table_name("{table}", topic);
+
+    *table = (struct diff_table){
+        .topic = mem_text(topic),
+        .name = mem_print("%s%s%s", schema, schema[0] == '\0' ? "" : ".", name),
+        .sql_names = {mem_text(target->name),
+                      target_name_in_database(schema[0] == '\0' ? NULL : schema,
+                                              name[0] == '\0' ? topic : name)},
+        .is_chosen = true,
+        .note = note,
+    };
+    if (target->topics.count > 1) {
+        table->not_compared = table->refusal = "several topics fill its copy";
+    } else if (note != NULL && note->has_several_sources) {
+        table->not_compared = table->refusal = "its topic has events of several tables";
+    }
+    free(schema);
+    free(name);
+}
+
+static void diff_list_topics(struct database_diff *diff)
+{
+    struct targets *targets = targets_new(diff->config);
+
+    for (size_t i = 0; i < diff->notes.count; i++) {
+        if (config_inputs_has(diff->config, diff->notes.items[i].topic)) {
+            (void)targets_find(targets, diff->notes.items[i].topic);
+        }
+    }
+    diff->count = targets->topic_count;
+    diff->tables = mem_array(diff->count, sizeof(*diff->tables));
+    for (size_t i = 0; i < diff->count; i++) {
+        diff_table_init(&diff->tables[i], diff, targets->topics[i]->topic,
+                        targets->topics[i]->target);
+    }
+    targets_free(targets);
+}
+
+static bool diff_list_relations(struct database_diff *diff, enum table_side side, struct err *err)
+{
+    char **names = mem_array(diff->count, sizeof(*names));
+    struct relation *relations = mem_array(diff->count, sizeof(*relations));
+    bool ok;
+
+    for (size_t i = 0; i < diff->count; i++) {
+        names[i] = diff->tables[i].sql_names[side];
+    }
+    ok = postgres_relations_ask(diff->servers[side], names, diff->count, relations, err);
+    for (size_t i = 0; i < diff->count; i++) {
+        diff->tables[i].relations[side] = relations[i];
+    }
+    free(relations);
+    free(names);
+    return ok || diff_fail(diff, side, err);
+}
+
+/* Decides what the catalogs and the note can tell. */
+static bool diff_table_check(const struct database_diff *diff, struct diff_table *table,
+                             bool is_one_database, struct err *err)
+{
+    const struct relation *copy = &table->relations[IN_COPY];
+    const struct relation *source = &table->relations[IN_SOURCE];
+    const struct source_table *note = table->note;
+    char *json = note == NULL ? mem_text("") : source_table_write(note);
+
+    table->signature = mem_print("%s %s %s", copy->fingerprint, source->fingerprint, json);
+    free(json);
+    if (note != NULL && note->connector[0] != '\0' && strcmp(note->connector, "postgresql") != 0) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "the events of '%s' are from %s, and only a source in PostgreSQL can be read. "
+            "Let Debezium take a new snapshot instead: see oncesink-debezium(7)",
+            table->topic, note->connector);
+    }
+    if (is_one_database && copy->id != 0 && copy->id == source->id) {
+        return err_set(err, ERR_DECISION, 0,
+                       "source.database leads to the copy itself, %s: name the database that "
+                       "Debezium reads",
+                       postgres_name(diff->servers[IN_SOURCE]));
+    }
+    if (diff->options.is_for_repair && note != NULL && note->table[0] != '\0' &&
+        strcmp(note->db, diff->source.database) != 0) {
+        return err_set(err, ERR_DECISION, 0,
+                       "source.database is %s, but the events of '%s' are from the database %s",
+                       postgres_name(diff->servers[IN_SOURCE]), table->topic, note->db);
+    }
+    if (table->not_compared != NULL) {
+        return true;
+    }
+    if (source->id == 0) {
+        table->not_compared = "the source has no such table";
+    } else if (copy->id == 0) {
+        table->not_compared = "it has no copy";
+    } else if (!copy->is_table || !source->is_table) {
+        table->not_compared = "a view or a foreign table has no xmin";
+    }
+    return true;
+}
+
+bool database_diff_list(struct database_diff *diff, struct err *err)
+{
+    struct postgres_server copy;
+
+    diff_reset(diff);
+    if (!database_diff_ask_source(diff, err)) {
+        return false;
+    }
+    if (diff->options.is_for_repair && diff->source.is_standby) {
+        return err_set(err, ERR_DECISION, 0,
+                       "source.database is a standby, %s, whose rows may be older than the copy's: "
+                       "name the primary for a repair",
+                       postgres_name(diff->servers[IN_SOURCE]));
+    }
+    if (!postgres_server_ask(diff->servers[IN_COPY], &copy, err) ||
+        !postgres_source_read(diff->servers[IN_COPY], diff->config->job_name, &diff->notes, err)) {
+        return diff_fail(diff, IN_COPY, err);
+    }
+    diff->uses_md5 = strcmp(copy.probe, diff->source.probe) != 0;
+    diff_list_topics(diff);
+    if (!diff_list_relations(diff, IN_COPY, err) || !diff_list_relations(diff, IN_SOURCE, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < diff->count; i++) {
+        if (!diff_table_check(diff, &diff->tables[i],
+                              strcmp(copy.identity, diff->source.identity) == 0, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool database_diff_list_others(struct database_diff *diff, struct config_list *names,
+                               struct err *err)
+{
+    struct buffer ids = {0};
+    bool ok;
+
+    for (size_t i = 0; i < diff->count; i++) {
+        strbuf_list(&ids, ",", "%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
+    }
+    ok = diff_reach(diff, err) &&
+         (postgres_relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), names, err) ||
+          diff_fail(diff, IN_SOURCE, err));
+    buffer_deinit(&ids);
+    return ok;
+}
+
+/* ---- one table ---- */
+
+struct postgres_scan diff_scan_of(const struct database_diff *diff, const struct diff_table *table,
+                                  enum table_side side)
+{
+    return (struct postgres_scan){.postgres = diff->servers[side],
+                                  .comparison = &table->comparison,
+                                  .side = side,
+                                  .uses_md5 = diff->uses_md5};
+}
+
+static bool diff_describe_side(struct postgres *postgres, const char *name,
+                               struct table_def **def_out, struct err *err)
+{
+    struct postgres_tables tables = {0};
+    struct table_def *def = NULL;
+    bool ok = postgres_scan_begin(postgres, false, err) &&
+              postgres_tables_need(&tables, postgres, name, &def, err) &&
+              postgres_run(postgres, mem_text("COMMIT"), err);
+
+    if (ok) {
+        *def_out = table_def_new(def->text);
+    }
+    postgres_tables_deinit(&tables);
+    return ok;
+}
+
+bool diff_describe(struct database_diff *diff, struct diff_table *table, struct err *err)
+{
+    struct comparison_facts facts = {
+        .config = diff->config, .name = table->name, .note = table->note};
+
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        if (!diff_describe_side(diff->servers[side], table->sql_names[side], &table->defs[side],
+                                err)) {
+            return diff_blame(side, err);
+        }
+        facts.defs[side] = table->defs[side];
+        facts.relations[side] = &table->relations[side];
+    }
+    comparison_init(&table->comparison, &facts);
+    table->columns_differ = mem_array(table->comparison.count, sizeof(*table->columns_differ));
+    table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
+    if (table->comparison.count == 0) {
+        table->not_compared = "none of its columns can be compared";
+    } else if (diff->options.needs_key && table->comparison.key_count == 0) {
+        table->not_compared = "it has no key";
+        table->refusal = NULL;
+    }
+    return true;
+}
+
+/* *is_same_out: the table is as it was listed. */
+static bool diff_ask_again(struct database_diff *diff, const struct diff_table *table,
+                           enum table_side side, bool *is_same_out, struct err *err)
+{
+    struct relation now = {0};
+
+    if (!postgres_relations_ask(diff->servers[side], &table->sql_names[side], 1, &now, err)) {
+        return diff_blame(side, err);
+    }
+    *is_same_out = strcmp(now.fingerprint, table->relations[side].fingerprint) == 0;
+    relation_deinit(&now);
+    return true;
+}
+
+static bool diff_refuse_changed(enum table_side side, struct err *err)
+{
+    err_set(err, ERR_TEMPORARY, 0,
+            "the table was dropped, rewritten or altered meanwhile: try again");
+    return diff_blame(side, err);
+}
+
+bool diff_check_unchanged(struct database_diff *diff, const struct diff_table *table,
+                          enum table_side side, struct err *err)
+{
+    bool is_same = false;
+
+    return diff_ask_again(diff, table, side, &is_same, err) &&
+           (is_same || diff_refuse_changed(side, err));
+}
+
+/* A migration shows as all kinds of errors: a table or a column is missing, a cast fails. */
+bool diff_give_up(struct database_diff *diff, struct diff_table *table, struct err *err)
+{
+    table->suspects = (struct diff_slice){0};
+    diff_disconnect(diff);
+    if (table->err.kind == ERR_FAILED) {
+        *err = table->err;
+        return false;
+    }
+    if (!diff_reach(diff, err)) {
+        return false;
+    }
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        bool is_same = true;
+
+        if (!diff_ask_again(diff, table, side, &is_same, err)) {
+            diff_disconnect(diff);
+            return false;
+        }
+        if (!is_same) {
+            (void)diff_refuse_changed(side, &table->err);
+        }
+    }
+    return true;
+}

@@ -1,0 +1,249 @@
+#include "postgres/postgres_scan.h"
+
+#include "table/strbuf.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+enum {
+    PIECE_BYTES = 64 << 20, /* with the values that are stored out of line */
+    RANGES_VERSION = 140000 /* earlier servers would read all blocks for each range of them */
+};
+
+/* - During a rewrite of the table, a snapshot that is older than the statement sees it empty.
+ * - With row security a row could be hidden. Then the server shall rather refuse.
+ * - One process is enough of a load for the source. */
+#define BEGIN_SQL                                                                                  \
+    "BEGIN ISOLATION LEVEL READ COMMITTED %s; SET LOCAL row_security = off; "                      \
+    "SET LOCAL lock_timeout = '2s'; SET LOCAL idle_in_transaction_session_timeout = '10min'; "     \
+    "SET LOCAL TimeZone = 'UTC'; SET LOCAL DateStyle = 'ISO, YMD'; "                               \
+    "SET LOCAL IntervalStyle = postgres; SET LOCAL extra_float_digits = 3; "                       \
+    "SET LOCAL bytea_output = hex; SET LOCAL array_nulls = on; SET LOCAL xmloption = content; "    \
+    "SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0; "                         \
+    "SET LOCAL work_mem = '32MB'; "
+
+#define PLACE_SQL "ARRAY[t.tableoid::text, t.ctid::text]"
+
+bool postgres_scan_begin(struct postgres *postgres, bool writes, struct err *err)
+{
+    return postgres_run(postgres, mem_print(BEGIN_SQL, writes ? "" : "READ ONLY"), err);
+}
+
+/* ---- pieces of SQL ---- */
+
+char *postgres_scan_table(const struct postgres_scan *scan)
+{
+    const struct comparison_facts *facts = &scan->comparison->facts;
+
+    return mem_print("%s%s", facts->relations[scan->side]->is_partitioned ? "" : "ONLY ",
+                     facts->defs[scan->side]->name);
+}
+
+/* The hash of the columns [from, until): each column's hash is the seed of the next. That is
+ * cheaper than one text of the whole row, which would have to be quoted. */
+static char *scan_hash(const struct postgres_scan *scan, size_t from, size_t until,
+                       const char *seed)
+{
+    char *hash = mem_text(seed);
+
+    for (size_t i = from; i < until; i++) {
+        const struct compared_column *column = &scan->comparison->columns[i];
+        const char *form = column->forms[scan->side];
+        char *before = hash;
+
+        if (scan->uses_md5) {
+            hash = mem_print("('x' || left(md5(convert_to(%s::text || coalesce(':' || (%s), ''), "
+                             "'UTF8')), 16))::bit(64)::bigint",
+                             before, form);
+        } else {
+            hash = mem_print("hashtextextended(coalesce(%s, '') COLLATE \"C\", %s # "
+                             "(t.%s IS NULL)::int)",
+                             form, before, column->columns[scan->side]->sql_name);
+        }
+        free(before);
+    }
+    return hash;
+}
+
+char *postgres_scan_column_hash(const struct postgres_scan *scan, size_t column)
+{
+    char *seed = mem_print("%zu", 2 * column);
+    char *hash = scan_hash(scan, column, column + 1, seed);
+
+    free(seed);
+    return hash;
+}
+
+static char *scan_is_deleted(const struct postgres_scan *scan)
+{
+    const struct column *deleted = scan->comparison->deleted;
+
+    return scan->side == IN_SOURCE || deleted == NULL
+               ? mem_text("false")
+               : mem_print("coalesce(t.%s::text IN ('true', '1'), false)", deleted->sql_name);
+}
+
+/* FROM and WHERE for the piece's rows. */
+static char *scan_piece(const struct postgres_scan *scan, int64_t piece)
+{
+    int64_t step = scan->blocks / scan->pieces + 1;
+    char *table = postgres_scan_table(scan);
+    char *is_deleted = scan_is_deleted(scan);
+    struct buffer sql = {0};
+
+    strbuf_add(&sql, "FROM %s t WHERE NOT %s", table, is_deleted);
+    if (scan->blocks == 0 && piece > 0) {
+        strbuf_add(&sql, " AND false");
+    }
+    if (scan->blocks > 0 && piece > 0) {
+        strbuf_add(&sql, " AND t.ctid >= '(%" PRId64 ",0)'", piece * step);
+    }
+    if (scan->blocks > 0 && piece + 1 < scan->pieces) { /* the last one takes what has been added */
+        strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'", (piece + 1) * step);
+    }
+    free(is_deleted);
+    free(table);
+    return strbuf_take(&sql);
+}
+
+/* The hash that names a row: of its key, or else of all columns. */
+static char *scan_id(const struct postgres_scan *scan)
+{
+    const struct comparison *comparison = scan->comparison;
+
+    return scan_hash(scan, 0, comparison->key_count > 0 ? comparison->key_count : comparison->count,
+                     "0");
+}
+
+/* ---- all rows ---- */
+
+#define MEASURE_SQL                                                                                \
+    "SELECT max(pg_relation_size(id)) / current_setting('block_size')::int,"                       \
+    " sum(pg_table_size(id)), current_setting('server_version_num') FROM (SELECT %" PRId64 "::oid" \
+    " UNION SELECT relid FROM pg_partition_tree(%" PRId64 "::oid)) family (id); COMMIT"
+
+bool postgres_scan_measure(struct postgres_scan *scan, struct err *err)
+{
+    enum { BLOCKS, BYTES, VERSION };
+    struct postgres *postgres = scan->postgres;
+    int64_t id = scan->comparison->facts.relations[scan->side]->id;
+
+    if (!postgres_run(postgres, mem_print(BEGIN_SQL MEASURE_SQL, "READ ONLY", id, id), err)) {
+        return false;
+    }
+    scan->blocks = postgres_number(postgres, 0, VERSION) < RANGES_VERSION
+                       ? 0
+                       : postgres_number(postgres, 0, BLOCKS);
+    scan->pieces = scan->blocks == 0 ? 1 : postgres_number(postgres, 0, BYTES) / PIECE_BYTES + 1;
+    return true;
+}
+
+/* The planner can't know how few buckets there are, and might sort the rows. */
+bool postgres_scan_ask_sums(const struct postgres_scan *scan, int64_t piece, struct err *err)
+{
+    char *id = scan_id(scan);
+    char *hash = scan_hash(scan, 0, scan->comparison->count, "0");
+    char *rows = scan_piece(scan, piece);
+    char *sql = mem_print(BEGIN_SQL "SET LOCAL enable_sort = off; "
+                                    "SELECT %s & %d, count(*), sum(%s) %s GROUP BY 1; COMMIT",
+                          "READ ONLY", id, SCAN_BUCKETS - 1, hash, rows);
+
+    free(id);
+    free(hash);
+    free(rows);
+    return postgres_ask(scan->postgres, sql, err);
+}
+
+bool postgres_scan_open_rows(const struct postgres_scan *scan, int64_t piece,
+                             const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
+{
+    const struct comparison *comparison = scan->comparison;
+    char *id = scan_id(scan);
+    char *hash = scan_hash(scan, 0, comparison->key_count > 0 ? comparison->count : 0, "0");
+    char *rows = scan_piece(scan, piece);
+    struct buffer sql = {0};
+
+    strbuf_add(&sql, BEGIN_SQL "DECLARE piece NO SCROLL CURSOR FOR SELECT %s, %s, t.xmin, ",
+               "READ ONLY", id, hash);
+    for (size_t i = 0; i < comparison->key_count; i++) {
+        strbuf_add(&sql, "%s(%s) COLLATE \"C\"", i == 0 ? "ARRAY[" : ", ",
+                   comparison->columns[i].forms[scan->side]);
+    }
+    strbuf_add(&sql, "%s %s AND get_bit(decode('", comparison->key_count > 0 ? "]" : PLACE_SQL,
+               rows);
+    for (size_t i = 0; i < SCAN_BUCKETS / 8; i++) {
+        strbuf_add(&sql, "%02x", buckets[i]);
+    }
+    strbuf_add(&sql, "', 'hex'), (%s & %d)::int) = 1", id, SCAN_BUCKETS - 1);
+    free(id);
+    free(hash);
+    free(rows);
+    return postgres_run(scan->postgres, strbuf_take(&sql), err);
+}
+
+bool postgres_scan_ask_rows(const struct postgres_scan *scan, struct err *err)
+{
+    return postgres_ask(scan->postgres, mem_print("FETCH %d FROM piece", SCAN_ROWS_MAX), err);
+}
+
+uint64_t postgres_scan_number(const char *text, const char **end_out)
+{
+    bool is_negative;
+    uint64_t number = 0;
+
+    text += *text == ' ' ? 1 : 0;
+    is_negative = *text == '-';
+    for (text += is_negative ? 1 : 0; isdigit((unsigned char)*text); text++) {
+        number = number * 10 + (uint64_t)(*text - '0');
+    }
+    if (end_out != NULL) {
+        *end_out = text;
+    }
+    return is_negative ? 0 - number : number;
+}
+
+/* ---- some rows ---- */
+
+bool postgres_scan_look(const struct postgres_scan *scan, const char *const *keys, size_t count,
+                        size_t values_bytes, struct err *err)
+{
+    const struct comparison *comparison = scan->comparison;
+    char *table = postgres_scan_table(scan);
+    char *is_deleted = scan_is_deleted(scan);
+    struct buffer sql = {0};
+
+    strbuf_add(&sql, "SELECT n - 1, version, is_deleted, hashes, place");
+    if (values_bytes > 0) {
+        strbuf_add(&sql,
+                   ", CASE WHEN sum(octet_length(v)) OVER (ORDER BY n) - octet_length(v) < %zu "
+                   "THEN v END",
+                   values_bytes);
+    }
+    strbuf_add(&sql,
+               " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " PLACE_SQL " AS place",
+               is_deleted);
+    for (size_t i = 0; i < comparison->count; i++) {
+        char *hash = postgres_scan_column_hash(scan, i);
+
+        strbuf_add(&sql, "%s%s", i == 0 ? ", array_to_string(ARRAY[" : ", ", hash);
+        free(hash);
+    }
+    strbuf_add(&sql, "], ' ') AS hashes");
+    for (size_t i = 0; values_bytes > 0 && i < comparison->count; i++) {
+        strbuf_add(&sql, "%s(%s) COLLATE \"C\"%s", i == 0 ? ", ARRAY[" : ", ",
+                   comparison->columns[i].value, i + 1 == comparison->count ? "]::text AS v" : "");
+    }
+    strbuf_add(&sql, " FROM (SELECT n, key::text[] FROM unnest(ARRAY[");
+    for (size_t i = 0; i < count; i++) {
+        char *key = keys[i] == NULL ? mem_text("NULL") : postgres_quote_text(keys[i]);
+
+        strbuf_add(&sql, "%s%s", i == 0 ? "" : ",", key);
+        free(key);
+    }
+    strbuf_add(&sql,
+               "]::text[]) WITH ORDINALITY u (key, n) OFFSET 0) k JOIN %s t ON %s OFFSET 0) found",
+               table, comparison->key_count > 0 ? comparison->matches[scan->side] : SCAN_AT_PLACE);
+    free(is_deleted);
+    free(table);
+    return postgres_run(scan->postgres, strbuf_take(&sql), err);
+}

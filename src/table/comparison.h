@@ -1,0 +1,65 @@
+/* How a table's copy is compared with its source: which columns, in which form, and by which key.
+ * And why `repair` must not write to a table. Functions without I/O; main thread.
+ *
+ * Two values are equal if their *forms* are: a text that each server makes of its own value, and
+ * that depends only on the meaning. So the types of the two columns may differ. In all SQL here,
+ * the table is called `t`. */
+#ifndef COMPARISON_H
+#define COMPARISON_H
+
+#include "base/buffer.h"
+#include "table/source_table.h"
+#include "table/table_def.h"
+
+/* In the order in which a row is read (V2, the copy first). */
+enum table_side { IN_COPY, IN_SOURCE, TABLE_SIDES };
+
+/* What the catalog says about a table, beyond its table_def. The texts are owned. */
+struct relation {
+    int64_t id;        /* 0 = there is no such table */
+    char *fingerprint; /* changes when the table is rewritten, or gets another definition */
+    char *enums;       /* for each column, 't' if its type is an enum, else 'f' */
+    bool is_table;     /* not a view or a foreign table, whose rows have no xmin */
+    bool is_partitioned;
+    bool has_triggers;     /* or rules, that a write would fire */
+    bool cascades_deletes; /* another table's foreign key follows a deleted row */
+    bool cascades_updates; /* … or a changed column that isn't in the primary key */
+    bool has_row_filter;   /* in a publication */
+};
+
+/* What a comparison is made from. All is borrowed, and must outlive the comparison. */
+struct comparison_facts {
+    const struct config *config;
+    const char *name;                /* the source's table as SCHEMA.TABLE, without quotes */
+    const struct source_table *note; /* the topic's row in oncesink_source; NULL = it has none */
+    const struct table_def *defs[TABLE_SIDES];
+    const struct relation *relations[TABLE_SIDES];
+};
+
+struct compared_column {
+    const struct column *columns[TABLE_SIDES];
+    char *forms[TABLE_SIDES]; /* SQL */
+    char *value;              /* SQL for the source: the text that the copy's column is given */
+};
+
+struct comparison {
+    struct comparison_facts facts;
+    struct compared_column *columns; /* those of the key first */
+    size_t count;
+    size_t key_count; /* 0 = the rows are a multiset */
+    /* SQL: `t` is the row whose key has the forms in the text array `k.key`. NULL without a key. */
+    char *matches[TABLE_SIDES];
+    const struct column *deleted; /* the copy's column that flags a soft delete; NULL = none */
+    struct buffer left_out;       /* the source's other columns, as "iban (masked), …" */
+    struct buffer advice;         /* statements for the copy that would help, a line each */
+    bool has_masked_key;
+};
+
+void comparison_init(struct comparison *comparison, const struct comparison_facts *facts);
+void comparison_deinit(struct comparison *comparison); /* accepts zero */
+
+/* Why `repair` must not write to the table, as a sentence about "it"; NULL = it may. `deletes`:
+ * surplus rows would be deleted. */
+const char *comparison_refusal(const struct comparison *comparison, bool deletes);
+
+#endif

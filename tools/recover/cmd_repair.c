@@ -1,0 +1,131 @@
+/* oncesink-recover repair: compares, and writes the source's rows where the copy differs. compare.h
+ * has the steps of a run. With --watch, a table gets a run whenever it is due:
+ *
+ *     it is new, or its signature has changed ─► run ─┬─ wrote nothing ─► due in a day
+ *                                                     ├─ wrote rows ────► due at the next poll
+ *                                                     └─ failed ────────► due after a growing pause
+ *
+ * A repair may be killed at any moment: each piece is one transaction, and its files have no
+ * names. */
+#include "recover/compare.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+enum {
+    POLL_S = 10,
+    DAY_MS = 24 * 3600 * 1000,
+    FAILURES_MAX = 6, /* the pause doubles so often, to about ten minutes */
+};
+
+/* Chooses the tables that are due. False: there is none. */
+static bool watch_choose(struct compare *compare)
+{
+    bool is_any = false;
+
+    for (size_t i = 0; i < compare->diff->count; i++) {
+        struct diff_table *table = &compare->diff->tables[i];
+        const struct compare_memory *memory = compare_memory_of(compare, table->topic);
+
+        table->is_chosen &= memory->signature == NULL || wait_now_ms() >= memory->due_ms ||
+                            strcmp(memory->signature, table->signature) != 0;
+        is_any |= table->is_chosen;
+    }
+    return is_any;
+}
+
+static void watch_schedule(struct compare *compare, bool has_failed)
+{
+    for (size_t i = 0; i < compare->diff->count; i++) {
+        const struct diff_table *table = &compare->diff->tables[i];
+        struct compare_memory *memory = compare_memory_of(compare, table->topic);
+
+        if (!table->is_chosen) {
+            continue;
+        }
+        free(memory->signature);
+        memory->signature = mem_text(table->signature);
+        memory->due_ms = wait_now_ms();
+        if (has_failed || table->err.kind != ERR_NONE) {
+            memory->due_ms += (int64_t)POLL_S * 1000 * ((1 << memory->failures) - 1);
+            memory->failures += memory->failures < FAILURES_MAX ? 1 : 0;
+        } else {
+            memory->due_ms += diff_total(table->written) + table->overtaken > 0 ? 0 : DAY_MS;
+            memory->failures = 0;
+        }
+    }
+}
+
+static bool watch_run(struct compare *compare, struct err *err)
+{
+    bool is_judged = compare_ask_topics(compare, err) && compare_judge(compare, err);
+    bool ok = is_judged && (!compare->survey->line.yes || database_diff_repair(compare->diff, err));
+
+    if (is_judged) {
+        compare->survey->code = compare_report(compare);
+    }
+    watch_schedule(compare, !ok);
+    return ok && compare_write_metrics(compare, compare->survey->code, err);
+}
+
+/* In a container, the first process ignores a signal that it has no handler for. */
+static void watch_on_signal(int number)
+{
+    (void)number;
+    _exit(0);
+}
+
+/* Only a refusal at the start ends it. Later ones, as of a standby during a failover, may pass. */
+static bool watch(struct compare *compare, struct err *err)
+{
+    struct err told = {0};
+    struct err unwritten;
+    bool has_begun = false;
+
+    signal(SIGTERM, watch_on_signal);
+    signal(SIGINT, watch_on_signal);
+    for (;; sleep(POLL_S)) {
+        bool is_listed =
+            (has_begun || compare_ask_topics(compare, err)) && compare_list(compare, err);
+
+        if (!is_listed && !has_begun && err->kind != ERR_TEMPORARY) {
+            return false;
+        }
+        has_begun |= is_listed;
+        if (is_listed && (!watch_choose(compare) || watch_run(compare, err))) {
+            told.text[0] = '\0';
+            continue;
+        }
+        if (strcmp(told.text, err->text) != 0) {
+            told = *err;
+            fprintf(stderr, "oncesink-recover: %s; --watch goes on\n", err->text);
+        }
+        if (!compare_write_metrics(compare, err_exit_code(err->kind), &unwritten)) {
+            (void)command_line_failed(&unwritten);
+        }
+    }
+}
+
+static bool run_repair(struct survey *survey, struct err *err)
+{
+    struct compare compare;
+    bool ok;
+
+    if (!survey->line.watch) {
+        return compare_run(survey, true, err);
+    }
+    ok = compare_init(&compare, survey, true, err) && watch(&compare, err);
+    compare_deinit(&compare);
+    return ok;
+}
+
+int cmd_repair(int argc, char **argv)
+{
+    static const struct command_line_usage USAGE = {
+        .doc = "Compares the job's tables with their source, source.database, and writes the rows "
+               "that differ. Works while source and job run.\vFILE is the job's settings.",
+        .takes = TAKES_TABLES | TAKES_REPAIR | TAKES_YES,
+    };
+
+    return survey_run(argc, argv, &USAGE, run_repair);
+}

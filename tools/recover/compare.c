@@ -1,0 +1,191 @@
+#include "recover/compare.h"
+
+#include "base/text.h"
+#include "parts/serde/serde.h"
+
+#include <stdarg.h>
+
+enum { PROGRESS_MS = 5000 };
+
+void compare_tell(struct compare *compare, const char *format, ...)
+{
+    va_list values;
+
+    if (wait_now_ms() - compare->told_ms < PROGRESS_MS) {
+        return;
+    }
+    compare->told_ms = wait_now_ms();
+    va_start(values, format);
+    vfprintf(stderr, format, values);
+    va_end(values);
+    fputc('\n', stderr);
+}
+
+static void compare_on_progress(void *arg, const struct diff_table *table, const char *step,
+                                int64_t done, int64_t all)
+{
+    char shown[TEXT_SHOWN_SIZE];
+
+    compare_tell(arg, "%s: %s, %d%%", text_shown(table->name, shown), step,
+                 (int)(100 * done / all));
+}
+
+bool compare_init(struct compare *compare, struct survey *survey, bool is_repair, struct err *err)
+{
+    const struct config *config = survey->config;
+    const struct diff_options options = {.is_for_repair = is_repair,
+                                         .deletes = survey->line.deletes,
+                                         .needs_key = survey->line.watch,
+                                         .await_replay = compare_await_replay,
+                                         .progress = compare_on_progress,
+                                         .arg = compare};
+
+    *compare = (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = wait_now_ms()};
+    survey->is_told = true;
+    if (config->output_table == NULL || config->database == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "only a job with output.table and output.database has tables that can be "
+                       "compared with their source. To check this job's outputs: oncesink-recover "
+                       "audit %s",
+                       config_path(config));
+    }
+    if (config->source_database == NULL) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "source.database isn't set: name the PostgreSQL database that Debezium reads. "
+            "For another source, let Debezium take a new snapshot: see "
+            "oncesink-debezium(7)");
+    }
+    compare->diff = database_diff_new(config, &options);
+    return true;
+}
+
+void compare_deinit(struct compare *compare)
+{
+    for (size_t i = 0; i < compare->memory_count; i++) {
+        free(compare->memories[i].topic);
+        free(compare->memories[i].signature);
+    }
+    free(compare->memories);
+    config_list_deinit(&compare->others);
+    serde_close(compare->serde);
+    ledger_close(compare->scratch);
+    database_diff_free(compare->diff);
+}
+
+struct compare_memory *compare_memory_of(struct compare *compare, const char *topic)
+{
+    size_t at = 0;
+
+    while (at < compare->memory_count && strcmp(compare->memories[at].topic, topic) != 0) {
+        at++;
+    }
+    if (at == compare->memory_count) {
+        compare->memories =
+            mem_grow(compare->memories, ++compare->memory_count, sizeof(*compare->memories));
+        compare->memories[at] = (struct compare_memory){.topic = mem_text(topic)};
+    }
+    return &compare->memories[at];
+}
+
+bool compare_ask_topics(struct compare *compare, struct err *err)
+{
+    if (!survey_ask_topics(compare->survey, err)) {
+        return false;
+    }
+    survey_keep(compare->survey, SIDE_INPUTS, survey_is_read, NULL);
+    compare->newest = (struct event_time){0};
+    return true;
+}
+
+/* By its name in the source, with or without the schema; by its copy's name; or by its topic. */
+static bool table_is_called(const struct diff_table *table, const char *name)
+{
+    const char *dot = strchr(table->name, '.');
+
+    return strcmp(table->name, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0) ||
+           strcmp(table->sql_names[IN_COPY], name) == 0 || strcmp(table->topic, name) == 0;
+}
+
+bool compare_list(struct compare *compare, struct err *err)
+{
+    const struct command_line *line = &compare->survey->line;
+    struct database_diff *diff = compare->diff;
+
+    if (!database_diff_list(diff, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < diff->count; i++) {
+        diff->tables[i].is_chosen = line->table_count == 0;
+    }
+    for (size_t named = 0; named < line->table_count; named++) {
+        bool is_there = false;
+
+        for (size_t i = 0; i < diff->count; i++) {
+            if (table_is_called(&diff->tables[i], line->tables[named])) {
+                diff->tables[i].is_chosen = is_there = true;
+            }
+        }
+        if (!is_there) {
+            return err_set(err, ERR_USAGE, 0,
+                           "the job fills no table '%s'. Without --table, compare lists all",
+                           line->tables[named]);
+        }
+    }
+    return true;
+}
+
+/* A standby doesn't have the primary's slots. */
+static bool compare_check_slot(struct compare *compare, struct err *err)
+{
+    const struct postgres_server *source = &compare->diff->source;
+
+    return database_diff_ask_source(compare->diff, err) &&
+           (source->has_active_slot || source->is_standby ||
+            err_set(err, ERR_TEMPORARY, 0,
+                    "no logical replication slot of the database %s is active, so changes don't "
+                    "reach the copy now. Start Debezium's connector, and try again",
+                    source->database));
+}
+
+bool compare_judge(struct compare *compare, struct err *err)
+{
+    bool has_suspects = false;
+
+    compare->told_ms = wait_now_ms();
+    if (!compare_check_slot(compare, err) ||
+        !database_diff_first_look(compare->diff, &has_suspects, err)) {
+        return false;
+    }
+    return !has_suspects || (compare_check_slot(compare, err) &&
+                             compare_await_debezium(compare, compare->diff->source.now_ms, err) &&
+                             compare_check_slot(compare, err) && compare_await_job(compare, err) &&
+                             database_diff_second_look(compare->diff, err));
+}
+
+bool compare_run(struct survey *survey, bool is_repair, struct err *err)
+{
+    struct compare compare;
+    struct err unwritten;
+    bool ok = compare_init(&compare, survey, is_repair, err);
+    bool is_judged;
+
+    /* The databases come first: they answer at once, where a broker that is away takes a minute. */
+    ok = ok && database_diff_ask_source(compare.diff, err) && compare_ask_topics(&compare, err) &&
+         compare_list(&compare, err) &&
+         (survey->line.table_count > 0 ||
+          database_diff_list_others(compare.diff, &compare.others, err));
+    is_judged = ok && compare_judge(&compare, err);
+    ok = is_judged && (!survey->line.yes || database_diff_repair(compare.diff, err));
+    if (is_judged) { /* also after an error: some rows may have been written */
+        survey->code = compare_report(&compare);
+    }
+    if (ok) {
+        ok = compare_write_metrics(&compare, survey->code, err);
+    } else if (compare.diff != NULL &&
+               !compare_write_metrics(&compare, err_exit_code(err->kind), &unwritten)) {
+        (void)command_line_failed(&unwritten);
+    }
+    compare_deinit(&compare);
+    return ok;
+}

@@ -1,0 +1,88 @@
+/* What `compare` and `repair` share. A run goes so:
+ *
+ *     compare_list ─► the command chooses tables ─► compare_judge ─► (database_diff_repair)
+ *                                                                          ─► compare_report
+ *
+ * compare.c has the run, compare_wait.c its waits, and compare_report.c its answer. The work in the
+ * two databases is behind parts/database/database_diff.h. Main thread. */
+#ifndef COMPARE_H
+#define COMPARE_H
+
+#include "parts/database/database_diff.h"
+#include "recover/survey.h"
+
+/* What the last run with a table has found. It outlasts the run, for --watch and its metrics. */
+struct compare_memory {
+    char *topic;
+    bool is_compared;
+    int64_t rows, unjudged;
+    int64_t left[DIFF_KINDS]; /* rows that differed, and weren't repaired */
+    int64_t repaired;         /* in all runs */
+
+    char *signature; /* of the table in that run; NULL = there was none */
+    int64_t due_ms;  /* when it needs the next run, even with this signature */
+    int failures;    /* runs in a row */
+};
+
+struct compare {
+    struct survey *survey;
+    struct database_diff *diff;
+    bool is_repair;
+    struct config_list others; /* the source's tables that the job doesn't fill */
+    struct compare_memory *memories;
+    size_t memory_count;
+    int64_t told_ms; /* when progress was last shown */
+
+    /* compare_wait.c */
+    struct ledger *scratch; /* NULL = no record was read yet. It keeps a registry's schemas */
+    struct serde *serde;
+    struct event_time {
+        int64_t ms, lsn; /* in the source; 0 = the event doesn't tell */
+        bool is_snapshot;
+    } newest; /* of the job's topics, for a standby */
+};
+
+/* ERR_SETTINGS: it isn't a job that can be compared. Call compare_deinit also then. */
+MUST_CHECK bool compare_init(struct compare *compare, struct survey *survey, bool is_repair,
+                             struct err *err);
+void compare_deinit(struct compare *compare);
+
+/* Asks Kafka for the job's topics. */
+MUST_CHECK bool compare_ask_topics(struct compare *compare, struct err *err);
+
+/* Lists the tables, and chooses those of --table. ERR_USAGE: one of them isn't there. */
+MUST_CHECK bool compare_list(struct compare *compare, struct err *err);
+
+/* Finds the rows that differ in the chosen tables. ERR_TEMPORARY: that can't be told now. */
+MUST_CHECK bool compare_judge(struct compare *compare, struct err *err);
+
+/* All of one run, with its answer. Sets the survey's exit code. */
+MUST_CHECK bool compare_run(struct survey *survey, bool is_repair, struct err *err);
+
+/* The topic's, which is added if it is new. Valid until the next call. */
+struct compare_memory *compare_memory_of(struct compare *compare, const char *topic);
+
+/* Shows the line on stderr, unless progress was shown a few seconds ago. */
+void compare_tell(struct compare *compare, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* ---- compare_wait.c ---- */
+
+/* V3, the wait for Debezium. `looked_ms`: the source's clock after the first look. */
+MUST_CHECK bool compare_await_debezium(struct compare *compare, int64_t looked_ms, struct err *err);
+
+/* V4, the wait for the job. */
+MUST_CHECK bool compare_await_job(struct compare *compare, struct err *err);
+
+/* V5, the standby. Returns at once for a primary. `arg` is the struct compare. */
+MUST_CHECK bool compare_await_replay(void *arg, struct err *err);
+
+/* ---- compare_report.c ---- */
+
+/* Prints what the run has found in the chosen tables, and remembers it. Returns the exit code. */
+int compare_report(struct compare *compare);
+
+/* Writes the file of --metrics, if there is one. `code`: of the last run. */
+MUST_CHECK bool compare_write_metrics(struct compare *compare, int code, struct err *err);
+
+#endif
