@@ -369,7 +369,7 @@ static bool run_batch(struct trial *trial, struct err *err)
             return false;
         }
     }
-    output_table_warn_of_drift(trial->pipeline->table);
+    output_table_committed(trial->pipeline->table);
     for (size_t i = 0; i < trial->outbox.count; i++) {
         const struct outbox_record *record = &trial->outbox.items[i];
 

@@ -28,7 +28,12 @@ struct table_run {
     struct fk_order fk_order;
     uint32_t *order;
     size_t count;
-    bool needs_ddl; /* a table or a column is missing */
+    bool needs_ddl; /* a table or a column is missing, or too narrow */
+
+    /* From the first event on whose key has gained fields: its table, and its record. */
+    struct target *rekeyed;
+    size_t rekeyed_record;
+    size_t *ends; /* as output_table_batch_ends gives them */
 };
 
 /* ---- a record ---- */
@@ -166,6 +171,57 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
         err);
 }
 
+/* ---- a key that has gained fields ---- */
+
+/* Events with the old key need the old primary key to find their rows. So the batch ends before the
+ * first event with the new key, but keeps those with the old one that other partitions still have.
+ * True: the record is that event, or comes after it. */
+static bool table_run_ends_before(struct table_run *table_run, const struct change *change,
+                                  size_t record)
+{
+    const struct batch_run *run = table_run->run;
+    struct topic_target *topic = table_run_topic(table_run, record);
+    struct target *target = topic->target;
+    uint32_t range = run->records->items[record].range;
+    bool has_gained = target->def != NULL &&
+                      alter_check_key(&target->alter, target->def, change, &topic->drift.source);
+
+    if (table_run->rekeyed == NULL && has_gained) {
+        table_run->rekeyed = target;
+        table_run->rekeyed_record = record;
+        table_run->ends = mem_array(run->batch->range_count, sizeof(*table_run->ends));
+        for (size_t i = 0; i < run->batch->range_count; i++) {
+            table_run->ends[i] = SIZE_MAX;
+        }
+    }
+    if (table_run->rekeyed == NULL ||
+        (target == table_run->rekeyed && !has_gained && table_run->ends[range] == SIZE_MAX)) {
+        target->run_records++;
+    } else if (table_run->ends[range] == SIZE_MAX) {
+        table_run->ends[range] = record;
+    }
+    return table_run->rekeyed != NULL;
+}
+
+/* The key changes at once if the table has no older event in the batch. A retry and a sample can't
+ * end earlier. */
+static void table_run_rekey(struct table_run *table_run)
+{
+    struct target *target = table_run->rekeyed;
+    struct change change;
+
+    table_run->needs_ddl = true;
+    if (target->run_records > 0 && !table_run->run->is_retry && table_run->run->lines == NULL) {
+        return;
+    }
+    table_run_read(table_run, &change, table_run->rekeyed_record);
+    alter_add_key(&target->alter, target->def, &change);
+    change_deinit(&change);
+    target->needs_ddl = true;
+    free(table_run->ends);
+    table_run->ends = NULL;
+}
+
 /* ---- all records ---- */
 
 static bool table_run_write(struct table_run *table_run, struct target *target, size_t record,
@@ -205,10 +261,20 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
 
     change->is_debezium |= target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM;
     drift_observe(drift, change, settings->create_columns ? target->def : NULL);
+    if (table_run_ends_before(table_run, change, record)) {
+        return true;
+    }
     if (target->def == NULL) {
         return table_run_note_missing(table_run, target, change, record, err);
     }
+    alter_check_types(&target->alter, target->def, change, &drift->source);
     fits = table_run_make_row(table_run, change, record, at);
+    if (fits) {
+        alter_check_values(&target->alter, target->def, change, row);
+    }
+    if (target->alter.is_due) {
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
     table_run_note_extras(table_run, target, change);
     if (table_run->needs_ddl) {
         return true;
@@ -217,10 +283,17 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return false;
     }
     if (row->fault[0] != '\0') {
+        alter_warn(&target->alter, target->def, true);
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     target_warnings_row(target, change, row, record);
     return true;
+}
+
+/* The record may fit once its table is altered. */
+static bool table_run_may_alter(const struct table_run *table_run, const struct change *change)
+{
+    return table_run->targets->config->table.alter_columns && change->is_debezium;
 }
 
 /* A record that doesn't fit must not affect the order of the others. In change_order it would, if
@@ -243,7 +316,8 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
             next->timestamp_ms < items[i].timestamp_ms &&
             table_run_target(table_run, i)->def != NULL) {
             table_run_read(table_run, &change, i);
-            if (!table_run_make_row(table_run, &change, i, SIZE_MAX)) {
+            if (!table_run_may_alter(table_run, &change) &&
+                !table_run_make_row(table_run, &change, i, SIZE_MAX)) {
                 ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
             }
             change_deinit(&change);
@@ -273,6 +347,9 @@ static bool table_run_take_all(struct table_run *table_run, struct err *err)
         table_run_read(table_run, &change, table_run->order[at]);
         ok = table_run_take(table_run, &change, at, err);
         change_deinit(&change);
+    }
+    if (ok && table_run->rekeyed != NULL) {
+        table_run_rekey(table_run);
     }
     /* The dead-letter topics get the records in the order of their offsets. */
     if (run->aside_count > run->forced) {
@@ -329,10 +406,20 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
         ok = table_run_take_all(&table_run, err);
         fk_order_finish(&table_run.fk_order);
     }
+    for (size_t i = 0; ok && i < targets->count; i++) {
+        alter_warn(&targets->items[i]->alter, targets->items[i]->def, false);
+    }
+    free(table->ends);
+    table->ends = table_run.ends;
     row_deinit(&table_run.row);
     free(table_run.order);
     free(table_run.inputs);
     return ok;
+}
+
+const size_t *output_table_batch_ends(const struct output_table *table)
+{
+    return table == NULL ? NULL : table->ends;
 }
 
 /* ---- for messages ---- */

@@ -38,11 +38,11 @@ struct targets *output_table_targets(const struct output_table *table);
 MUST_CHECK bool output_table_define(struct output_table *table, struct target *target,
                                     const char *json, int64_t wall_ms, struct err *err);
 
-/* The last run has failed because tables or columns are missing: see each target's `needs_ddl`.
- * Accepts NULL. */
+/* The last run has failed because tables or columns are missing, or too narrow: see each target's
+ * `needs_ddl`. Accepts NULL. */
 bool output_table_needs_ddl(const struct output_table *table);
 
-/* Creates the missing tables and columns in the ledger, in a transaction of its own. */
+/* Creates or alters these tables and columns in the ledger, in a transaction of its own. */
 MUST_CHECK bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct err *err);
 
 /* For tables of the ledger: the user's text, and SQL after it that fills them much as the job does.
@@ -57,6 +57,11 @@ MUST_CHECK bool output_table_print_sql(struct output_table *table, char **text_o
 MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
                                  struct err *err);
 
+/* After a run that has failed: the batch must end earlier, as a table's key changes. For each range
+ * the index of the first record to leave out; SIZE_MAX = none. NULL = the run had another reason.
+ * Accepts NULL. */
+const size_t *output_table_batch_ends(const struct output_table *table);
+
 /* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
  * 7.5". The caller frees the text. */
 char *output_table_explain(struct output_table *table, struct batch_run *run,
@@ -65,12 +70,11 @@ char *output_table_explain(struct output_table *table, struct batch_run *run,
 /* ---- output_table_source.c ---- */
 
 /* [txn] After a run that has succeeded: stores what its events have told of their source tables,
- * and an event for each sign of drift (table/drift.h). */
-MUST_CHECK bool output_table_store_sources(struct output_table *table, int64_t wall_ms,
-                                           struct err *err);
+ * an event for each sign of drift (table/drift.h), and what they need altered (table/alter.h). */
+MUST_CHECK bool output_table_store(struct output_table *table, int64_t wall_ms, struct err *err);
 
 /* After that transaction is committed: logs the signs. Accepts NULL. */
-void output_table_warn_of_drift(struct output_table *table);
+void output_table_committed(struct output_table *table);
 
 /* Merges what oncesink_source has for the topic into the ledger's description, in a transaction of
  * its own. Takes what `theirs` owns; NULL = it has nothing. *json_out: what oncesink_source should

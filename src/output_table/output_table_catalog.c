@@ -32,8 +32,8 @@ static bool catalog_define(struct output_table *table, struct target *target, st
         }
         sqlite_table_forget(table->sqlite, target);
     }
-    (void)target_define(table->targets, target, def);
-    return true;
+    return !target_define(table->targets, target, def) ||
+           output_table_load_alter(table, target, err);
 }
 
 bool output_table_load(struct output_table *table, struct target *target, struct err *err)
@@ -168,6 +168,7 @@ void output_table_close(struct output_table *table)
     }
     sqlite_tables_close(table->sqlite);
     targets_free(table->targets);
+    free(table->ends);
     free(table);
 }
 

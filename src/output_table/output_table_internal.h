@@ -9,12 +9,17 @@ struct output_table {
     struct ledger *ledger;
     struct targets *targets;
     struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
+    size_t *ends;                 /* for output_table_batch_ends */
 };
 
 /* Loads the target's definition from the ledger: from SQLite's catalog, or the stored copy of
  * PostgreSQL's last answer. */
 MUST_CHECK bool output_table_load(struct output_table *table, struct target *target,
                                   struct err *err);
+
+/* Gives the target the statements that the ledger has for its definition. */
+MUST_CHECK bool output_table_load_alter(struct output_table *table, struct target *target,
+                                        struct err *err);
 
 /* Before a run: forgets the last run's signs, and what it has learned of the sources unless the
  * ledger has committed that. */

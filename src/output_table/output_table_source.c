@@ -1,12 +1,34 @@
 /* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
  * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
- * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once. */
+ * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once.
+ *
+ * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses stays
+ * staged, and isn't run again when the job starts with output.alter.columns. */
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"
 #include "config/config_list.h"
 
-#define KEPT_AS "source" /* its name in the ledger's table of schema registry answers */
+/* Their names in the ledger's table of schema registry answers. */
+#define KEPT_AS       "source"
+#define ALTER_KEPT_AS "alter"
+
+bool output_table_load_alter(struct output_table *table, struct target *target, struct err *err)
+{
+    char *json = NULL;
+
+    if (target->def == NULL || table->sqlite != NULL) {
+        return true;
+    }
+    if (!ledger_answer_find(table->ledger, ALTER_KEPT_AS, target->name, &json, err)) {
+        return false;
+    }
+    if (json != NULL) {
+        alter_read(&target->alter, target->def, json);
+    }
+    free(json);
+    return true;
+}
 
 bool output_table_load_sources(struct output_table *table, struct err *err)
 {
@@ -51,8 +73,10 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
     return ok;
 }
 
-bool output_table_store_sources(struct output_table *table, int64_t wall_ms, struct err *err)
+bool output_table_store(struct output_table *table, int64_t wall_ms, struct err *err)
 {
+    bool ok = true;
+
     for (size_t i = 0; i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
 
@@ -60,11 +84,22 @@ bool output_table_store_sources(struct output_table *table, int64_t wall_ms, str
             return false;
         }
     }
-    return true;
+    for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
+        const struct target *target = table->targets->items[i];
+        char *json = target->alter.has_changed ? alter_write(&target->alter, target->def) : NULL;
+
+        ok = json == NULL ||
+             ledger_answer_put(table->ledger, ALTER_KEPT_AS, target->name, json, wall_ms, err);
+        free(json);
+    }
+    return ok;
 }
 
-void output_table_warn_of_drift(struct output_table *table)
+void output_table_committed(struct output_table *table)
 {
+    for (size_t i = 0; table != NULL && i < table->targets->count; i++) {
+        table->targets->items[i]->alter.has_changed = false;
+    }
     for (size_t i = 0; table != NULL && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
 

@@ -79,10 +79,22 @@ struct postgres_table {
     "SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class WHERE "               \
     "oid = ANY (family) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1"
 
+/* For table/alter.h: the primary key's name, the columns of domains, and the labels of enums. */
+#define ALTER_SQL                                                                                  \
+    "'primary', (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),"     \
+    " 'domains', (SELECT json_object_agg(attname, true ORDER BY attnum) FROM pg_attribute"         \
+    "  JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"                              \
+    "  (typtype = 'd' OR (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))),"             \
+    " 'labels', (SELECT json_object_agg(attname, ARRAY (SELECT enumlabel FROM pg_enum"             \
+    "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM pg_attribute"         \
+    "  JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"     \
+    "  THEN t.oid WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                      \
+    "  WHERE attrelid = c.oid AND e.typtype = 'e')"
+
 enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
 
-/* A row for each name of the array, in its order. COLUMNS_SQL is put in later: a C compiler needn't
- * accept so long a string. */
+/* A row for each name of the array, in its order. COLUMNS_SQL and ALTER_SQL are put in later: a C
+ * compiler needn't accept so long a string. */
 #define TABLES_SQL                                                                                 \
     "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
     " 'database', true, 'id', c.oid::bigint, 'columns', (%s),"                                     \
@@ -93,7 +105,7 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
     " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
     " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
-    "  extract(timezone FROM timestamptz '2000-07-01') = 0) END, part, is_foreign "                \
+    "  extract(timezone FROM timestamptz '2000-07-01') = 0, %s) END, part, is_foreign "            \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
     "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
@@ -180,8 +192,9 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
             free(name);
         }
     }
-    ok = postgres_run(postgres,
-                      mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL, names.at), err);
+    ok = postgres_run(
+        postgres, mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL, ALTER_SQL, names.at),
+        err);
     buffer_deinit(&names);
     for (size_t i = 0; ok && i < tables->count; i++) {
         struct postgres_table *table = &tables->items[i];

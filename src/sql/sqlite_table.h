@@ -33,9 +33,9 @@ MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *
 void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables,
                                     const struct table_def *def);
 
-/* [txn] Creates the target's table, or its new columns. Without output.create.tables a missing
- * table gets only the kafka_* columns. */
-MUST_CHECK bool sqlite_table_run_ddl(struct sqlite_tables *tables, const struct target *target,
+/* [txn] Creates the target's table, or its new columns, or else widens its columns. Without
+ * output.create.tables a missing table gets only the kafka_* columns. */
+MUST_CHECK bool sqlite_table_run_ddl(struct sqlite_tables *tables, struct target *target,
                                      int64_t wall_ms, struct err *err);
 
 /* ---- sqlite_table_write.c ---- */

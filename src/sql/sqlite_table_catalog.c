@@ -213,6 +213,11 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
     }
     if (def != NULL) {
         def->has_whole_keys = catalog_has_whole_keys(ledger, def);
+        def->may_replace_columns =
+            !sqlite_table_is_in_text(tables->sql, table) &&
+            !catalog_finds(ledger, sqlite3_mprintf("SELECT 1 FROM sqlite_schema WHERE type = "
+                                                   "'trigger' AND tbl_name = %Q COLLATE NOCASE",
+                                                   table));
     }
     *def_out = def;
     free(type);
@@ -267,6 +272,31 @@ static bool catalog_add_columns(struct sqlite_tables *tables, const struct targe
     return ok;
 }
 
+/* SQLite refuses to drop a column that an index or a view uses. The ledger's own errors, such as a
+ * full disk, have other codes. */
+static bool catalog_alter(struct sqlite_tables *tables, struct target *target,
+                          const struct alteration *item, int64_t wall_ms, struct err *err)
+{
+    struct ledger *ledger = tables->sql->ledger;
+    bool is_lost;
+    int code;
+
+    if (!ledger_savepoint(ledger, err)) {
+        return false;
+    }
+    code = sqlite3_exec(ledger->db, item->statement, NULL, NULL, NULL);
+    if (code == SQLITE_OK) {
+        log_notice("output.alter.columns: %s", item->statement);
+        return ledger_event(ledger, EVENT_OPERATOR, 0, wall_ms, err, "output.alter.columns: %s",
+                            item->statement);
+    }
+    if (code != SQLITE_ERROR) {
+        return ledger_error(ledger, err, "output.alter.columns");
+    }
+    alter_give_up(&target->alter, target->def, item, sqlite3_errmsg(ledger->db));
+    return ledger_undo(ledger, &is_lost, err);
+}
+
 static bool catalog_add_table(struct sqlite_tables *tables, const struct target *target,
                               int64_t wall_ms, struct err *err)
 {
@@ -297,9 +327,18 @@ static bool catalog_add_table(struct sqlite_tables *tables, const struct target 
     return ok;
 }
 
-bool sqlite_table_run_ddl(struct sqlite_tables *tables, const struct target *target,
-                          int64_t wall_ms, struct err *err)
+bool sqlite_table_run_ddl(struct sqlite_tables *tables, struct target *target, int64_t wall_ms,
+                          struct err *err)
 {
-    return target->def != NULL ? catalog_add_columns(tables, target, wall_ms, err)
-                               : catalog_add_table(tables, target, wall_ms, err);
+    bool ok = true;
+
+    if (target_needs_creating(target)) {
+        return target->def != NULL ? catalog_add_columns(tables, target, wall_ms, err)
+                                   : catalog_add_table(tables, target, wall_ms, err);
+    }
+    for (size_t i = 0; ok && i < target->alter.count; i++) {
+        ok = !alter_should_run(&target->alter, &target->alter.items[i]) ||
+             catalog_alter(tables, target, &target->alter.items[i], wall_ms, err);
+    }
+    return ok;
 }

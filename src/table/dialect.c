@@ -174,11 +174,40 @@ static char *sqlite_type_for(const struct ddl_column *column)
     return mem_text(column->is_list ? "TEXT" : TYPES[column->kind].sqlite);
 }
 
+/* ---- another type ---- */
+
+static char *postgres_retype(const struct table_def *def, const struct column *column,
+                             const char *type)
+{
+    return mem_print("ALTER TABLE %s ALTER %s TYPE %s", def->name, column->sql_name, type);
+}
+
+/* SQLite can only replace a column, and the new one has no constraints. Only a STRICT table refuses
+ * other types. */
+static char *sqlite_retype(const struct table_def *def, const struct column *column,
+                           const char *type)
+{
+    const char *table = def->name;
+    const char *name = column->sql_name;
+    bool is_plain = !column->is_required && column->default_expr == NULL;
+
+    for (size_t i = 0; i < def->key_count; i++) {
+        is_plain &= !table_key_has(&def->keys[i], (size_t)(column - def->columns));
+    }
+    if (!def->may_replace_columns || !column->is_strict || !is_plain) {
+        return NULL;
+    }
+    return mem_print("ALTER TABLE %s ADD COLUMN oncesink_new %s; UPDATE %s SET oncesink_new = %s; "
+                     "ALTER TABLE %s DROP COLUMN %s; ALTER TABLE %s RENAME oncesink_new TO %s",
+                     table, type, table, name, table, name, table, name);
+}
+
 /* ---- the two dialects ---- */
 
 const struct dialect DIALECT_POSTGRES = {
     .read_type = postgres_read_type,
     .type_for = postgres_type_for,
+    .retype = postgres_retype,
     .add_column = "ADD COLUMN IF NOT EXISTS", /* another job may add the same column */
     .table_suffix = "",
     .name_max = 63,
@@ -188,6 +217,7 @@ const struct dialect DIALECT_POSTGRES = {
 const struct dialect DIALECT_SQLITE = {
     .read_type = sqlite_read_type,
     .type_for = sqlite_type_for,
+    .retype = sqlite_retype,
     .add_column = "ADD COLUMN",
     .table_suffix = " STRICT",
     .name_max = SIZE_MAX,

@@ -8,12 +8,15 @@
 
 struct column;
 struct ddl_column;
+struct table_def;
 
 struct dialect {
     /* What does the name of the column's type mean? Sets its `kind`, `is_list` and `size`. */
     void (*read_type)(struct column *column);
     /* Which type does a new column get? The caller frees the name. */
     char *(*type_for)(const struct ddl_column *column);
+    /* How does a column get another type? The caller frees the statement; NULL = it can't. */
+    char *(*retype)(const struct table_def *def, const struct column *column, const char *type);
 
     const char *add_column;   /* stands between ALTER TABLE name and the new column */
     const char *table_suffix; /* ends a CREATE TABLE */

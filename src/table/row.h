@@ -51,8 +51,9 @@ struct row {
     char fault[ROW_FAULT_SIZE];
     struct yyjson_val *culprit;
 
+    struct field *fields; /* of a write: the field of each column */
+
     /* Private to row.c. */
-    struct field *fields;
     size_t room, extra_room;
 };
 

@@ -113,6 +113,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->has_heirs = member_is_true(root, "heirs");
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
+    def->primary_name = member_text(root, "primary");
     def->parents = yyjson_obj_get(root, "parents");
     def->bases = yyjson_obj_get(root, "bases");
     def->columns = mem_array(columns.max, sizeof(*def->columns));
@@ -123,6 +124,8 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
         if (!column_read(column, json, def->dialect)) {
             return false;
         }
+        column->is_domain = member_is_true(yyjson_obj_get(root, "domains"), column->name);
+        column->labels = yyjson_obj_get(yyjson_obj_get(root, "labels"), column->name);
         if (column->source != FROM_FIELD && column->generation != GENERATED_STORED) {
             def->parts[column->source] = column;
         }
@@ -183,6 +186,11 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
             column->has_field = before->has_field;
         }
     }
+}
+
+bool table_def_differs(const struct table_def *def, const struct table_def *old)
+{
+    return strncmp(def->text, old->text, strlen(old->text) - strlen("}")) != 0;
 }
 
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,

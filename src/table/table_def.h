@@ -74,6 +74,8 @@ struct column {
     bool is_checked;  /* a CHECK constraint uses it */
     bool is_strict;   /* SQLite's: the table is STRICT */
     bool is_literal;  /* a text type whose values are equal only if their bytes are */
+    bool is_domain;
+    struct yyjson_val *labels; /* of an enum; else NULL */
 
     /* What the job has seen so far. */
     bool has_field;  /* some record had a field of this name */
@@ -124,12 +126,15 @@ struct table_def {
     bool has_heirs; /* other tables inherit from it, and aren't its partitions */
     bool is_utc;    /* the session's time zone is UTC */
     int64_t id;
+    const char *primary_name;   /* of the primary key's constraint; NULL = unknown */
     struct yyjson_val *parents; /* ids of the tables that its foreign keys point to */
     struct yyjson_val *bases;   /* … of those that it inherits from, or is a partition of */
 
     enum table_release release;
     bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
-    unsigned warned;     /* for warn_once */
+    bool
+        may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
+    unsigned warned;         /* for warn_once */
     struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* recent keys, for warn_of_serial */
 };
 
@@ -169,6 +174,9 @@ void table_def_free(struct table_def *def); /* accepts NULL */
 /* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
  * the table and for each column whose type is unchanged. Either may be NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
+
+/* The table has changed. An earlier release has stored fewer members, at the end of the JSON. */
+bool table_def_differs(const struct table_def *def, const struct table_def *old);
 
 /* The column for a field of that name; NULL = there is none. Case always counts here. The search
  * begins at the index `near`. PostgreSQL truncates long names, so `name` is truncated too. */

@@ -76,6 +76,7 @@ static void target_free(struct target *target)
     config_list_deinit(&target->warnings.left_out);
     table_def_free(target->def);
     ddl_deinit(&target->ddl);
+    alter_deinit(&target->alter);
     change_schemas_deinit(&target->schemas);
     free(target);
 }
@@ -94,6 +95,7 @@ static struct target *targets_add(struct targets *targets, const char *topic)
         }
     }
     target->index = targets->count;
+    target->alter.settings = &targets->config->table;
     targets->items = mem_grow(targets->items, targets->count + 1, sizeof(*targets->items));
     targets->items[targets->count++] = target;
     return target;
@@ -234,6 +236,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
             targets_find_topic(targets, target->topics.items[i])->is_published = false;
         }
     }
+    alter_reset(&target->alter);
     table_def_inherit(def, target->def);
     table_def_free(target->def);
     target->def = def;
@@ -304,6 +307,7 @@ bool target_check(const struct targets *targets, struct target *target, struct e
 void target_begin_run(struct target *target)
 {
     target->needs_ddl = false;
+    target->run_records = 0;
     ddl_deinit(&target->ddl);
     target->warnings.new_tombstones = 0;
     target->warnings.last_record = 0;

@@ -8,6 +8,7 @@
 #ifndef TARGET_H
 #define TARGET_H
 
+#include "table/alter.h"
 #include "table/ddl.h"
 #include "table/drift.h"
 #include "table/row.h"
@@ -36,8 +37,10 @@ struct target {
     size_t rank;           /* above the ranks of the targets that its foreign keys refer to */
     bool is_parent;        /* another target's foreign key refers to it */
 
-    bool needs_ddl; /* the last run has failed, as the table or some columns are missing */
+    bool needs_ddl; /* the last run has failed, as the table or columns are missing or too narrow */
     struct ddl ddl; /* the missing columns */
+    struct alter alter; /* the columns that are too narrow */
+    size_t run_records; /* that this run has read for it so far */
     struct change_schemas schemas;
     struct target_warnings warnings;
     bool is_sharing_told;
@@ -81,6 +84,12 @@ void targets_rank(struct targets *targets);
 
 /* Checks the target against the settings. ERR_SETTINGS: the job can't fill this table. */
 MUST_CHECK bool target_check(const struct targets *targets, struct target *target, struct err *err);
+
+/* After needs_ddl: the table or columns must be created. Otherwise columns must be altered. */
+static inline bool target_needs_creating(const struct target *target)
+{
+    return target->def == NULL || ddl_has_columns(&target->ddl);
+}
 
 /* Forgets what the last run has found. */
 void target_begin_run(struct target *target);

@@ -328,6 +328,20 @@ bool database_write_rows(struct database *database, struct database_refused *ref
     return postgres_write_anew(postgres, err) && database_write_tables(database, refused, err);
 }
 
+/* An earlier start without output.alter.columns may have staged the batch, and stopped at it. */
+static bool database_alter_for_staged(struct database *database, struct err *err)
+{
+    const struct database_columns columns = database_columns(database);
+
+    if (database->is_altered_for_staged || !database->job->runtime.config->table.alter_columns) {
+        return true;
+    }
+    database->is_altered_for_staged =
+        database_columns_load(&columns, &database->job->active.plan, err) &&
+        database_columns_alter(&columns, err);
+    return database->is_altered_for_staged;
+}
+
 /* Writes the rows and the stamp in one transaction, unless the database has the stamp already.
  * Commits once the staged batch is on the ledger's disk (delivery_await_disk). The next batch is
  * read while PostgreSQL is at work. */
@@ -343,7 +357,8 @@ static bool database_write(struct database *database, void *arg, struct err *err
 
     (void)arg;
     postgres_wait_with(postgres, patience, database_read_next, job);
-    if (!database_reach(database, err) || !database_publish_sources(database, err) ||
+    if (!database_reach(database, err) || !database_alter_for_staged(database, err) ||
+        !database_publish_sources(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, false, &found, err) ||
         !postgres_write_begin(postgres, &database->begun, err) ||
         !database_check_progress(database, &found, &is_there, err)) {

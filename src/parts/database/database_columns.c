@@ -17,7 +17,7 @@ static bool columns_load_target(const struct database_columns *columns, struct t
         return false;
     }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
-        strcmp(def->text, target->def->text) != 0) {
+        table_def_differs(def, target->def)) {
         log_notice("the columns of the table %s have changed: the job goes on with them",
                    def->name);
     }
@@ -185,7 +185,7 @@ bool database_columns_run(struct postgres *postgres, const struct target *target
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
 
-/* Begins the transaction. *is_done_out: another member has changed the table since this one read
+/* Begins the transaction. *is_done_out: somebody has changed the table since this process read
  * its definition, so the records must be compared with it again. Then the transaction has ended. */
 static bool columns_begin_creating(const struct database_columns *columns,
                                    const struct target *target, bool *is_done_out, struct err *err)
@@ -194,7 +194,7 @@ static bool columns_begin_creating(const struct database_columns *columns,
     struct table_def *def;
 
     *is_done_out = false;
-    if (!columns->is_shared) {
+    if (!columns->is_shared && target_needs_creating(target)) {
         return postgres_run(postgres, mem_text(POSTGRES_BEGIN), err);
     }
     postgres_tables_invalidate(columns->tables);
@@ -251,7 +251,80 @@ bool database_columns_create(const struct database_columns *columns, struct err 
     const struct targets *targets = output_table_targets(columns->pipeline->table);
 
     for (size_t i = 0; i < targets->count; i++) {
-        if (targets->items[i]->needs_ddl && !columns_create_for(columns, targets->items[i], err)) {
+        struct target *target = targets->items[i];
+
+        if (target->needs_ddl && target_needs_creating(target) &&
+            !columns_create_for(columns, target, err)) {
+            return false;
+        }
+    }
+    return database_columns_alter(columns, err);
+}
+
+/* ---- columns that are too narrow ---- */
+
+/* Readers queue up behind an ALTER that waits for its lock, so it doesn't wait long. A rewrite takes
+ * as long as it takes. A date becomes its midnight in UTC. */
+#define ALTER_SETTINGS                                                                             \
+    "SET LOCAL lock_timeout = '1s'; SET LOCAL statement_timeout = 0; SET LOCAL TimeZone = 'UTC'"
+
+static bool columns_run_alteration(struct postgres *postgres, struct target *target,
+                                   const struct alteration *item, struct err *err)
+{
+    if (postgres_run(postgres, mem_print("SAVEPOINT wider; %s", item->statement), err)) {
+        return true;
+    }
+    if (err->kind != ERR_DECISION && err->kind != ERR_CONTENT) {
+        return err_wrap(err, "output.alter.columns: %s", item->statement);
+    }
+    alter_give_up(&target->alter, target->def, item, err->text);
+    return postgres_run(postgres, mem_text("ROLLBACK TO wider"), err);
+}
+
+/* The transaction has no rows, so these can use a new label of an enum afterwards. */
+static bool columns_alter_for(const struct database_columns *columns, struct target *target,
+                              struct err *err)
+{
+    struct postgres *postgres = columns->postgres;
+    struct alter *alter = &target->alter;
+    bool is_done;
+    bool ok;
+
+    ddl_deinit(&target->ddl);
+    target->needs_ddl = true;
+    ok = columns_begin_creating(columns, target, &is_done, err);
+    if (ok && !is_done) {
+        ok = postgres_run(postgres, mem_text(ALTER_SETTINGS), err);
+        for (size_t i = 0; ok && i < alter->count; i++) {
+            ok = !alter_should_run(alter, &alter->items[i]) ||
+                 columns_run_alteration(postgres, target, &alter->items[i], err);
+        }
+        ok = ok && postgres_run(postgres, mem_text("COMMIT"), err);
+        for (size_t i = 0; ok && i < alter->count; i++) {
+            if (alter_should_run(alter, &alter->items[i])) {
+                log_notice("output.alter.columns: %s", alter->items[i].statement);
+            }
+        }
+        postgres_tables_invalidate(columns->tables);
+    }
+    ok = ok && columns_load_target(columns, target, err);
+    /* A new definition has no items. DROP NOT NULL does nothing against a domain's NOT NULL. */
+    for (size_t i = 0; ok && !is_done && i < alter->count; i++) {
+        if (alter_should_run(alter, &alter->items[i])) {
+            alter_give_up(alter, target->def, &alter->items[i], "the statement has had no effect");
+        }
+    }
+    target->needs_ddl = false;
+    return ok;
+}
+
+bool database_columns_alter(const struct database_columns *columns, struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        if (targets->items[i]->alter.is_due &&
+            !columns_alter_for(columns, targets->items[i], err)) {
             return false;
         }
     }
@@ -282,6 +355,24 @@ bool database_columns_learn(const struct config *config, struct pipeline *pipeli
     return ok;
 }
 
+static bool columns_assume_altered(struct pipeline *pipeline, struct target *target,
+                                   struct err *err)
+{
+    struct alter *alter = &target->alter;
+    char *json = alter_assume_done(alter, target->def);
+    bool ok;
+
+    for (size_t i = 0; i < alter->count; i++) {
+        if (alter_should_run(alter, &alter->items[i])) {
+            log_notice("the job would run: %s", alter->items[i].statement);
+            alter_give_up(alter, target->def, &alter->items[i], NULL);
+        }
+    }
+    ok = output_table_define(pipeline->table, target, json, 0, err);
+    free(json);
+    return ok;
+}
+
 bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
 {
     const struct targets *targets = output_table_targets(pipeline->table);
@@ -292,6 +383,10 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
         char *text;
 
         if (!target->needs_ddl) {
+            continue;
+        }
+        if (!target_needs_creating(target)) {
+            ok = columns_assume_altered(pipeline, target, err);
             continue;
         }
         if (target->def == NULL && !targets->config->table.create_tables) {

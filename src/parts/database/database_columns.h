@@ -26,9 +26,13 @@ MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns
                                                    void (*warn)(void *arg, const char *text),
                                                    void *arg, struct err *err);
 
-/* After output_table_needs_ddl: creates the missing tables and columns, and commits that.
+/* After output_table_needs_ddl: creates or alters the tables and columns, and commits that.
  * ERR_SETTINGS: a table is missing, and output.create.tables isn't set. */
 MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
+
+/* Runs the statements of output.alter.columns that are due, and commits that. One that PostgreSQL
+ * refuses gets a warning. ERR_TEMPORARY: somebody else has locked the table. */
+MUST_CHECK bool database_columns_alter(const struct database_columns *columns, struct err *err);
 
 /* Inside a transaction: runs the statement that creates or alters the target's table. A missing
  * schema is created before. */

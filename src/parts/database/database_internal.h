@@ -24,6 +24,7 @@ struct database {
     struct postgres_tables tables;
     struct postgres_xact_start begun; /* of the last transaction for a batch */
     bool is_shared;
+    bool is_altered_for_staged;
 
     /* The rest is a member's. */
     struct shared_offsets held; /* its rows of oncesink_offset; only PARTITION_OWNED ones count */

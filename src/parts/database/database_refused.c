@@ -10,6 +10,7 @@
 #include "core/job_internal.h"
 #include "core/topics_outputs.h"
 #include "ledger/ledger_edit.h"
+#include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -244,6 +245,20 @@ static bool refused_check(const struct database_refused *refused,
     return false;
 }
 
+/* Names the statements that would let the table take more. */
+static void refused_warn_of_columns(const struct database_refused *refused)
+{
+    const struct targets *targets = output_table_targets(refused->job->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        if (target->alter.count > 0 && strcmp(target->name, refused->table->name) == 0) {
+            alter_warn(&target->alter, target->def, true);
+        }
+    }
+}
+
 bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *err)
 {
     struct database_refused *refused = arg;
@@ -262,6 +277,7 @@ bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *
                         : refused_line_origin(definition, refused->table, line);
     added->value = refused_json(refused->table, line, &added->origin);
     added->packed = refused_pack(refused->table, line, &added->packed_size);
+    refused_warn_of_columns(refused);
     return refused_check(refused, added, err);
 }
 

@@ -5,6 +5,7 @@
  *          ├ a row names a topic that isn't known: rolled back, the brokers are asked, again
  *          ├ a row needs a schema that isn't known: the same with the schema registry
  *          ├ output.table needs a new table or column: rolled back, the DDL is run, again
+ *          ├ a table's key changes: rolled back, the batch ends before that event, again
  *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
  *          │ aside and the pipeline runs again, or the job stops (on.bad.record)
  *          └ somebody asks the job to stop while the pipeline runs: rolled back
@@ -101,11 +102,43 @@ static void count_records(struct staging *staging)
 {
     struct active_batch *active = &staging->job->active;
 
+    free(staging->input_records);
     staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
     for (size_t i = 0; i < active->plan.range_count; i++) {
         staging->input_records[i] = (int64_t)records_count_range(&active->records, i);
     }
     active->plan.sql.records = (int64_t)active->records.count;
+}
+
+/* `ends`: as output_table_batch_ends gives them. The next batch reads the rest again. */
+static void cut_before(struct staging *staging, const size_t *ends)
+{
+    const struct batch *batch = &staging->job->active.plan;
+    struct records *records = &staging->job->active.records;
+    int64_t *until = mem_array(batch->range_count, sizeof(*until));
+    size_t kept = 0;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        until[i] = ends[i] == SIZE_MAX ? batch->ranges[i].until : batch->ranges[i].from;
+    }
+    batch_run_drop_asides(&staging->run);
+    for (size_t i = 0; i < records->count; i++) {
+        struct input_record record = records->items[i];
+
+        if (i >= ends[record.range]) {
+            continue;
+        }
+        if (ends[record.range] != SIZE_MAX) {
+            until[record.range] = record.offset + 1;
+            staging->epochs[record.range] = record.leader_epoch;
+        }
+        record.fate = RECORD_IN_BATCH;
+        records->items[kept++] = record;
+    }
+    records->count = kept;
+    cut(staging, until);
+    count_records(staging);
+    free(until);
 }
 
 /* Where the inputs go on. */
@@ -404,6 +437,10 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
                                                           job->pipeline, &staging->run, err)) {
         return true;
     }
+    if (err->kind == ERR_TEMPORARY && output_table_batch_ends(job->pipeline->table) != NULL) {
+        cut_before(staging, output_table_batch_ends(job->pipeline->table));
+        return true;
+    }
     if (!output_table_needs_ddl(job->pipeline->table)) {
         return false;
     }
@@ -433,7 +470,7 @@ static bool staging_commit(struct staging *staging, stage_table_creator *create,
         }
     }
     job->delivery.unsynced |= syncs_later;
-    output_table_warn_of_drift(job->pipeline->table);
+    output_table_committed(job->pipeline->table);
     return failpoint("stage-after-commit", err);
 }
 

@@ -50,5 +50,5 @@ bool table_check_run(const struct config *config, struct ledger *ledger, struct 
     for (size_t i = 0; i < targets->count; i++) {
         target_warnings_end(targets->items[i], run->batch, run->records);
     }
-    return output_table_store_sources(table, run->time_ms, err);
+    return output_table_store(table, run->time_ms, err);
 }

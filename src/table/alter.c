@@ -1,0 +1,548 @@
+#include "table/alter.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "config/config_list.h"
+#include "protocol/rows.h"
+#include "table/compat.h"
+#include "table/ddl.h"
+#include "table/strbuf.h"
+
+#include <yyjson.h>
+
+enum { ITEMS_MAX = 100 }; /* later ones are found again when these have run */
+
+/* ---- the items ---- */
+
+static void alteration_deinit(struct alteration *item)
+{
+    free(item->statement);
+    free(item->type);
+    config_list_deinit(&item->key);
+}
+
+void alter_reset(struct alter *alter)
+{
+    for (size_t i = 0; i < alter->count; i++) {
+        alteration_deinit(&alter->items[i]);
+    }
+    free(alter->items);
+    *alter = (struct alter){
+        .settings = alter->settings, .given_up = alter->given_up, .told = alter->told};
+}
+
+void alter_deinit(struct alter *alter)
+{
+    alter_reset(alter);
+    config_list_deinit(&alter->given_up);
+    config_list_deinit(&alter->told);
+}
+
+bool alter_should_run(const struct alter *alter, const struct alteration *item)
+{
+    return alter->settings->alter_columns && item->need == ALTER_WIDENS &&
+           !config_list_has(&alter->given_up, item->statement);
+}
+
+/* After `first`, the type of `second` would narrow the column again. */
+static bool alteration_covers(const struct alteration *first, const struct alteration *second)
+{
+    if (first->column == NULL || first->column != second->column || first->need != second->need ||
+        first->need == ALTER_CONVERTS) {
+        return false;
+    }
+    return first->kind == FIELD_TEXT || (second->kind != FIELD_TEXT && first->kind > second->kind);
+}
+
+/* Takes the item. */
+static void alter_add(struct alter *alter, struct alteration item)
+{
+    bool is_new = alter->count < ITEMS_MAX;
+
+    for (size_t i = 0; is_new && i < alter->count; i++) {
+        is_new = strcmp(alter->items[i].statement, item.statement) != 0 &&
+                 !alteration_covers(&alter->items[i], &item);
+    }
+    if (!is_new) {
+        alteration_deinit(&item);
+        return;
+    }
+    alter->items = mem_grow(alter->items, alter->count + 1, sizeof(*alter->items));
+    alter->items[alter->count++] = item;
+    alter->is_due |= alter_should_run(alter, &item);
+    alter->has_changed = true;
+}
+
+/* A column of a domain would lose the domain's constraints, so a person must decide. */
+static void alter_add_type(struct alter *alter, const struct table_def *def,
+                           const struct column *column, enum field_kind kind,
+                           struct alteration item)
+{
+    item.column = column;
+    item.kind = kind;
+    item.type =
+        def->dialect->type_for(&(struct ddl_column){.kind = kind, .is_list = column->is_list});
+    item.statement = def->dialect->retype(def, column, item.type);
+    if (column->is_domain && item.need == ALTER_WIDENS) {
+        item.need = ALTER_BY_HAND;
+    }
+    if (item.statement == NULL) {
+        alteration_deinit(&item);
+    } else {
+        alter_add(alter, item);
+    }
+}
+
+/* ---- types ---- */
+
+static bool kind_is_integer(enum field_kind kind)
+{
+    return kind >= FIELD_INT16 && kind <= FIELD_INT64;
+}
+
+static bool type_begins(const struct column *column, const char *name)
+{
+    return strncmp(column->type, name, strlen(name)) == 0;
+}
+
+/* The digits of its largest value. */
+static int integer_digits(enum field_kind kind)
+{
+    static const int DIGITS[] = {[FIELD_INT16] = 5, [FIELD_INT32] = 10, [FIELD_INT64] = 19};
+
+    return DIGITS[kind];
+}
+
+static enum field_kind integer_widened(const struct column *column, const struct field_type *type,
+                                       bool was_integer)
+{
+    enum field_kind has = FIELD_INT64;
+
+    if (type_begins(column, "smallint")) {
+        has = FIELD_INT16;
+    } else if (type_begins(column, "integer") && !column->is_strict) {
+        has = FIELD_INT32;
+    }
+    if (kind_is_integer(type->kind)) {
+        return type->kind > has ? type->kind : FIELD_ANY;
+    }
+    if (type->kind == FIELD_DECIMAL && type->digits == 0 && type->precision > 0 &&
+        type->precision < integer_digits(has)) {
+        return FIELD_ANY;
+    }
+    if (type->kind == FIELD_DECIMAL || type->kind == FIELD_VARIABLE_DECIMAL) {
+        return FIELD_DECIMAL;
+    }
+    return type->kind == FIELD_TEXT && type->labels == NULL && was_integer ? FIELD_TEXT : FIELD_ANY;
+}
+
+static bool numeric_is_narrower(const struct column *column, const struct field_type *type)
+{
+    int whole_digits = (int)strtol(column->type + strlen("numeric("), NULL, 10) - column->size;
+
+    if (kind_is_integer(type->kind)) {
+        return integer_digits(type->kind) > whole_digits;
+    }
+    if (type->kind == FIELD_DECIMAL) {
+        return type->digits > column->size ||
+               (type->precision > 0 && type->precision - type->digits > whole_digits);
+    }
+    return type->kind == FIELD_VARIABLE_DECIMAL;
+}
+
+/* The kind whose column takes the values of both; FIELD_ANY = the column stays. */
+static enum field_kind column_widened(const struct column *column, const struct field_type *type,
+                                      enum field_kind old_kind)
+{
+    if (column->kind == COLUMN_INTEGER) {
+        return integer_widened(column, type, kind_is_integer(old_kind));
+    }
+    if (type_begins(column, "numeric(") && numeric_is_narrower(column, type)) {
+        return FIELD_DECIMAL;
+    }
+    if (type_begins(column, "real") && type->kind == FIELD_FLOAT64) {
+        return FIELD_FLOAT64;
+    }
+    if (column->kind == COLUMN_DATE &&
+        (type->kind == FIELD_TIMESTAMP || type->kind == FIELD_INSTANT)) {
+        return type->kind;
+    }
+    return FIELD_ANY;
+}
+
+/* A new column for such a field would be of the column's kind. */
+static bool column_is_for(const struct table_def *def, const struct column *column,
+                          enum field_kind kind)
+{
+    char *type = def->dialect->type_for(&(struct ddl_column){.kind = kind});
+    struct column other = {.type = type};
+
+    def->dialect->read_type(&other);
+    free(type);
+    return other.kind == column->kind;
+}
+
+static void alter_check_type(struct alter *alter, const struct table_def *def,
+                             struct column *column, const struct field_type *type,
+                             const struct source_field *field)
+{
+    /* A late event has the field's old type, and tells nothing of its migration. */
+    enum field_kind old_kind =
+        field != NULL && field->kind == type->kind ? field->old_kind : FIELD_ANY;
+    enum field_kind wider = column_widened(column, type, old_kind);
+    struct alteration item = {.is_migration = old_kind != FIELD_ANY};
+
+    if (wider != FIELD_ANY) {
+        alter_add_type(alter, def, column, wider, item);
+        if (item.is_migration || (alter->settings->alter_columns && !column->is_domain)) {
+            (void)warn_once(&column->warned, WARN_OF_CUT); /* it would name the statement, too */
+        }
+    } else if (item.is_migration && !def->dialect->is_ledger &&
+               column_is_for(def, column, old_kind) && !column_is_for(def, column, type->kind)) {
+        item.need = ALTER_CONVERTS;
+        alter_add_type(alter, def, column, type->kind, item);
+    }
+}
+
+void alter_check_types(struct alter *alter, struct table_def *def, const struct change *change,
+                       const struct source_table *source)
+{
+    const struct field_type *row =
+        change->op == CHANGE_DELETE ? change->before.type : change->row.type;
+
+    if (!change->is_debezium || row == NULL ||
+        (change->value_schema != 0 && change->value_schema == alter->checked_schema)) {
+        return;
+    }
+    alter->checked_schema = change->value_schema;
+    for (size_t i = 0; i < row->count && row->members[i].name != NULL; i++) {
+        const char *name = row->members[i].name;
+        struct column *column = table_def_column(def, name, strlen(name), i);
+        const struct field_type *type = &row->members[i];
+
+        if (column == NULL || column->source != FROM_FIELD ||
+            column->generation == GENERATED_STORED ||
+            !compat_takes_types(
+                def, column,
+                table_key_has(table_def_primary(def), (size_t)(column - def->columns)))) {
+            continue;
+        }
+        type = column->is_list ? field_type_item(type) : type;
+        if (type != NULL) {
+            alter_check_type(alter, def, column, type, source_table_field(source, name));
+        }
+    }
+}
+
+/* ---- values ---- */
+
+static bool text_is_longer(yyjson_val *json, int characters_max)
+{
+    const char *text = yyjson_get_str(json);
+    size_t size = yyjson_get_len(json);
+    size_t characters = 0;
+
+    for (size_t i = 0; size > (size_t)characters_max && i < size; i++) {
+        characters += ((unsigned char)text[i] & 0xc0) != 0x80 ? 1 : 0;
+    }
+    return characters > (size_t)characters_max;
+}
+
+/* The value tells the label. The schema's list can't: a label may have commas. */
+static void alter_check_label(struct alter *alter, const struct column *column, yyjson_val *json)
+{
+    yyjson_arr_iter labels = yyjson_arr_iter_with(column->labels);
+    const char *text = yyjson_get_str(json);
+    size_t size = yyjson_get_len(json);
+    struct buffer statement = {0};
+
+    for (yyjson_val *label; (label = yyjson_arr_iter_next(&labels)) != NULL;) {
+        if (yyjson_equals_strn(label, text, size)) {
+            return;
+        }
+    }
+    if (size > DIALECT_POSTGRES.name_max || strlen(text) != size ||
+        text_valid(text, size) != size) {
+        return;
+    }
+    strbuf_add(&statement, "ALTER TYPE %.*s ADD VALUE IF NOT EXISTS %s'",
+               (int)(strlen(column->type) - (column->is_list ? strlen("[]") : 0)), column->type,
+               strchr(text, '\\') != NULL ? "E" : "");
+    for (const char *at = text; *at != '\0'; at++) {
+        strbuf_add(&statement, "%c%.*s", *at, *at == '\'' || *at == '\\' ? 1 : 0, at);
+    }
+    strbuf_add(&statement, "'");
+    alter_add(alter, (struct alteration){.statement = strbuf_take(&statement)});
+}
+
+static void alter_check_text(struct alter *alter, const struct table_def *def,
+                             const struct column *column, struct field field)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(column->is_list ? field.json : NULL);
+
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        alter_check_text(alter, def, column,
+                         (struct field){.json = item, .type = field_type_item(field.type)});
+    }
+    if (!yyjson_is_str(field.json)) {
+        return;
+    }
+    if (column->labels != NULL && field.type != NULL && field.type->labels != NULL) {
+        alter_check_label(alter, column, field.json);
+    } else if (column->size > 0 && text_is_longer(field.json, column->size) &&
+               type_begins(column, "character varying(")) {
+        alter_add_type(alter, def, column, FIELD_TEXT, (struct alteration){0});
+    }
+}
+
+/* Without a schema, output.create.tables and output.create.columns guess by the first values. */
+static void alter_check_guess(struct alter *alter, const struct table_def *def,
+                              const struct column *column, const struct cell *cell)
+{
+    const struct alteration item = {.need = ALTER_BY_HAND};
+    bool is_for_numbers = column->kind == COLUMN_INTEGER || column->kind == COLUMN_DECIMAL;
+    int64_t number;
+
+    if (column->is_list || cell->kind < CELL_TEXT) {
+        return;
+    }
+    if (cell->kind == CELL_NUMBER && column->kind == COLUMN_INTEGER) {
+        if (!cell_read_integer(cell->text, &number)) {
+            alter_add_type(alter, def, column, FIELD_DECIMAL, item);
+        }
+    } else if ((is_for_numbers && cell->kind != CELL_NUMBER &&
+                !rows_looks_like_number(cell->text)) ||
+               (column->kind == COLUMN_BOOLEAN && cell->kind != CELL_BOOLEAN)) {
+        alter_add_type(alter, def, column, FIELD_TEXT, item);
+    }
+}
+
+void alter_check_values(struct alter *alter, const struct table_def *def,
+                        const struct change *change, const struct row *row)
+{
+    bool is_typed = change->is_debezium && change->row.type != NULL;
+    bool may_be_guessed = change->row.type == NULL &&
+                          (alter->settings->create_tables || alter->settings->create_columns);
+
+    if (!def->dialect->checks_values || change->op > CHANGE_UPDATE ||
+        !(is_typed || may_be_guessed)) {
+        return;
+    }
+    for (size_t i = 0; i < def->count; i++) {
+        const struct column *column = &def->columns[i];
+        const struct cell *cell = &row->cells[i];
+
+        if (column->source != FROM_FIELD || cell->kind == CELL_ABSENT) {
+            continue;
+        }
+        if (!is_typed) {
+            alter_check_guess(alter, def, column, cell);
+        } else if (cell->kind == CELL_TEXT && (column->size > 0 || column->labels != NULL)) {
+            alter_check_text(alter, def, column, row->fields[i]);
+        } else if (cell->kind <= CELL_KEPT && column->is_required && column->default_expr == NULL &&
+                   column->generation == GENERATED_NEVER &&
+                   !table_key_has(table_def_primary(def), i)) {
+            alter_add(alter, (struct alteration){
+                                 .statement = mem_print("ALTER TABLE %s ALTER %s DROP NOT NULL",
+                                                        def->name, column->sql_name)});
+        }
+    }
+}
+
+/* ---- the key ---- */
+
+/* How many fields of the event's key are columns of `key`. SIZE_MAX: one has no column at all. */
+static size_t key_count_fields(const struct table_def *def, const struct table_key *key,
+                               const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    size_t count = 0;
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const struct column *column =
+            table_def_column(def, change_json_name(name), yyjson_get_len(name), 0);
+
+        if (column == NULL) {
+            return SIZE_MAX;
+        }
+        count += table_key_has(key, (size_t)(column - def->columns)) ? 1 : 0;
+    }
+    return count;
+}
+
+/* With output.table.key = auto, a primary key may have fewer columns on purpose. */
+static bool key_has_gained(const struct table_def *def, enum table_key_setting setting,
+                           const struct change *change, const struct source_table *source)
+{
+    const struct table_key *primary = table_def_primary(def);
+    size_t size = yyjson_obj_size(change->key.json);
+    bool has_joined = false;
+
+    if (primary == NULL || size <= primary->count || def->primary_name == NULL ||
+        !change->is_debezium || change->key.type == NULL ||
+        key_count_fields(def, primary, change) != primary->count) {
+        return false;
+    }
+    for (size_t i = 1; setting == TABLE_KEY_KEY && i < def->key_count; i++) {
+        if (def->keys[i].count == size && key_count_fields(def, &def->keys[i], change) == size) {
+            return false; /* that unique index identifies the row */
+        }
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        has_joined |= source->fields[i].has_joined_key;
+    }
+    return setting == TABLE_KEY_KEY || (setting == TABLE_KEY_AUTO && has_joined);
+}
+
+static struct alteration key_alteration(const struct table_def *def, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    struct alteration item = {.is_migration = true};
+    char *constraint = strbuf_quote(def->primary_name, '"');
+    struct buffer list = {0};
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const struct column *column =
+            table_def_column(def, change_json_name(name), yyjson_get_len(name), 0);
+
+        strbuf_list(&list, ", ", "%s", column->sql_name);
+        config_list_add(&item.key, mem_text(column->name));
+    }
+    item.statement =
+        mem_print("ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
+                  def->name, constraint, constraint, strbuf_text(&list),
+                  def->keys[0].is_deferrable ? " DEFERRABLE" : "");
+    buffer_deinit(&list);
+    free(constraint);
+    return item;
+}
+
+bool alter_check_key(struct alter *alter, const struct table_def *def, const struct change *change,
+                     const struct source_table *source)
+{
+    struct alteration item;
+
+    if (!key_has_gained(def, alter->settings->key, change, source)) {
+        return false;
+    }
+    item = key_alteration(def, change);
+    if (alter_should_run(alter, &item)) {
+        alteration_deinit(&item);
+        return true;
+    }
+    alter_add(alter, item);
+    return false;
+}
+
+void alter_add_key(struct alter *alter, const struct table_def *def, const struct change *change)
+{
+    alter_add(alter, key_alteration(def, change));
+}
+
+/* ---- messages ---- */
+
+void alter_give_up(struct alter *alter, const struct table_def *def, const struct alteration *item,
+                   const char *why)
+{
+    if (why != NULL) {
+        log_warning("output.alter.columns: %s stays as it is, and may refuse rows or cut their "
+                    "values: %s. Remove that cause, then run: %s",
+                    def->name, why, item->statement);
+    }
+    config_list_add(&alter->given_up, mem_text(item->statement));
+    alter->is_due = false;
+    for (size_t i = 0; i < alter->count; i++) {
+        alter->is_due |= alter_should_run(alter, &alter->items[i]);
+    }
+}
+
+void alter_warn(struct alter *alter, const struct table_def *def, bool is_refused)
+{
+    static const char *const ADVICE[] = {
+        [ALTER_WIDENS] = "To widen it, set output.alter.columns = true, or run",
+        [ALTER_BY_HAND] = "If it shall take them, run",
+        [ALTER_CONVERTS] = "The source has converted a column. Run this with the USING clause of "
+                           "the source's migration",
+    };
+
+    for (size_t i = 0; i < alter->count; i++) {
+        const struct alteration *item = &alter->items[i];
+
+        if ((is_refused || item->is_migration) && !alter_should_run(alter, item) &&
+            !config_list_has(&alter->given_up, item->statement) &&
+            !config_list_has(&alter->told, item->statement)) {
+            log_warning("%s can't take all values that its records may have. %s: %s", def->name,
+                        ADVICE[item->need], item->statement);
+            config_list_add(&alter->told, mem_text(item->statement));
+        }
+    }
+}
+
+/* ---- as JSON ---- */
+
+/* A new key waits for its event, so it isn't written. */
+char *alter_write(const struct alter *alter, const struct table_def *def)
+{
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *root = yyjson_mut_obj(doc);
+    yyjson_mut_val *list = yyjson_mut_obj_add_arr(doc, root, "items");
+    char *json;
+
+    yyjson_mut_obj_add_str(doc, root, "table", def->text);
+    for (size_t i = 0; i < alter->count; i++) {
+        if (alter->items[i].key.count == 0) {
+            yyjson_mut_val *item = yyjson_mut_arr_add_obj(doc, list);
+
+            yyjson_mut_obj_add_str(doc, item, "statement", alter->items[i].statement);
+            yyjson_mut_obj_add_int(doc, item, "need", alter->items[i].need);
+        }
+    }
+    json = yyjson_mut_val_write(root, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL);
+    yyjson_mut_doc_free(doc);
+    return json;
+}
+
+void alter_read(struct alter *alter, const struct table_def *def, const char *json)
+{
+    yyjson_doc *doc = yyjson_read(json, strlen(json), YYJSON_READ_ALLOW_INVALID_UNICODE);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    bool is_same = yyjson_equals_str(yyjson_obj_get(root, "table"), def->text);
+    yyjson_arr_iter items = yyjson_arr_iter_with(is_same ? yyjson_obj_get(root, "items") : NULL);
+
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        const char *statement = yyjson_get_str(yyjson_obj_get(item, "statement"));
+        int need = yyjson_get_int(yyjson_obj_get(item, "need"));
+
+        if (statement != NULL && need >= ALTER_WIDENS && need <= ALTER_CONVERTS) {
+            alter_add(alter, (struct alteration){.statement = mem_text(statement),
+                                                 .need = (enum alter_need)need});
+        }
+    }
+    alter->has_changed = false;
+    yyjson_doc_free(doc);
+}
+
+char *alter_assume_done(const struct alter *alter, const struct table_def *def)
+{
+    yyjson_mut_doc *doc = yyjson_doc_mut_copy(def->doc, NULL);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    char *json;
+
+    for (size_t i = 0; i < alter->count; i++) {
+        const struct alteration *item = &alter->items[i];
+
+        if (alter_should_run(alter, item) && item->column != NULL) {
+            yyjson_mut_obj_put(yyjson_mut_arr_get(yyjson_mut_obj_get(root, "columns"),
+                                                  (size_t)(item->column - def->columns)),
+                               yyjson_mut_str(doc, "type"), yyjson_mut_str(doc, item->type));
+        } else if (alter_should_run(alter, item) && item->key.count > 0) {
+            yyjson_mut_obj_put(yyjson_mut_arr_get_first(yyjson_mut_obj_get(root, "keys")),
+                               yyjson_mut_str(doc, "columns"),
+                               yyjson_mut_arr_with_str(doc, (const char **)(void *)item->key.items,
+                                                       item->key.count));
+        }
+    }
+    json = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL);
+    yyjson_mut_doc_free(doc);
+    return json;
+}
