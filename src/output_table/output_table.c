@@ -3,7 +3,9 @@
  *     each record, in change_order() ────► a change ─► a row ─► the ledger's table, or the outbox
  *                                              │          └ it doesn't fit: it is set aside
  *                                              └ its table or a column is missing: the run fails,
- *                                                after noting the columns that all records need */
+ *                                                after noting the columns that all records need
+ *
+ * So it does for a column that is too narrow (table/alter.h). */
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"

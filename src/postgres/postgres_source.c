@@ -40,7 +40,7 @@ static bool postgres_source_make_table(struct postgres *postgres, struct err *er
            (err->kind == ERR_DECISION &&
             err_wrap(err, "source.database: the job can't make its table oncesink_source; "
                           "oncesink-postgres(7), "
-                          "Permissions, has the statement for somebody who may"));
+                          "The table oncesink_source, has the statement for somebody who may"));
 }
 
 bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err)

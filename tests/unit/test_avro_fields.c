@@ -160,9 +160,28 @@ static void what_lies_too_deep_has_no_type(void **state)
     free(schema);
 }
 
+static void masks_defaults_and_labels_come_through(void **state)
+{
+    struct field_type type = type_of(
+        "{'type':'record','name':'R','fields':["
+        "{'name':'a','type':['null',{'type':'string','connect.parameters':{'masked':'true'}}],"
+        "'default':null},"
+        "{'name':'b','type':{'type':'string','connect.name':'io.debezium.data.Enum',"
+        "'connect.parameters':{'allowed':'x,y'}},'default':'x'}]}");
+
+    (void)state;
+    assert_true(type.members[0].is_masked);
+    assert_false(type.members[0].has_default);
+    assert_false(type.members[1].is_masked);
+    assert_true(type.members[1].has_default);
+    assert_string_equal(type.members[1].labels, "x,y");
+    field_type_deinit(&type);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(masks_defaults_and_labels_come_through),
         cmocka_unit_test(plain_types_are_what_their_json_is),
         cmocka_unit_test(only_a_union_of_null_and_one_type_has_a_type),
         cmocka_unit_test(logical_types_have_their_units),

@@ -263,8 +263,8 @@ bool database_columns_create(const struct database_columns *columns, struct err 
 
 /* ---- columns that are too narrow ---- */
 
-/* Readers queue up behind an ALTER that waits for its lock, so it doesn't wait long. A rewrite takes
- * as long as it takes. A date becomes its midnight in UTC. */
+/* Readers queue up behind an ALTER that waits for its lock, so it doesn't wait long. A rewrite
+ * takes as long as it takes. A date becomes its midnight in UTC. */
 #define ALTER_SETTINGS                                                                             \
     "SET LOCAL lock_timeout = '1s'; SET LOCAL statement_timeout = 0; SET LOCAL TimeZone = 'UTC'"
 
@@ -274,7 +274,8 @@ static bool columns_run_alteration(struct postgres *postgres, struct target *tar
     if (postgres_run(postgres, mem_print("SAVEPOINT wider; %s", item->statement), err)) {
         return true;
     }
-    if (err->kind != ERR_DECISION && err->kind != ERR_CONTENT) {
+    if ((err->kind != ERR_DECISION && err->kind != ERR_CONTENT) ||
+        postgres_may_be_transient(postgres)) {
         return err_wrap(err, "output.alter.columns: %s", item->statement);
     }
     alter_give_up(&target->alter, target->def, item, err->text);

@@ -52,6 +52,8 @@ static const struct number NUMBERS[] = {
      "Rows that the database has refused, and that were set aside."},
     {"doubled_records_total", COUNTER, NUMBER, AT(figures.doubled),
      "Duplicates noticed in an output."},
+    {"drift_signs_total", COUNTER, NUMBER, AT(figures.events[LEDGER_FIGURE_DRIFT]),
+     "Signs in change events that a table may differ from its source."},
     {"in_doubt_batches", GAUGE, NUMBER, AT(in_doubt), "Batches planned and not settled, 0 or 1."},
     {"in_doubt_offsets", GAUGE, NUMBER, AT(planned), "Offsets of the batch that isn't settled."},
     {"in_doubt_acknowledged_records", GAUGE, NUMBER, AT(acknowledged),

@@ -8,6 +8,7 @@ import functools
 import json
 import lzma
 import pathlib
+import re
 
 import pytest
 
@@ -55,6 +56,7 @@ def copy_postgres(copy, replay, form, more_ddl=""):
     replay("postgres", form, "log")
     copy.until_end()
     copy.assert_equal(recorded["rows"], postgres_tables.lost(form))
+    print(form, re.findall(r"warning: (\S+) may differ.*?', (.{60})", copy.service.log_path.read_text()))
 
 
 def test_the_recordings_are_those_of_the_tables_here():

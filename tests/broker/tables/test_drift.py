@@ -5,6 +5,7 @@ import re
 import pytest
 
 from events import BIGINT, INT, TEXT, Table, required
+from manual import blocks
 from postgres import Pooler
 from shared_sql import POD, lose_ledger
 
@@ -33,7 +34,7 @@ def run(job, *records, partition=0):
 
 @pytest.mark.parametrize("shared", [{}, POD], ids=["alone", "shared"])
 def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job, database, shared):
-    job = new_job(**shared, **SOURCE)
+    job = new_job(**shared, **SOURCE, **{"metrics.file": "m.prom"})
     first, late = OLD.event(1, 1), OLD.event(2, 2)
     assert run(job, first) == []
     assert database.rows("SELECT topic, copy, source ->> 'db' a, source ->> 'table' b, source ->> 'key' c FROM oncesink_source") == [
@@ -45,6 +46,7 @@ def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job
     assert run(job, late, first, migrated, NEW.event(4, 4, "w", "***"), partition=1) == []
     assert database.rows(FIELDS) == NEW_FIELDS
     assert job.rows("SELECT count(*) FROM oncesink_event WHERE text GLOB 'drift: *'") == [(2,)]
+    assert re.search(r"^oncesink_drift_signs_total\{.*\} 2$", (job.service.folder / "m.prom").read_text(), re.M)
 
 
 def test_oncesink_source_comes_with_the_setting_and_again_if_it_is_lost(new_job, database):
@@ -67,13 +69,16 @@ def test_a_member_without_ledger_and_oncesink_source_warns_of_a_column_that_it_a
 def test_the_check_tries_the_permissions_for_oncesink_source(new_job, database, name):
     job = new_job(**SOURCE)
     run(job, OLD.event(1, 1))
-    database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'p'; GRANT ALL ON t, oncesink_job TO "{name}";
-                     GRANT SELECT, INSERT ON oncesink_source TO "{name}" """)
+    table, = blocks("oncesink-postgres.7", "The table oncesink_source")
+    database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'p'; GRANT ALL ON t, oncesink_job TO "{name}"; DROP TABLE oncesink_source""")
     job.service.settings["output.database"] = database.address_for(f"{name}:p")
-    assert job.service.run("--check=brokers") != 0 and "permission denied for table oncesink_source" in job.service.log()
-    database.run(f'GRANT UPDATE ON oncesink_source TO "{name}"')
+    assert job.service.run("--check=brokers") != 0 and "can't make its table oncesink_source" in job.service.log()
+    database.run(table.replace("loader", f'"{name}"'))
     assert job.service.run("--check=brokers") == 0, job.service.log()
-    assert database.rows("SELECT count(*) FROM oncesink_source") == [(1,)]
+    assert database.rows("SELECT count(*) FROM oncesink_source") == [(0,)]
+    job.until_end()
+    database.run(f'REVOKE UPDATE ON oncesink_source FROM "{name}"')
+    assert job.service.run("--check=brokers") != 0 and "permission denied for table oncesink_source" in job.service.log()
 
 
 def test_oncesink_source_is_written_through_pgbouncer(new_job, database, postgres):
