@@ -5,8 +5,10 @@ import re
 import pytest
 
 from events import BIGINT, INT, TEXT, Table, required
+from job_status import LISTEN, get
 from manual import blocks
 from postgres import Pooler
+from service import wait_until
 from shared_sql import POD, lose_ledger
 
 SOURCE = {"source.database": "postgresql://nobody@127.0.0.1:1/shop"}      # nothing listens there
@@ -34,7 +36,7 @@ def run(job, *records, partition=0):
 
 @pytest.mark.parametrize("shared", [{}, POD], ids=["alone", "shared"])
 def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job, database, shared):
-    job = new_job(**shared, **SOURCE, **{"metrics.file": "m.prom"})
+    job = new_job(**shared, **SOURCE, **{"http.listen": LISTEN})
     first, late = OLD.event(1, 1), OLD.event(2, 2)
     assert run(job, first) == []
     assert database.rows("SELECT topic, copy, source ->> 'db' a, source ->> 'table' b, source ->> 'key' c FROM oncesink_source") == [
@@ -46,7 +48,8 @@ def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job
     assert run(job, late, first, migrated, NEW.event(4, 4, "w", "***"), partition=1) == []
     assert database.rows(FIELDS) == NEW_FIELDS
     assert job.rows("SELECT count(*) FROM oncesink_event WHERE text GLOB 'drift: *'") == [(2,)]
-    assert re.search(r"^oncesink_drift_signs_total\{.*\} 2$", (job.service.folder / "m.prom").read_text(), re.M)
+    job.service.start()
+    wait_until(lambda: re.search(r"^oncesink_drift_signs_total\{.*\} 2$", get(job.service, "/metrics")[1], re.M))
 
 
 def test_oncesink_source_comes_with_the_setting_and_again_if_it_is_lost(new_job, database):
