@@ -461,8 +461,7 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
     static const char *const ADVICE[] = {
         [ALTER_WIDENS] = "To widen it, set output.alter.columns = true, or run",
         [ALTER_BY_HAND] = "If it shall take them, run",
-        [ALTER_CONVERTS] = "The source has converted a column. Run this with the USING clause of "
-                           "the source's migration",
+        [ALTER_CONVERTS] = "Run this with the USING clause of the source's migration",
     };
 
     for (size_t i = 0; i < alter->count; i++) {
