@@ -7,7 +7,6 @@
         drift.ask("compare", code=2)["t"]["missing"]
 """
 
-import json
 import subprocess
 import time
 

@@ -65,7 +65,10 @@ static bool watch_run(struct compare *compare, struct err *err)
         compare->survey->code = compare_report(compare);
     }
     watch_schedule(compare, !ok);
-    return ok && compare_write_metrics(compare, compare->survey->code, err);
+    if (!ok) {
+        compare->survey->code = err_exit_code(err->kind);
+    }
+    return ok;
 }
 
 /* In a container, the first process ignores a signal that it has no handler for. */
@@ -84,25 +87,29 @@ static bool watch(struct compare *compare, struct err *err)
 
     signal(SIGTERM, watch_on_signal);
     signal(SIGINT, watch_on_signal);
-    for (;; sleep(POLL_S)) {
+    for (bool was_listed = true;; sleep(POLL_S)) {
         bool is_listed =
             (has_begun || compare_ask_topics(compare, err)) && compare_list(compare, err);
+        bool is_due = is_listed && watch_choose(compare);
 
         if (!is_listed && !has_begun && err->kind != ERR_TEMPORARY) {
             return false;
         }
         has_begun |= is_listed;
-        if (is_listed && (!watch_choose(compare) || watch_run(compare, err))) {
+        if (is_listed && (!is_due || watch_run(compare, err))) {
             told.text[0] = '\0';
-            continue;
-        }
-        if (strcmp(told.text, err->text) != 0) {
+        } else if (strcmp(told.text, err->text) != 0) {
             told = *err;
             fprintf(stderr, "oncesink-recover: %s; --watch goes on\n", err->text);
         }
-        if (!compare_write_metrics(compare, err_exit_code(err->kind), &unwritten)) {
+        /* The metrics also tell that a server is away, and that it is back. */
+        if ((is_due || is_listed != was_listed) &&
+            !compare_write_metrics(compare,
+                                   is_listed ? compare->survey->code : err_exit_code(err->kind),
+                                   &unwritten)) {
             (void)command_line_failed(&unwritten);
         }
+        was_listed = is_listed;
     }
 }
 

@@ -41,6 +41,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
                                          .arg = compare};
 
     *compare = (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = wait_now_ms()};
+    compare->diff = database_diff_new(config, &options);
     survey->is_told = true;
     if (config->output_table == NULL || config->database == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
@@ -56,7 +57,6 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
             "For another source, let Debezium take a new snapshot: see "
             "oncesink-debezium(7)");
     }
-    compare->diff = database_diff_new(config, &options);
     return true;
 }
 
@@ -182,8 +182,7 @@ bool compare_run(struct survey *survey, bool is_repair, struct err *err)
     }
     if (ok) {
         ok = compare_write_metrics(&compare, survey->code, err);
-    } else if (compare.diff != NULL &&
-               !compare_write_metrics(&compare, err_exit_code(err->kind), &unwritten)) {
+    } else if (!compare_write_metrics(&compare, err_exit_code(err->kind), &unwritten)) {
         (void)command_line_failed(&unwritten);
     }
     compare_deinit(&compare);

@@ -15,6 +15,8 @@ enum {
     PIECE_ROWS_FIRST = 100,
     PIECE_VALUES_BYTES = 4 << 20,
     PIECE_MS = 250, /* how long the lock shall be held */
+    PIECE_MS_MAX =
+        2000, /* many refused rows take many statements, and no server limits their sum */
     PIECE_TRIES_MAX = 12,
     ROUNDS_MAX = 10,
 };
@@ -54,6 +56,10 @@ static bool piece_write_rows(struct piece *piece, enum repair_op op, size_t coun
     struct err why;
 
     for (size_t done = 0, size = count; done < count;) {
+        if (wait_now_ms() - piece->locked_ms > PIECE_MS_MAX) {
+            return err_set(err, ERR_TEMPORARY, 0,
+                           "the servers are too slow to write a row within two seconds");
+        }
         size = size < count - done ? size : count - done;
         if (postgres_repair_write(&copy, op, &piece->rows[done], size, &why)) {
             for (size_t end = done + size; done < end; done++) {

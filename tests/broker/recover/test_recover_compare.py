@@ -159,9 +159,9 @@ def test_it_can_t_tell_while_the_job_or_debezium_is_stopped(drift):
 def test_a_last_batch_without_rows_counts_as_written_also_in_a_shared_job(drift):
     drift.create("t", PLAIN, THREE)
     drift.set(on__bad__record="set-aside", error__topic=f"{drift.name}-error", output__create__topics="true",
-              input__topics=f"{drift.name}.public.t")
-    for settings in {}, {"group__share": "true", "delivery__mode": "transactional"}:
-        drift.set(**settings)
+              input__topics=f"{drift.name}.public.t", delivery__mode="transactional")
+    for is_shared in "false", "true":
+        drift.set(group__share=is_shared)
         drift.send("t")
         drift.run_job()
         drift.produce("t", [({"id": 1}, "no JSON")])

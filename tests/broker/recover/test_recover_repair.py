@@ -233,12 +233,14 @@ def test_behind_debezium_both_agree_with_the_comparison_of_the_tests(source, new
         return {table["table"]: table for table in answer.json()["tables"]}
 
     def differing():
-        return differences(source.texts(), texts_as(database, source.types()))
+        """The log has no generated column, so it is listed as not compared, also where the copy doesn't generate it."""
+        return set(differences(source.texts(), texts_as(database, source.types()))) - {"public.generated"}
     found = ask("compare")
-    print({name: table["why"] or table["columns_not_compared"] for name, table in found.items() if table["why"] or table["columns_not_compared"]})
-    assert {name for name, table in found.items() if table["result"] == "differs"} == set(differing())
+    assert {name for name, table in found.items() if table["why"] or table["columns_not_compared"]} == {
+        "public.generated", *(["public.t_bit_1", "public.t_hstore", "public.t_tstzrange"] if created else [])}
+    assert {name for name, table in found.items() if table["result"] == "differs"} == differing()
     # Each type is also written.
     database.run("".join(f"DELETE FROM {name} WHERE id < 100;" for name, table in found.items()
                          if name.startswith("public.t_") and not table["columns_not_compared"]))
     refused = {name for name, table in ask("repair", "--delete", "--yes").items() if table["refusal"]}
-    assert set(differing()) == refused
+    assert differing() == refused
