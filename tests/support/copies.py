@@ -54,6 +54,14 @@ def whole_database(bootstrap, name, target):
             "input.topics": settings["input.topics"].replace(prefix, name)}
 
 
+def guide_reader(name, source):
+    """Creates the guide's role in the source, under a name of its own. Returns the guide's setting for it."""
+    role = f"{name}_reader"
+    source.run(blocks(GUIDE, "3. Compare")[0].replace("reader", role))
+    setting, _ = blocks(GUIDE, "3. Compare")[1].split(" = ")
+    return {setting: source.address_for(f"{role}:secret")}
+
+
 def texts_as(database, types):
     """All its rows, with each value cast to the type that types[table][column] names, if there is one."""
     own = database.types()

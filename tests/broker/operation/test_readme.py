@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from copies import GUIDE, guide_connector
+from copies import GUIDE, guide_connector, guide_reader
 from full import in_full_size
 from kafka import java
 from machine import CHECKOUT, Machine
@@ -31,8 +31,8 @@ def block(heading, language="sh"):
     return re.search(rf"^```{language}\n(.*?)^```$", section, re.M | re.S)[1]
 
 
-def await_true(machine, unit, condition):
-    deadline = time.monotonic() + 120 * SLOWNESS
+def await_true(machine, unit, condition, timeout_s=120):
+    deadline = time.monotonic() + timeout_s * SLOWNESS
     while not condition():
         assert time.monotonic() < deadline, machine.run(f"journalctl -u {unit}").stdout
         time.sleep(0.5)
@@ -93,18 +93,26 @@ def test_the_debezium_guide_leads_to_an_equal_copy(machine, kafka, source, new_c
     """test_debezium.py looks closer, with the build under test."""
     _, commands = blocks(GUIDE, "2. The job")
     check, run = commands.splitlines()
-    comparison, = blocks(GUIDE, "3. Compare")
+    orders = "SELECT id, total::float, day FROM orders ORDER BY id"
     source.run("CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"
                "INSERT INTO orders VALUES (1, 12.50, '2026-03-01'), (2, NULL, NULL)")
     new_capture(source, settings=guide_connector(name, source)).catch_up()
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
     machine.path("/root/shop.conf").write_text(
         block("Debezium to PostgreSQL", "ini").replace(ADDRESS, kafka.bootstrap).replace("^shop", f"^{name}")
-        .replace("postgresql://loader@localhost/copy", database.address_for(f"{name}:p")))
+        .replace("postgresql://loader@localhost/copy", database.address_for(f"{name}:p")) +
+        "".join(f"{setting} = {value}\n" for setting, value in guide_reader(name, source).items()))
 
     assert "CREATE TABLE" in machine.run(check).stdout
     machine.run(f"systemd-run --unit=guide --working-directory=/root {run}")
     source.run("UPDATE orders SET total = 19.99 WHERE id = 2; DELETE FROM orders WHERE id = 1")
     await_true(machine, "guide", lambda: "public.orders" in database.types() and
-               database.run(comparison) == source.run(comparison))
-    assert "lag" in machine.run("oncesink-recover status shop.conf").stdout
+               database.rows(orders) == source.rows(orders))
+    assert re.search(r"public\.orders +1 +equal", machine.run(block("Debezium to PostgreSQL")).stdout)
+
+    # A migration that no event tells of heals by itself.
+    machine.run("install -m 644 shop.conf /etc/oncesink/\n" + blocks(GUIDE, "Repair as a service")[0])
+    source.run("ALTER TABLE orders ADD is_gift boolean DEFAULT false; ALTER TABLE orders ALTER is_gift DROP DEFAULT;"
+               "INSERT INTO orders (id, is_gift) VALUES (3, true)")
+    await_true(machine, "oncesink-repair@shop", lambda: "is_gift" in database.types()["public.orders"] and
+               database.rows("SELECT id, is_gift FROM orders ORDER BY id") == [(2, False), (3, True)], timeout_s=300)
