@@ -39,10 +39,13 @@ static void watch_schedule(struct compare *compare, bool has_failed)
     for (size_t i = 0; i < compare->diff->count; i++) {
         const struct diff_table *table = &compare->diff->tables[i];
         struct compare_memory *memory = compare_memory_of(compare, table->topic);
+        bool is_first;
 
         if (!table->is_chosen) {
             continue;
         }
+        is_first = memory->signature == NULL || memory->failures > 0 ||
+                   strcmp(memory->signature, table->signature) != 0;
         free(memory->signature);
         memory->signature = mem_text(table->signature);
         memory->due_ms = wait_now_ms();
@@ -50,7 +53,12 @@ static void watch_schedule(struct compare *compare, bool has_failed)
             memory->due_ms += (int64_t)POLL_S * 1000 * ((1 << memory->failures) - 1);
             memory->failures += memory->failures < FAILURES_MAX ? 1 : 0;
         } else {
-            memory->due_ms += diff_total(table->written) + table->overtaken > 0 ? 0 : DAY_MS;
+            /* An event from before the migration may have changed a row that is still wrong. That
+             * earns only one more run, since some rows always keep changing. */
+            bool is_done = diff_total(table->written) + table->overtaken == 0 &&
+                           !(is_first && table->changing > 0);
+
+            memory->due_ms += is_done ? DAY_MS : 0;
             memory->failures = 0;
         }
     }

@@ -213,6 +213,18 @@ def test_watch_repairs_at_its_start_and_after_a_migration_and_outlasts_a_new_pas
     assert watching.wait(60) == 0
 
 
+def test_watch_looks_again_at_rows_that_an_event_from_before_the_migration_has_changed(drift):
+    drift.create("t", PLAIN, "(1, 'a')")
+    drift.run_job()
+    drift.source.run("UPDATE t SET v = 'b'")
+    drift.send("t")
+    drift.source.run("ALTER TABLE t ALTER v TYPE text USING upper(v)")
+    watching = drift.start_held("repair", "--watch", "--yes", "--json", "--table", "t")
+    drift.run_job()
+    assert '"kept_changing":1' in watching.stdout.readline()
+    await_true(lambda: rows(drift.copy) == [(1, "B")], watching)
+
+
 @in_full_size
 @pytest.mark.parametrize("created", [True, False], ids=["created", "own"])
 def test_behind_debezium_both_agree_with_the_comparison_of_the_tests(source, new_capture, new_copy, database, created):
