@@ -2,21 +2,24 @@
 
 CI: the job that the guide begins with, on a few tables. ONCESINK_FULL=1: all tables of postgres_tables.py as JSON and
 as Avro, and those of mysql_tables.py from MariaDB. test_change_events.py has the other forms, from recordings.
+For PostgreSQL's tables, oncesink-recover compare must agree with the tests' own comparison, and repair must mend them.
 """
 
+import contextlib
 import pathlib
 import subprocess
 
 import mysql_tables
 import postgres_tables
-from copies import GUIDE, await_equal, guide_connector, guide_reader, guide_settings
+from copies import GUIDE, Copy, await_equal, differences, guide_connector, guide_reader, guide_settings, texts_as
 from debezium import MARK, Apicurio
 from full import in_full_size
 from manual import blocks
 from mysql import MariaDB
 from postgres_tables import LONG
 from recover import recover
-from source_tables import script
+from source_tables import literal, script
+from verdicts import Rows, compare, repair
 
 SHOP = f"""
 CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL, born date, token uuid, tags text[]);
@@ -121,8 +124,61 @@ def test_the_recipes_of_the_guide_set_the_sequences(source, database):
     assert database.rows(sequences) == [("empty_id_seq", None), ("it's_Id_seq", 1), ("orders_id_seq", 7)]
 
 
+NAMES = {table.name for table in postgres_tables.TABLES}
+
+# {table: (the column that compare leaves out, its reason)}, with the source's DDL and in tables that the job creates.
+LEFT_OUT = {"public.generated": ("up", "in no event")}
+LEFT_OUT_WHEN_CREATED = {**LEFT_OUT, "public.t_bit_1": ("v", "bit(1), but boolean in the copy"),
+                         "public.t_hstore": ("v", "hstore, but jsonb in the copy"),
+                         "public.t_tstzrange": ("v", "tstzrange, but text in the copy")}
+
+# {table: another text for the same value in its first row}. The tests' own comparison goes by the text.
+SAME_MEANING = {"public.t_json": '{"a":[1,2.50]}', "public.t_numeric_free": "3.141590",
+                "public.t_interval_months": "1 year 1 mon 33 days 04:05:06.789"}
+
+# In each type's table, a value changes places with the NULL.
+SWAP = "".join(f"""UPDATE t_{name} t SET v = other.v FROM t_{name} other
+                   WHERE (t.id, other.id) IN ((1, {len(values) + 1}), ({len(values) + 1}, 1));"""
+               for name, (_, values) in postgres_tables.TYPES.items())
+LOSE_A_ROW = "SET session_replication_role = replica;" + "".join(
+    'DELETE FROM "{0}"."{1}" WHERE ctid = (SELECT min(ctid) FROM "{0}"."{1}");'.format(*name.split(".")) for name in NAMES)
+
+
+def differing_tables(source, target, left_out):
+    """By the tests' own comparison, without the columns that compare leaves out."""
+    rows = {name: rows for name, rows in source.texts().items() if name in NAMES}
+    for name, (column, _) in left_out.items():
+        for row in rows[name]:
+            del row[column]
+    return differences(rows, texts_as(target, source.types()))
+
+
+def compare_and_repair(source, copy, left_out):
+    """Both comparisons must name the same tables, and repair must mend them. Returns what compare has found."""
+    found = compare(copy.service, "--wait", 0)
+    assert found.compared() == NAMES and not found.where("kept_changing"), found
+    assert found.left_out() == {name: f"{column} ({reason})" for name, (column, reason) in left_out.items()}
+    assert set(found.differences()) == set(differing_tables(source, copy.target, left_out))
+    repaired = repair(copy.service, "--wait", 0, "--delete")
+    assert repaired.code == 0, repaired     # it refuses none of these tables
+    assert differing_tables(source, copy.target, left_out) == {}
+    return found.differences()
+
+
+def assert_compare_and_repair_are_right(source, copy, left_out):
+    """First with what Debezium has lost. Most tables are equal then, so each is damaged, too."""
+    assert set(compare_and_repair(source, copy, left_out)) == set(postgres_tables.lost("default"))
+    copy.target.run(SWAP)
+    assert compare_and_repair(source, copy, left_out) == {
+        name: Rows(0, 0, differing=2) for name in NAMES - left_out.keys() if name.startswith("public.t_")}
+    copy.target.run(LOSE_A_ROW)
+    assert compare_and_repair(source, copy, left_out) == dict.fromkeys(NAMES, Rows(1, 0, 0))
+    assert compare(copy.service, "--wait", 0).differences() == {}
+
+
 def copy_all_tables(source, new_capture, copy, form=None):
     tables = postgres_tables.TABLES
+    copy.service.settings["source.database"] = source.address
     for database in (source, copy.target):
         database.run(postgres_tables.COMMON + script(tables, "ddl"))
     source.run(script(tables, "before"))
@@ -135,14 +191,28 @@ def copy_all_tables(source, new_capture, copy, form=None):
     copy.until_end()
     rows = source.texts()
     copy.assert_equal({table.name: rows[table.name] for table in tables}, postgres_tables.lost("default"))
+    assert_compare_and_repair_are_right(source, copy, LEFT_OUT)
+
+    copy.target.run("".join(f"UPDATE {name} SET v = {literal(text)} WHERE id = 1;" for name, text in SAME_MEANING.items()))
+    assert set(differing_tables(source, copy.target, {})) == set(SAME_MEANING)
+    assert compare(copy.service, "--wait", 0).differences() == {}
 
 
 WITHOUT_MARKS = {"input.topics.exclude": f"^.*{MARK}"}
 
 
 @in_full_size
-def test_all_types_and_events_arrive_as_json(source, new_capture, new_copy):
+def test_all_types_and_events_arrive_as_json(source, new_capture, new_copy, topics, postgres, tmp_path, name):
     copy_all_tables(source, new_capture, new_copy(**WITHOUT_MARKS))
+
+    target = postgres.create(f"{name}-created")
+    target.run(postgres_tables.COMMON)      # the types for the casts
+    copy = Copy(topics, tmp_path, target.name, target, **WITHOUT_MARKS,
+                **{"input.topics": rf"^{name}\..*",
+                   "output.create.tables": "true", "source.database": source.address})
+    with contextlib.closing(copy.service):
+        copy.until_end()
+        assert_compare_and_repair_are_right(source, copy, LEFT_OUT_WHEN_CREATED)
 
 
 @in_full_size
