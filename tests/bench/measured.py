@@ -32,10 +32,10 @@ def cpu_s(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(command, folder, look=lambda: None):
+def measure(command, folder, look=lambda: None, code=0, seconds_max=RUN_S_MAX):
     """Its wall time, the CPU time of all its threads, and its peak memory; what it said is in
     folder/run.log. (ru_maxrss would count the parent's memory, so the peak is looked up while it runs.) `look` is
-    called meanwhile, again and again."""
+    called meanwhile, again and again. It must exit with `code`."""
     log = folder / "run.log"
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     began = time.monotonic()
@@ -46,12 +46,12 @@ def measure(command, folder, look=lambda: None):
     while process.poll() is None:
         peak = max(peak, status_kib(process.pid, "VmHWM") or 0)
         look()
-        if time.monotonic() - began > RUN_S_MAX:
+        if time.monotonic() - began > seconds_max:
             process.kill()
         time.sleep(LOOK_S)
     wall_s = time.monotonic() - began
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    if process.returncode != 0:
+    if process.returncode != code:
         raise RuntimeError(f"exit {process.returncode}: {' '.join(command)}\n"
                            + log.read_text(errors="replace")[-3000:])
     return {"wall_s": wall_s,
