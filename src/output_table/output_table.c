@@ -28,6 +28,7 @@ struct table_run {
     struct topic_target **inputs; /* of each input topic */
     struct row row;
     struct fk_order fk_order;
+    struct tombstones tombstones;
     uint32_t *order;
     size_t count;
     bool needs_ddl; /* a table or a column is missing, or too narrow */
@@ -224,6 +225,44 @@ static void table_run_rekey(struct table_run *table_run)
     table_run->ends = NULL;
 }
 
+/* ---- repeated events ---- */
+
+/* The insert of a repeated change of a key may find the old key in use again, by another row. */
+static void warn_of_repeated_key_change(const struct table_run *table_run, struct table_def *def)
+{
+    if (warn_once(&def->warned, WARN_OF_REPEAT)) {
+        log_warning("%s: Debezium has repeated a change of a primary key, without the row's large "
+                    "values. If the source has given one of these keys to another row, a row may "
+                    "be missing or have the other's values: oncesink-recover compare %s finds it. "
+                    "REPLICA IDENTITY FULL in the source prevents this",
+                    def->name, config_path(table_run->targets->config));
+    }
+}
+
+/* After row_make: notes a delete, or finds out whether one follows the row (table/repeats.h). */
+static void table_run_follow_deletes(struct table_run *table_run, struct topic_target *topic,
+                                     const struct change *change)
+{
+    bool deletes = change->op == CHANGE_DELETE || change->op == CHANGE_TRUNCATE;
+    struct row *row = &table_run->row;
+    struct source_position position;
+
+    if (!(deletes || row->lacks_values) || table_run->run->is_retry ||
+        !drift_position(change, &position)) {
+        return;
+    }
+    if (deletes) {
+        repeats_note_delete(&topic->repeats, change, position);
+        return;
+    }
+    row->delete_follows = repeats_has(&topic->repeats, change, position);
+    if (row->delete_follows && change_old_key(change->record).size >= 0) {
+        warn_of_repeated_key_change(table_run, topic->target->def);
+    }
+    row->delete_follows |=
+        tombstones_follow(&table_run->tombstones, table_run->run->records, change->record);
+}
+
 /* ---- all records ---- */
 
 static bool table_run_write(struct table_run *table_run, struct target *target, size_t record,
@@ -273,6 +312,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = table_run_make_row(table_run, change, record, at);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
+        table_run_follow_deletes(table_run, table_run_topic(table_run, record), change);
     }
     if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
@@ -414,6 +454,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     free(table->ends);
     table->ends = table_run.ends;
     row_deinit(&table_run.row);
+    free(table_run.tombstones.slots);
     free(table_run.order);
     free(table_run.inputs);
     return ok;

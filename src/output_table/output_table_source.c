@@ -1,6 +1,7 @@
 /* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
  * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
  * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once.
+ * The same holds for the topic's latest deletes (table/repeats.h).
  *
  * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses stays
  * staged, and isn't run again when the job starts with output.alter.columns. */
@@ -10,8 +11,9 @@
 #include "config/config_list.h"
 
 /* Their names in the ledger's table of schema registry answers. */
-#define KEPT_AS       "source"
-#define ALTER_KEPT_AS "alter"
+#define KEPT_AS         "source"
+#define ALTER_KEPT_AS   "alter"
+#define DELETES_KEPT_AS "deletes"
 
 bool output_table_load_alter(struct output_table *table, struct target *target, struct err *err)
 {
@@ -35,16 +37,23 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
     for (size_t i = 0; i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
         char *json = NULL;
+        char *deletes = NULL;
 
-        if (topic->is_loaded && !topic->drift.has_changed) {
-            continue;
+        if (!topic->is_loaded || topic->drift.has_changed) {
+            if (!ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &json, err)) {
+                return false;
+            }
+            drift_reset(&topic->drift, json);
+            free(json);
         }
-        if (!ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &json, err)) {
-            return false;
+        if (!topic->is_loaded || topic->repeats.has_changed) {
+            if (!ledger_answer_find(table->ledger, DELETES_KEPT_AS, topic->topic, &deletes, err)) {
+                return false;
+            }
+            repeats_reset(&topic->repeats, deletes);
+            free(deletes);
         }
-        drift_reset(&topic->drift, json);
         topic->is_loaded = true;
-        free(json);
     }
     return true;
 }
@@ -77,12 +86,14 @@ bool output_table_store(struct output_table *table, int64_t wall_ms, struct err 
 {
     bool ok = true;
 
-    for (size_t i = 0; i < table->targets->topic_count; i++) {
+    for (size_t i = 0; ok && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
+        char *deletes = topic->repeats.has_changed ? repeats_write(&topic->repeats) : NULL;
 
-        if (topic->drift.has_changed && !source_store(table, topic, wall_ms, err)) {
-            return false;
-        }
+        ok = (!topic->drift.has_changed || source_store(table, topic, wall_ms, err)) &&
+             (deletes == NULL || ledger_answer_put(table->ledger, DELETES_KEPT_AS, topic->topic,
+                                                   deletes, wall_ms, err));
+        free(deletes);
     }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
         const struct target *target = table->targets->items[i];

@@ -168,6 +168,8 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
         return FLAG_KEPT;
     case ROWS_UNAVAILABLE:
         return FLAG_NEEDED;
+    case ROWS_OBSOLETE:
+        return FLAG_OBSOLETE;
     case ROWS_NO_FLAG:
     case ROWS_TEXT:
         break;
@@ -219,7 +221,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
     struct slot *slot = &writer->slots[at];
     bool is_text;
     char flag = writer_take_flag(writer, slot, &value, &is_text);
-    bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED;
+    bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED || flag == FLAG_OBSOLETE;
 
     if (slot->column == NULL) {
         return;
@@ -230,8 +232,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         slot->is_kept |= is_kept;
         slot->has_defaults |= !is_kept;
         if (is_kept) {
-            planned->kept =
-                (planned->kept + 2 * at + (flag == FLAG_KEPT) + 1) * UINT64_C(1099511628211);
+            planned->kept = (planned->kept + (at << 8) + (uint8_t)flag) * UINT64_C(1099511628211);
         }
     }
     if (slot->is_key) {

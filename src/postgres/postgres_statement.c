@@ -83,8 +83,8 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
         if (slot->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
-                        ", %zu, 1) IN ('%c', '%c') THEN t.%s ELSE %s END",
-                        name, at, FLAG_KEPT, FLAG_NEEDED, name, value);
+                        ", %zu, 1) IN ('%c', '%c', '%c') THEN t.%s ELSE %s END",
+                        name, at, FLAG_KEPT, FLAG_NEEDED, FLAG_OBSOLETE, name, value);
         } else {
             strbuf_list(&lists->updates, ", ", "%s = %s", name, value);
         }
@@ -195,9 +195,10 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
     free(table);
     add_insert(text, writer, lists);
     strbuf_add(text,
-               "oncesink_new s WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
+               "oncesink_new s WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0 AND "
+               "strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
                "SELECT " FLAGS " FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0 LIMIT 1",
-               FLAG_NEEDED, FLAG_NEEDED);
+               FLAG_NEEDED, FLAG_OBSOLETE, FLAG_NEEDED);
 }
 
 /* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The

@@ -31,7 +31,8 @@ enum {
     FLAG_DEFAULT = 'd',
     FLAG_MISSING = 'm',
     FLAG_KEPT = 'k',
-    FLAG_NEEDED = 'u'
+    FLAG_NEEDED = 'u',
+    FLAG_OBSOLETE = 'o',
 };
 
 /* One column of the staged rows, and the table's column that it goes to. */

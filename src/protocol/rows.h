@@ -26,6 +26,7 @@
  *     \M   the same, because its field is missing
  *     \K   the column keeps its value; in a new row it gets its default
  *     \U   the column keeps its value; a new row is refused
+ *     \O   the column keeps its value; a new row is left out
  *
  * With output.table the last column is oncesink_deletes. Its last letter says what the row does:
  * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
@@ -60,7 +61,8 @@ enum rows_flag {
     ROWS_MISSING = 'M',
     ROWS_KEPT = 'K',
     ROWS_UNAVAILABLE = 'U',
-    ROWS_TEXT = 'T', /* a text follows that looks like a number */
+    ROWS_OBSOLETE = 'O', /* as ROWS_UNAVAILABLE, in a row whose delete follows */
+    ROWS_TEXT = 'T',     /* a text follows that looks like a number */
 };
 
 enum rows_role { ROWS_VALUE = '-', ROWS_KEY = 'k', ROWS_VERSION = 'v' };

@@ -385,7 +385,9 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         return false;
     }
     if (unavailable != NULL && !is_there) {
-        row_refuse(row, unavailable->name, ROW_NO_OLD_VALUE);
+        if (!row->delete_follows) {
+            row_refuse(row, unavailable->name, ROW_NO_OLD_VALUE);
+        }
         return true;
     }
     return writer_run(writer, is_partial && is_there ? TABLE_UPDATE : TABLE_WRITE, row->cells, NULL,

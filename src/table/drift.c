@@ -64,8 +64,9 @@ static void origin_take(struct origin *origin, const char *name, yyjson_val *val
  * is the connector's time, and not the source's. */
 static struct origin origin_read(const struct change *change)
 {
+    yyjson_val *flat = change->op == CHANGE_DELETE ? change->before.json : change->row.json;
     yyjson_obj_iter names = yyjson_obj_iter_with(
-        change->event != NULL ? yyjson_obj_get(change->event, "source") : change->row.json);
+        change->event != NULL ? yyjson_obj_get(change->event, "source") : flat);
     struct origin origin = {0};
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -95,6 +96,15 @@ static struct source_position origin_position(const struct origin *origin,
     return (struct source_position){.time_ms =
                                         number_or(origin->time_ms, change->record->timestamp_ms),
                                     .order = number_or(origin->log, change->record->offset)};
+}
+
+bool drift_position(const struct change *change, struct source_position *position_out)
+{
+    const struct origin origin = change->is_debezium ? origin_read(change) : (struct origin){0};
+
+    *position_out = (struct source_position){.time_ms = number_or(origin.time_ms, 0),
+                                             .order = number_or(origin.log, 0)};
+    return position_out->order > 0;
 }
 
 /* PostgreSQL refuses JSON with other texts. */

@@ -178,7 +178,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
 /* ---- a line ---- */
 
 static void line_put_cells(struct rows_table *table, const struct table_def *def,
-                           const struct cell *cells, const char *roles)
+                           const struct cell *cells, const char *roles, bool delete_follows)
 {
     static const enum rows_flag FLAGS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
                                            [CELL_MISSING] = ROWS_MISSING,
@@ -193,6 +193,8 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
         }
         if (kind <= CELL_NULL || (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
             rows_put_null(table);
+        } else if (kind == CELL_UNAVAILABLE && delete_follows) {
+            rows_put_flag(table, ROWS_OBSOLETE);
         } else if (kind < CELL_TEXT) {
             rows_put_flag(table, FLAGS[kind]);
         } else if (kind == CELL_TEXT) {
@@ -237,11 +239,11 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     if (has_others) {
         fk_order->others.lines.size = 0;
         rows_open(&fk_order->others, origin);
-        line_put_cells(&fk_order->others, def, row->others, roles);
+        line_put_cells(&fk_order->others, def, row->others, roles, false);
     }
     fk_order->size -= rows->lines.size;
     rows_open(rows, origin);
-    line_put_cells(rows, def, row->cells, roles);
+    line_put_cells(rows, def, row->cells, roles, row->delete_follows);
     rows_put_op(rows, OPS[row->op], has_others ? &fk_order->others : NULL);
     rows_close(rows);
     fk_order->size += rows->lines.size;

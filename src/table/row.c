@@ -268,6 +268,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     if (cell->kind == CELL_UNAVAILABLE && (row->key == NULL || row->op == ROW_REPLACE)) {
         return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
     }
+    builder->row->lacks_values |= cell->kind == CELL_UNAVAILABLE;
     if (is_version) {
         return row_builder_refuse(builder, column->name, "missing, and it is output.table.version");
     }
@@ -532,6 +533,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->fault[0] = '\0';
     row->culprit = NULL;
+    row->lacks_values = row->delete_follows = false;
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
     row_builder_match(&builder, &change->row);
     if (!row_builder_choose_key(&builder)) {

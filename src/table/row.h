@@ -41,6 +41,8 @@ struct row {
     enum row_op op;
     const struct table_key *key; /* NULL = no key identifies the row */
     struct cell *cells, *others; /* one for each of the table's columns */
+    bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
+    bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
     /* The names of the record's fields that have no column. */
     struct yyjson_val **extras;

@@ -150,6 +150,7 @@ enum warning {
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
+    WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
 };
 

@@ -127,6 +127,7 @@ void targets_free(struct targets *targets)
     }
     for (size_t i = 0; i < targets->topic_count; i++) {
         drift_deinit(&targets->topics[i]->drift);
+        repeats_reset(&targets->topics[i]->repeats, NULL);
         free(targets->topics[i]);
     }
     free(targets->items);

@@ -11,6 +11,7 @@
 #include "table/alter.h"
 #include "table/ddl.h"
 #include "table/drift.h"
+#include "table/repeats.h"
 #include "table/row.h"
 
 /* State for the warnings about columns without a field, and fields without a column. */
@@ -50,8 +51,9 @@ struct topic_target {
     char *topic;
     struct target *target;
     struct drift drift;
-    bool is_loaded;    /* `drift` has the ledger's description, unless it has changed since */
-    bool is_published; /* oncesink_source has that description, too */
+    struct repeats repeats;
+    bool is_loaded;    /* these two have what the ledger has, unless they have changed since */
+    bool is_published; /* oncesink_source has the description in `drift`, too */
 };
 
 struct targets {

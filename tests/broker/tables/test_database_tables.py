@@ -26,6 +26,11 @@ def event(after, op="c", before=None):
     return {"op": op, "before": before, "after": after}
 
 
+def logged(lsn, op, after=None, before=None, **source):
+    """An event of PostgreSQL's connector."""
+    return {**event(after, op, before), "source": {"connector": "postgresql", "ts_ms": 5, "lsn": lsn, **source}}
+
+
 def typed(**fields):
     """NAME=(SCHEMA, VALUE), in Kafka Connect's envelope."""
     return {"schema": {"type": "struct", "fields": [{"field": name, **schema} for name, (schema, _) in fields.items()]},
@@ -162,7 +167,10 @@ TYPES = {
     "own_type": Scene("day timestamp, doc jsonb, list text", [(None, {"day": "20261224", "doc": "7", "list": "[1]"})],
                       [("2026-12-24T00:00:00", "7", "[1]")]),
 }
+REPEATED = [("1", logged(20, "u", {"body": LARGE})), ("1", logged(30, "d", before={}))]
 EVENTS = {
+    "repeated": Scene("id int PRIMARY KEY, body text", [("1", logged(10, "c", {"body": "long"})), *REPEATED], [],
+                      later=[REPEATED[0], ("2", logged(40, "u", {"body": LARGE}))], refused=("no old row",)),
     "large": Scene("id int PRIMARY KEY, n int, body text NOT NULL", [("1", event({"n": 1, "body": "long"}))], [(1, 2, "long")],
                    later=[(key, event({"n": 2, "body": LARGE}, "u")) for key in "12"], refused=("no old row",)),
     "truncated": Scene("id int PRIMARY KEY", [("1", {})], [(3,)], later=[("2", {}), (None, TRUNCATE), ("3", {})]),
