@@ -391,7 +391,7 @@ bool outbox_needs(const struct outbox *outbox, const struct batch *batch, int64_
 
 static bool is_same(const struct input_record *record, int32_t last_epoch)
 {
-    return record->leader_epoch < 0 || last_epoch < 0 || record->leader_epoch <= last_epoch;
+    return last_epoch < 0 || record->leader_epoch <= last_epoch; /* an unknown epoch is −1 */
 }
 
 int64_t outbox_fill(struct outbox *outbox, const struct records *records, const int32_t *epochs)

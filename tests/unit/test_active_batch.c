@@ -153,6 +153,8 @@ static void a_staged_batch_goes_on_behind_the_position_in_the_mark(void **unused
     assert_int_equal(active.found_delivered, 3);
     assert_int_equal(active.slices, 1);
     assert_false(active.complete);
+    active_batch_take_position(&active, (int64_t)active.outbox.count + 1, 2, true);
+    assert_int_equal(active_batch_records(&active, 0), active.outbox.count);
     active_batch_deinit(&active);
 }
 

@@ -168,6 +168,75 @@ static void records_of_a_sql_pipeline_have_positions(void **state)
     assert_verdicts(&audit, AUDIT_DIFFERS, AUDIT_DIFFERS, AUDIT_DIFFERS);
 }
 
+static void a_record_right_behind_itself_is_named(void **state)
+{
+    struct audit audit = begin();
+
+    (void)state;
+    add(&audit, 2, 0, 0); /* sent again, and the first of its range */
+    assert_string_equal(audit.suspect, "");
+    add(&audit, 2, 0, 0);
+    assert_non_null(strstr(audit.suspect, "offset 0 of batch 1 comes after offset 0 of batch 1"));
+    audit_deinit(&audit);
+}
+
+static void two_records_that_changed_places_are_noticed(void **state)
+{
+    struct audit audit = begin();
+
+    (void)state;
+    add_all(&audit, 0, 0, 30);
+    add(&audit, 1, 1, 1);
+    add(&audit, 1, 1, 0);
+    add_all(&audit, 1, 2, 30);
+    assert_verdicts(&audit, AUDIT_DIFFERS, AUDIT_THERE, AUDIT_THERE);
+}
+
+static void a_sum_of_0_is_compared_too(void **state)
+{
+    struct audit audit = begin();
+
+    (void)state;
+    audit.batches[0] = audit.batches[1] = (struct audit_batch){.records = 1, .offsets_sum = 0};
+    add(&audit, 1, 0, 0);
+    add(&audit, 2, 0, SIZE + 1);
+    assert_verdicts(&audit, AUDIT_THERE, AUDIT_DIFFERS, AUDIT_DIFFERS);
+}
+
+static void each_record_counts_for_its_own_batch(void **state)
+{
+    struct audit audit = begin();
+    struct err err;
+
+    (void)state;
+    add(&audit, 2, 0, 12);
+    add(&audit, 2, 0, 5); /* sent again, with the same batch in its header */
+    assert_int_equal(audit.batches[0].found, 1);
+    assert_int_equal(audit.batches[1].found, 1);
+    /* With SQL, each batch has a position 0. */
+    assert_true(audit_add(&audit, "out", 0, 0, &(struct provenance){.batch = 2}, &err));
+    assert_true(audit_add(&audit, "out", 0, 1, &(struct provenance){.batch = 3}, &err));
+    assert_int_equal(audit.batches[2].found, 1);
+    audit_deinit(&audit);
+}
+
+static void batches_that_are_not_looked_at_are_passed_over(void **state)
+{
+    struct audit audit = begin();
+    struct audit_batch *all = audit.batches;
+
+    (void)state;
+    audit.batches = &all[1];
+    audit.first = 2;
+    audit.count = 1;
+    add_all(&audit, 0, 0, 30);
+    assert_int_equal(all[0].found, 0);
+    assert_int_equal(all[1].found, SIZE);
+    assert_int_equal(all[2].found, 0);
+    audit.batches = all;
+    audit_deinit(&audit);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +247,11 @@ int main(void)
         cmocka_unit_test(what_was_sent_again_counts_for_the_batch_that_had_read_it),
         cmocka_unit_test(what_an_output_has_deleted_cannot_be_told),
         cmocka_unit_test(records_of_a_sql_pipeline_have_positions),
+        cmocka_unit_test(a_record_right_behind_itself_is_named),
+        cmocka_unit_test(two_records_that_changed_places_are_noticed),
+        cmocka_unit_test(a_sum_of_0_is_compared_too),
+        cmocka_unit_test(each_record_counts_for_its_own_batch),
+        cmocka_unit_test(batches_that_are_not_looked_at_are_passed_over),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

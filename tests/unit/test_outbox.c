@@ -151,18 +151,135 @@ static void its_outputs_are_found_and_reached(void **state)
 
     (void)state;
     stored(&batch, &outbox);
-    outputs_add(&outputs, "out", 1);
     outputs_add(&outputs, "out", 0);
+    outputs_add(&outputs, "out", 1);
     assert_false(outbox_find_outputs(&outbox, &outputs));
     outputs_add(&outputs, "other", 0);
     assert_true(outbox_find_outputs(&outbox, &outputs));
-    assert_int_equal(outbox.items[0].output, 1);
+    assert_int_equal(outbox.items[0].output, 0);
     assert_int_equal(outbox.items[1].output, 2);
-    assert_false(outputs.items[0].reached);
-    assert_true(outputs.items[1].reached && outputs.items[2].reached);
+    assert_false(outputs.items[1].reached);
+    assert_true(outputs.items[0].reached && outputs.items[2].reached);
     outputs_deinit(&outputs);
     outbox_deinit(&outbox);
     batch_deinit(&batch);
+}
+
+static void leader_epoch_0_is_a_known_one(void **state)
+{
+    struct batch batch;
+    struct outbox outbox = {0};
+    struct records records = {0};
+
+    (void)state;
+    stored(&batch, &outbox);
+    read_input(&records, FROM, -1);
+    assert_int_equal(outbox_fill(&outbox, &records, (const int32_t[]){0, -1}), 0);
+    assert_int_equal(outbox.lost, RECORDS);
+    records_deinit(&records);
+    outbox_deinit(&outbox);
+    batch_deinit(&batch);
+}
+
+/* Whether an outbox of this one record comes back from its blob, for a batch with so many ranges. */
+static bool comes_back(struct outbox_record record, size_t ranges, struct outbox *outbox_out)
+{
+    static const bool WHOLE[3];
+    char topic[TOPIC_NAME_MAX + 1] = "";
+    struct outbox outbox = {0};
+    struct batch batch;
+    size_t size = 0;
+    size_t all;
+    void *blob;
+    bool ok;
+
+    sample_batch(&batch, 1, 2, FROM, RECORDS);
+    memset(topic, 't', TOPIC_NAME_MAX);
+    (void)outbox_topic(&outbox, topic);
+    outbox_add(&outbox, &record);
+    blob = outbox_pack(&outbox, &batch, WHOLE, &size);
+    all = batch.range_count;
+    batch.range_count = ranges;
+    ok = outbox_unpack(blob, size, &batch, outbox_out);
+    batch.range_count = all;
+    free(blob);
+    outbox_deinit(&outbox);
+    batch_deinit(&batch);
+    return ok;
+}
+
+static void a_record_at_the_edges_comes_back_and_none_beyond_them(void **state)
+{
+    const struct outbox_record last = {.partition = 128, /* the first number of two bytes */
+                                       .key = text(""),
+                                       .value = text(NULL),
+                                       .headers = text(NULL),
+                                       .same = OUTBOX_VALUE,
+                                       .range = 1,
+                                       .offset = FROM + RECORDS - 1};
+    struct outbox_record other = last;
+    struct outbox outbox = {0};
+
+    (void)state;
+    assert_true(comes_back(last, 2, &outbox));
+    assert_int_equal(outbox.items[0].partition, 128);
+    assert_int_equal(outbox.items[0].key.size, 0);
+    outbox_deinit(&outbox);
+    other.same = OUTBOX_PARTS;
+    other.reason = "a dead letter";
+    assert_true(comes_back(other, 2, &outbox));
+    assert_string_equal(outbox.items[0].reason, "a dead letter");
+    outbox_deinit(&outbox);
+
+    assert_false(comes_back(last, 1, &outbox));
+    other.offset++;
+    assert_false(comes_back(other, 2, &outbox));
+}
+
+static void the_bytes_of_a_compacted_topic_go_into_the_blob(void **state)
+{
+    static const bool WHOLE[] = {true, true, true};
+    struct batch batch;
+    struct outbox outbox = {0};
+    struct outbox back = {0};
+    int64_t from[2];
+    size_t size = 0;
+    void *blob;
+
+    (void)state;
+    sample_batch(&batch, 1, 2, FROM, RECORDS);
+    fill(&outbox, &batch);
+    blob = outbox_pack(&outbox, &batch, WHOLE, &size);
+    assert_true(outbox_unpack(blob, size, &batch, &back));
+    assert_false(outbox_needs(&back, &batch, from));
+    assert_memory_equal(back.items[0].value.at, "value", 6);
+    free(blob);
+    outbox_deinit(&back);
+    outbox_deinit(&outbox);
+    batch_deinit(&batch);
+}
+
+static void a_blob_with_one_wrong_byte_is_refused(void **state)
+{
+    enum { NAME_SIZE = 2, BITS = 5, TOPIC = 6 };
+    /* The version; one topic, "t"; one record with null for its key, value and headers. */
+    static const uint8_t GOOD[] = {1, 1, 1, 't', 1, 0, 0, 0, 0, 0, 0, 0};
+    static const uint8_t WRONG[][2] = {{NAME_SIZE, 100}, {BITS, 64}, {TOPIC, 1}};
+    static const uint8_t NO_NAME[] = {1, 1, 0, 0};
+    const struct batch batch = {0};
+    struct outbox outbox = {0};
+
+    (void)state;
+    assert_true(outbox_unpack(GOOD, sizeof(GOOD), &batch, &outbox));
+    outbox_deinit(&outbox);
+    for (size_t i = 0; i < sizeof(WRONG) / sizeof(WRONG[0]); i++) {
+        uint8_t blob[sizeof(GOOD)];
+
+        memcpy(blob, GOOD, sizeof(blob));
+        blob[WRONG[i][0]] = WRONG[i][1];
+        assert_false(outbox_unpack(blob, sizeof(blob), &batch, &outbox));
+    }
+    assert_false(outbox_unpack(NO_NAME, sizeof(NO_NAME), &batch, &outbox));
 }
 
 int main(void)
@@ -172,6 +289,10 @@ int main(void)
         cmocka_unit_test(records_whose_input_is_gone_are_lost_and_no_others),
         cmocka_unit_test(a_record_that_took_the_place_of_another_is_not_sent),
         cmocka_unit_test(its_outputs_are_found_and_reached),
+        cmocka_unit_test(leader_epoch_0_is_a_known_one),
+        cmocka_unit_test(a_record_at_the_edges_comes_back_and_none_beyond_them),
+        cmocka_unit_test(the_bytes_of_a_compacted_topic_go_into_the_blob),
+        cmocka_unit_test(a_blob_with_one_wrong_byte_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

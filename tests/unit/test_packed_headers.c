@@ -72,11 +72,22 @@ static void what_is_cut_short_ends_there(void **state)
     free(block);
 }
 
+static void a_header_without_a_name_is_none(void **state)
+{
+    struct bytes rest = {.at = "\xff\xff\xff\xff\0\0\0\0", .size = 8};
+    struct bytes name;
+    struct bytes value;
+
+    (void)state;
+    assert_false(packed_headers_take(&rest, &name, &value));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(headers_come_back_in_order),
         cmocka_unit_test(what_is_cut_short_ends_there),
+        cmocka_unit_test(a_header_without_a_name_is_none),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -382,6 +382,42 @@ static void huge_numbers_saturate(void **state)
     assert_int_equal(shares[1].until, INT64_MAX);
 }
 
+static void the_first_number_beyond_an_int64_saturates(void **state)
+{
+    (void)state;
+    assert_true(rate_truncated(0x1p63) == INT64_MAX);
+}
+
+static void assert_shared_out(int64_t records_max, const int64_t lags[3], const int64_t takes[3])
+{
+    const struct rate_split split = {.interval_ms = 1000, .records_max = records_max};
+    struct rate_share shares[] = {{.latest = lags[0]}, {.latest = lags[1]}, {.latest = lags[2]}};
+    enum limited_by limited_by;
+
+    (void)rate_split(&split, shares, 3, &limited_by);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(shares[i].until, takes[i]);
+    }
+}
+
+static void each_partition_gets_one_record_first_only_if_one_that_lags_would_starve(void **state)
+{
+    (void)state;
+    assert_shared_out(10, (const int64_t[]){0, 30, 70}, (const int64_t[]){0, 3, 7});
+    assert_shared_out(7, (const int64_t[]){1000, 1000, 1}, (const int64_t[]){3, 3, 1});
+}
+
+static void a_minimum_that_the_cap_allows_is_not_named(void **state)
+{
+    const struct rate_split split = {.interval_ms = 1000};
+    struct rate_share share = {.latest = 100, .cap = 5, .minimum = 5};
+    enum limited_by limited_by;
+
+    (void)state;
+    assert_true(rate_split(&split, &share, 1, &limited_by));
+    assert_int_equal(limited_by, LIMITED_CAP);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +437,9 @@ int main(void)
         cmocka_unit_test(records_max_comes_after_the_caps),
         cmocka_unit_test(records_max_is_kept_to_the_record),
         cmocka_unit_test(huge_numbers_saturate),
+        cmocka_unit_test(the_first_number_beyond_an_int64_saturates),
+        cmocka_unit_test(each_partition_gets_one_record_first_only_if_one_that_lags_would_starve),
+        cmocka_unit_test(a_minimum_that_the_cap_allows_is_not_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

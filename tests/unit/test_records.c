@@ -91,11 +91,113 @@ static void the_end_of_the_raw_bytes_needs_no_copy(void **state)
     records_deinit(&records);
 }
 
+static void a_record_is_found_by_its_range_and_offset(void **state)
+{
+    struct records records = {0};
+
+    (void)state;
+    add(&records, 0, "", NULL);
+    add(&records, 2, "k", "v");
+    records.items[1].offset = 7;
+    records_sort(&records, 3);
+    assert_int_equal(records_find(&records, 0, 0), 0);
+    assert_int_equal(records_find(&records, 2, 7), 1);
+    assert_int_equal(records_find(&records, 1, 7), -1);
+    assert_int_equal(records_find(&records, 2, 6), -1);
+    assert_int_equal(records_find(&records, 2, 8), -1);
+    assert_text(records.items[0].key, ""); /* an empty key isn't null */
+    records_deinit(&records);
+}
+
+static void add_translated(struct records *records, const char *raw_key, const char *raw_value,
+                           const char *key, const char *value)
+{
+    add(records, 0, raw_key, raw_value);
+    records_translate(records, records->count - 1, untyped(text(key)), untyped(text(value)), NULL);
+}
+
+/* The record's index, or −1. NULL = any. */
+static int64_t find_text(struct records *records, const char *key, const char *value)
+{
+    const struct bytes texts[] = {text(key), text(value)};
+    const struct input_record *found = records_find_text(records, key == NULL ? NULL : &texts[0],
+                                                         value == NULL ? NULL : &texts[1]);
+
+    return found == NULL ? -1 : found - records->items;
+}
+
+static void a_text_finds_its_raw_bytes_unless_other_bytes_have_given_it_too(void **state)
+{
+    struct records records = {0};
+
+    (void)state;
+    add_translated(&records, "a", "x", "A", "X");
+    add_translated(&records, "a", "y", "A", "Y");
+    add_translated(&records, "b", "y", "B", "Y");
+    add_translated(&records, "other b", "other x", "B", "X");
+    add(&records, 0, "C", "Z");
+    add(&records, 0, "D", "Z");
+    records_translate(&records, 5, untyped(text("D")), untyped(text("Z")), "is damaged");
+    assert_int_equal(find_text(&records, "A", NULL), 0);
+    assert_int_equal(find_text(&records, NULL, "Y"), 1);
+    assert_int_equal(find_text(&records, "B", NULL), -1);
+    assert_int_equal(find_text(&records, NULL, "X"), -1);
+    assert_int_equal(find_text(&records, "B", "X"), 3);
+    assert_int_equal(find_text(&records, NULL, "A"), -1);
+    assert_int_equal(find_text(&records, "C", NULL), -1);
+    assert_int_equal(find_text(&records, "D", NULL), -1);
+    records_deinit(&records);
+}
+
+static void only_a_second_cursor_mixes_records(void **state)
+{
+    struct records records = {0};
+
+    (void)state;
+    assert_false(records_scan_open(&records)->is_mixed);
+    assert_true(records_scan_open(&records)->is_mixed);
+}
+
+static void the_beginning_of_the_raw_bytes_gets_a_copy_with_its_own_end(void **state)
+{
+    struct records records = {0};
+
+    (void)state;
+    add(&records, 0, NULL, "value");
+    records_translate(&records, 0, untyped(text(NULL)),
+                      untyped((struct bytes){.at = records.items[0].value.at, .size = 3}), NULL);
+    assert_text(records.items[0].value, "val");
+    records_deinit(&records);
+}
+
+/* So many that their slots collide. */
+static void records_that_share_a_key_or_a_value_are_told_apart(void **state)
+{
+    static const char *const TEXTS[] = {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"};
+    enum { COUNT = sizeof(TEXTS) / sizeof(TEXTS[0]) };
+    struct records records = {0};
+
+    (void)state;
+    for (int i = 0; i < COUNT * COUNT; i++) {
+        add_translated(&records, TEXTS[i / COUNT], TEXTS[i % COUNT], TEXTS[i / COUNT],
+                       TEXTS[i % COUNT]);
+    }
+    for (int i = 0; i < COUNT * COUNT; i++) {
+        assert_int_equal(find_text(&records, TEXTS[i / COUNT], TEXTS[i % COUNT]), i);
+    }
+    records_deinit(&records);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_translated_record_keeps_its_raw_bytes),
         cmocka_unit_test(the_end_of_the_raw_bytes_needs_no_copy),
+        cmocka_unit_test(a_record_is_found_by_its_range_and_offset),
+        cmocka_unit_test(a_text_finds_its_raw_bytes_unless_other_bytes_have_given_it_too),
+        cmocka_unit_test(only_a_second_cursor_mixes_records),
+        cmocka_unit_test(the_beginning_of_the_raw_bytes_gets_a_copy_with_its_own_end),
+        cmocka_unit_test(records_that_share_a_key_or_a_value_are_told_apart),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,6 +39,8 @@ static void a_claim_skips_no_dead_letter(void **state)
         {100, -1, 100}, {80, -1, 80},  {80, 90, 80}, {100, 90, 100}, /* the group tells */
         {-1, -1, 100},  {-1, 90, 90},                                /* it has forgotten */
         {120, -1, 100}, {120, 90, 90},                               /* the database was restored */
+        {0, 90, 0},     {-1, 0, 0},                                  /* 0 is an offset, too */
+        {-1, 110, 100},                                              /* never beyond the database */
     };
 
     (void)state;
@@ -110,6 +112,26 @@ static void only_a_topic_that_nobody_has_read_begins_by_the_setting(void **state
     assert_int_equal(shared_offset_begin(&first), BEGIN_AT_GROUP);
 }
 
+static void a_job_that_ran_alone_may_have_ended_at_offset_0(void **state)
+{
+    const struct shared_first first = first_of(LONE, 0, 0);
+
+    (void)state;
+    assert_int_equal(shared_offset_begin(&first), BEGIN_AT_ALONE);
+}
+
+static void only_two_known_ids_can_differ(void **state)
+{
+    const struct shared_offset known = {.topic_id = "a"};
+    const struct shared_offset unknown = {.topic_id = ""};
+
+    (void)state;
+    assert_true(shared_offset_is_of_other_topic(&known, "b"));
+    assert_false(shared_offset_is_of_other_topic(&known, "a"));
+    assert_false(shared_offset_is_of_other_topic(&known, ""));
+    assert_false(shared_offset_is_of_other_topic(&unknown, "b"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +139,8 @@ int main(void)
         cmocka_unit_test(a_claim_skips_no_dead_letter),
         cmocka_unit_test(a_job_that_ran_alone_must_be_settled),
         cmocka_unit_test(only_a_topic_that_nobody_has_read_begins_by_the_setting),
+        cmocka_unit_test(a_job_that_ran_alone_may_have_ended_at_offset_0),
+        cmocka_unit_test(only_two_known_ids_can_differ),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

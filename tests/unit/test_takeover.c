@@ -64,6 +64,7 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
         /* Others had it, and this ledger never read it: auto.offset.reset doesn't count. */
         {{.first = 1000, .next = 1000, .copied = 700, .by_others = true, .forgotten = true}, 700},
         {{.first = 1000, .next = 1000, .copied = 1700, .by_others = true}, 1700},
+        {{.first = 1000, .next = 1000, .copied = 0, .by_others = true}, 0},
         /* This ledger had it, and others before or after. */
         {{.first = 1000, .next = 1500, .copied = 1498, .by_us = true}, 1500},
         {{.first = 1000, .next = 1500, .copied = 1700, .by_others = true}, 1700},
@@ -179,6 +180,7 @@ static void between_batches_the_offset_is_the_ledgers(void **state)
         {IDEMPOTENT, FROM, SETTLED, TAKEOVER_UNTOLD}, /* it came late */
         {FOREIGN, FROM, 0, TAKEOVER_UNTOLD},
         {FOREIGN, FROM - 1, 0, TAKEOVER_MOVED},
+        {FOREIGN, 0, 0, TAKEOVER_MOVED}, /* 0 is an offset, too */
     };
 
     (void)state;

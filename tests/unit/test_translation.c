@@ -175,6 +175,7 @@ static void of_records_that_were_sent_again_the_last_delivery_counts(void **stat
     copy_all(&output, 2, 10, 20);
     copy_all(&output, 4, 10, 25);
     for (int64_t wanted = 10; wanted < 25; wanted++) {
+        assert_int_equal(search(&output, wanted, 2).found, wanted + 10);
         assert_int_equal(search(&output, wanted, 3).found, wanted + 10);
     }
     assert_int_equal(search(&output, 25, 3).found, -1);
@@ -243,6 +244,32 @@ static void what_the_copy_lacks_must_not_be_in_the_input(void **state)
     assert_gap(&translation, 0, 130, 150, true);
 }
 
+static void the_unread_record_before_a_read_one_may_be_the_logs_first(void **state)
+{
+    struct translation translation;
+
+    (void)state;
+    translation_init(&translation, 5, 0, 0, 2);
+    translation_add(&translation, 0, 1, 5);
+    assert_false(translation_repeats(&translation));
+    translation_add(&translation, 1, 1, 4);
+    assert_true(translation_repeats(&translation));
+}
+
+/* Batch 2 is of an older topic, and went further than the group is in the new one. */
+static void out_of_order_the_copy_ends_at_the_highest_offset_that_counts(void **state)
+{
+    struct translation translation;
+
+    (void)state;
+    translation_init(&translation, 20, 2, 0, 3);
+    translation_add(&translation, 0, 2, 90);
+    translation_add(&translation, 1, 3, 12);
+    translation_add(&translation, 2, 3, 7);
+    assert_int_equal(translation.found, -1);
+    assert_gap(&translation, 0, 13, 20, true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +279,8 @@ int main(void)
         cmocka_unit_test(of_records_that_were_sent_again_the_last_delivery_counts),
         cmocka_unit_test(out_of_order_a_place_fits_only_where_nothing_read_comes_behind),
         cmocka_unit_test(what_the_copy_lacks_must_not_be_in_the_input),
+        cmocka_unit_test(the_unread_record_before_a_read_one_may_be_the_logs_first),
+        cmocka_unit_test(out_of_order_the_copy_ends_at_the_highest_offset_that_counts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

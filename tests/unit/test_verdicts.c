@@ -147,6 +147,32 @@ static void a_new_ledgers_mark_counts_if_that_shares_the_job(void **unused)
     assert_int_equal(verdict_on_mark(&self, &mark), MARK_OTHER_LEDGER);
 }
 
+static void only_a_lone_process_commits_a_part_of_its_batch(void **unused)
+{
+    (void)unused;
+    assert_true(verdict_mark_is_of_lone_part(&(struct mark_text){.hold = MARK_ALONE}));
+    assert_false(
+        verdict_mark_is_of_lone_part(&(struct mark_text){.hold = MARK_ALONE, .slices = 1}));
+    assert_false(verdict_mark_is_of_lone_part(&(struct mark_text){.hold = MARK_HELD}));
+}
+
+/* ---- fenced by ourselves ---- */
+
+static void a_fourth_fencing_within_ten_minutes_is_too_many(void **unused)
+{
+    struct fencings fenced = {0};
+    struct fencings same;
+
+    (void)unused;
+    for (int64_t now_ms = 0; now_ms < FENCINGS_MAX; now_ms++) {
+        assert_true(verdict_on_fencing(&fenced, now_ms));
+    }
+    same = fenced;
+    assert_false(verdict_on_fencing(&same, FENCINGS_MS - 1));
+    assert_true(verdict_on_fencing(&fenced, FENCINGS_MS));
+    assert_false(verdict_on_fencing(&fenced, FENCINGS_MS)); /* the second one is the oldest now */
+}
+
 /* ---- outputs ---- */
 
 static void each_row_of_the_table_of_outputs(void **unused)
@@ -162,6 +188,8 @@ static void each_row_of_the_table_of_outputs(void **unused)
         {{false, false, true, false, -1, -1, 7, 9}, OUTPUT_FINE},
         /* Retention has passed the place: that matters only to a batch that must be read back. */
         {{true, false, true, false, 100, 100, 101, 150}, OUTPUT_LOG_START},
+        {{true, false, true, false, 0, 0, 1, 150}, OUTPUT_LOG_START},
+        {{true, false, true, false, -1, -1, 1, 150}, OUTPUT_FINE},
         {{true, true, true, false, 100, 100, 101, 150}, OUTPUT_FINE},
         {{false, false, true, false, 100, 100, 101, 150}, OUTPUT_FINE},
         /* The log is shorter than what was delivered, or is another one. */
@@ -215,6 +243,8 @@ int main(void)
         cmocka_unit_test(a_record_without_provenance_is_a_strangers),
         cmocka_unit_test(each_row_of_the_table_of_marks),
         cmocka_unit_test(a_new_ledgers_mark_counts_if_that_shares_the_job),
+        cmocka_unit_test(only_a_lone_process_commits_a_part_of_its_batch),
+        cmocka_unit_test(a_fourth_fencing_within_ten_minutes_is_too_many),
         cmocka_unit_test(each_row_of_the_table_of_outputs),
         cmocka_unit_test(each_row_of_the_table_of_inputs),
     };
