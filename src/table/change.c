@@ -297,6 +297,24 @@ struct bytes change_old_key(const struct input_record *record)
     return find_header(record->headers, "oldkey", &value) ? value : (struct bytes){.size = -1};
 }
 
+/* ByLogicalTableRouter adds its field to the record's key, but not to the key in a header. */
+static yyjson_val *change_route_key(struct change *change, yyjson_val *key)
+{
+    yyjson_val *table = yyjson_obj_get(change->key.json, CHANGE_ROUTER_FIELD);
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *copy;
+
+    if (table == NULL || yyjson_obj_get(key, CHANGE_ROUTER_FIELD) != NULL) {
+        return key;
+    }
+    doc = yyjson_mut_doc_new(NULL);
+    copy = yyjson_val_mut_copy(doc, key);
+    yyjson_mut_obj_add_val(doc, copy, CHANGE_ROUTER_FIELD, yyjson_val_mut_copy(doc, table));
+    key = change_keep(change, yyjson_mut_val_imut_copy(copy, NULL));
+    yyjson_mut_doc_free(doc);
+    return key;
+}
+
 /* The header is JSON, with or without Connect's envelope, whatever the key's format is. */
 static void change_read_new_key(struct change *change)
 {
@@ -311,8 +329,8 @@ static void change_read_new_key(struct change *change)
         json = yyjson_obj_get(json, "payload");
     }
     if (yyjson_is_obj(json)) {
-        change->new_key =
-            (struct change_part){.json = json, .text.size = -1, .type = change->key.type};
+        change->new_key = (struct change_part){
+            .json = change_route_key(change, json), .text.size = -1, .type = change->key.type};
     }
 }
 

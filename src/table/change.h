@@ -16,6 +16,8 @@ struct yyjson_val;
 
 /* ExtractNewRecordState can write a delete as the old row with this field. */
 #define CHANGE_DELETED_FIELD "__deleted"
+/* ByLogicalTableRouter adds this field to the key. It names the table in the source. */
+#define CHANGE_ROUTER_FIELD "__dbz__physicalTableIdentifier"
 
 enum change_op {
     CHANGE_WRITE,  /* an insert, a snapshot's row, or a row that isn't in an event */
@@ -35,7 +37,7 @@ struct change_part {
     bool is_string;                /* `text` was a JSON string, even if it looks like a number */
 };
 
-enum { CHANGE_DOCS_MAX = 8 };
+enum { CHANGE_DOCS_MAX = 9 };
 
 struct change {
     enum change_op op;

@@ -295,9 +295,18 @@ static void a_large_value_that_was_left_out_is_kept(void **state)
 #define OLD_KEY_GOES  "{'id':1} " DELETE("{'id':1}") " __debezium.newkey={'id':2}"
 #define NEW_KEY_COMES "{'id':2} " INSERT("{'n':2,'body':" LARGE "}") " __debezium.oldkey={'id':1}"
 
+#define OF_SHARD(id) "{'id':" #id ",'__dbz__physicalTableIdentifier':'a'} "
+
 static void a_row_whose_key_changes_keeps_its_large_values(void **state)
 {
     (void)state;
+    /* The router's field is in no header. */
+    PLAY("(id INT, body, __dbz__physicalTableIdentifier TEXT, "
+         "PRIMARY KEY (id, __dbz__physicalTableIdentifier))",
+         .before = "INSERT INTO t VALUES (1, 'of a', 'a'), (1, 'of b', 'b')",
+         .records = {OF_SHARD(1) DELETE("{'id':1}") " __debezium.newkey={'id':2}",
+                     OF_SHARD(2) INSERT("{'body':" LARGE "}") " __debezium.oldkey={'id':1}"},
+         .rows = "1|'of b'|'b'; 2|'of a'|'a'");
     PLAY(DOCS,
          .records = {"{'id':1} " INSERT("{'n':1,'body':'long'}"), OLD_KEY_GOES, "{'id':1} -",
                      NEW_KEY_COMES},
