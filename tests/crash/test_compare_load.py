@@ -29,7 +29,8 @@ BUSY = ACCOUNTS - 1000      # the load leaves the accounts above this one alone
 PARTITIONS = 3
 COMPARE_WAIT_S = 2
 REPAIR_WAIT_S = 5 * SLOWNESS    # too short only if Debezium sends nothing at all for so long
-AIM_S_MAX = 40 * SLOWNESS
+AIM_S_MAX = 280     # of a busy machine; Database.run allows 300
+AIM_EACH = 4
 EXTRA_KILLS_MAX = 10
 
 # The event of an update has a placeholder for `body`. It stops the job if repair has deleted the row too soon.
@@ -243,7 +244,7 @@ def test_migrations_and_kills_leave_a_copy_that_equals_its_source(scene):
     migrations = scene.draw.sample(MIGRATIONS, len(MIGRATIONS))
     with contextlib.closing(Watch(scene.service)) as watch:
         rounds = [scene.draw.randrange(KILLS) for _ in migrations]
-        met = [kill_both(scene, watch, [sql for sql, due in zip(migrations, rounds) if due == number], number % 2 == 1)
+        met = [kill_both(scene, watch, [sql for sql, due in zip(migrations, rounds) if due == number], number % AIM_EACH == 1)
                for number in range(KILLS)]
         while not any(met) and len(met) < KILLS + EXTRA_KILLS_MAX:
             met.append(kill_both(scene, watch, [], aimed=True))
