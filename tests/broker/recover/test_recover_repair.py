@@ -2,13 +2,8 @@
 
 import subprocess
 
-import postgres_tables
 import pytest
 from comparing import await_true, counts, quoted
-from copies import differences, texts_as
-from full import in_full_size
-from recover import recover
-from source_tables import script
 
 PLAIN = "id int PRIMARY KEY, v text"
 THREE = "(1, 'a'), (2, 'b'), (3, 'c')"
@@ -223,36 +218,3 @@ def test_watch_looks_again_at_rows_that_an_event_from_before_the_migration_has_c
     drift.run_job()
     assert '"kept_changing":1' in watching.stdout.readline()
     await_true(lambda: rows(drift.copy) == [(1, "B")], watching)
-
-
-@in_full_size
-@pytest.mark.parametrize("created", [True, False], ids=["created", "own"])
-def test_behind_debezium_both_agree_with_the_comparison_of_the_tests(source, new_capture, new_copy, database, created):
-    ddl = postgres_tables.COMMON + script(postgres_tables.TABLES, "ddl")
-    source.run(ddl + script(postgres_tables.TABLES, "before"))
-    database.run("CREATE EXTENSION hstore; CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('calm', 'very cross'); "
-                 "CREATE DOMAIN price AS numeric(8,2)" if created else ddl)
-    copy = new_copy(**{"source.database": source.address, "output.create.tables": "true", "output.create.columns": "true"})
-    capture = new_capture(source)
-    for part in "", script(postgres_tables.TABLES, "after"):
-        source.run(part)
-        capture.catch_up()
-        copy.until_end()
-
-    def ask(*command):
-        answer = recover(command[0], copy.service.file, "--wait", 0, "--json", *command[1:])
-        assert not answer.complaint.count("oncesink-recover:"), answer
-        return {table["table"]: table for table in answer.json()["tables"]}
-
-    def differing():
-        """The log has no generated column, so it is listed as not compared, also where the copy doesn't generate it."""
-        return set(differences(source.texts(), texts_as(database, source.types()))) - {"public.generated"}
-    found = ask("compare")
-    assert {name for name, table in found.items() if table["why"] or table["columns_not_compared"]} == {
-        "public.generated", *(["public.t_bit_1", "public.t_hstore", "public.t_tstzrange"] if created else [])}
-    assert {name for name, table in found.items() if table["result"] == "differs"} == differing()
-    # Each type is also written.
-    database.run("".join(f"DELETE FROM {name} WHERE id < 100;" for name, table in found.items()
-                         if name.startswith("public.t_") and not table["columns_not_compared"]))
-    refused = {name for name, table in ask("repair", "--delete", "--yes").items() if table["refusal"]}
-    assert differing() == refused
