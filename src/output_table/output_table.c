@@ -16,10 +16,7 @@
 
 #include <yyjson.h>
 
-enum {
-    NEW_KEY_DISTANCE_MAX = 1000, /* records between the two halves of a change of a key */
-    VALUE_SHOWN = 200,           /* bytes of it in a message */
-};
+enum { VALUE_SHOWN = 200 }; /* bytes of it in a message */
 
 struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
@@ -31,7 +28,8 @@ struct table_run {
     struct tombstones tombstones;
     uint32_t *order;
     size_t count;
-    bool needs_ddl; /* a table or a column is missing, or too narrow */
+    bool *new_key_follows; /* as change_order_join_keys gives it */
+    bool needs_ddl;        /* a table or a column is missing, or too narrow */
 
     /* From the first event on whose key has gained fields: its table, and its record. */
     struct target *rekeyed;
@@ -73,43 +71,38 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     return ranges == 1;
 }
 
-/* Debezium sends a change of a primary key as a delete and an insert. True: the insert for the
- * delete order[at] follows soon. The insert's header has the old key, perhaps inside Connect's
- * envelope. */
-static bool table_run_finds_new_key(const struct table_run *table_run, const struct change *change,
-                                    size_t at)
+static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record)
 {
-    size_t size;
-    char *key = change_json_write(change->key.json, &size);
-    bool is_found = false;
+    const struct topic_target *topic = table_run_topic(table_run, record);
+    const struct row_source source = {
+        .settings = &table_run->targets->config->table,
+        .is_one_topic = topic->target->topics.count <= 1,
+        .is_one_partition = table_run_has_one_partition(table_run, record),
+        .is_retry = table_run->run->is_retry,
+        .table = &topic->drift.source,
+        .new_key_follows = table_run->new_key_follows != NULL && table_run->new_key_follows[record],
+    };
 
-    for (size_t next = at + 1;
-         !is_found && next < table_run->count && next < at + NEW_KEY_DISTANCE_MAX; next++) {
-        size_t record = table_run->order[next];
-        struct bytes old = change_old_key(&table_run->run->records->items[record]);
-
-        is_found = old.size > 0 && memmem(old.at, (size_t)old.size, key, size) != NULL &&
-                   table_run_target(table_run, record) ==
-                       table_run_target(table_run, table_run->order[at]);
-    }
-    free(key);
-    return is_found;
+    return row_make(&table_run->row, topic->target->def, &source, change);
 }
 
-/* `at`: the record's index in table_run->order; SIZE_MAX = there is no order yet. */
-static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
-                               size_t at)
+/* True: an earlier record of the partition has the same key and the same timestamp. */
+static bool record_follows_its_like(const struct records *records, size_t index)
 {
-    struct target *target = table_run_target(table_run, record);
-    struct row_source source = {.settings = &table_run->targets->config->table,
-                                .is_one_topic = target->topics.count <= 1,
-                                .is_one_partition = table_run_has_one_partition(table_run, record)};
+    const struct input_record *record = &records->items[index];
 
-    if (!source.is_one_partition && change->new_key.json != NULL && change->key.json != NULL &&
-        at != SIZE_MAX) {
-        source.new_key_follows = table_run_finds_new_key(table_run, change, at);
+    for (size_t i = index; record->key.size > 0 && i-- > 0;) {
+        const struct input_record *earlier = &records->items[i];
+
+        if (earlier->range != record->range || earlier->timestamp_ms != record->timestamp_ms) {
+            break;
+        }
+        if (earlier->key.size == record->key.size &&
+            memcmp(earlier->key.at, record->key.at, (size_t)record->key.size) == 0) {
+            return true;
+        }
     }
-    return row_make(&table_run->row, target->def, &source, change);
+    return false;
 }
 
 static void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
@@ -276,6 +269,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
     if (table_run->row.op == ROW_SKIP) {
         return true;
     }
+    table_run->row.wins_ties = run->is_retry && target->def->parts[FROM_TIMESTAMP] != NULL &&
+                               record_follows_its_like(run->records, record);
     if (target->def->dialect->is_ledger) {
         return sqlite_table_write(table_run->sqlite, target, input, &table_run->row,
                                   is_one_partition, err);
@@ -309,7 +304,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_note_missing(table_run, target, change, record, err);
     }
     alter_check_types(&target->alter, target->def, change, &drift->source);
-    fits = table_run_make_row(table_run, change, record, at);
+    fits = table_run_make_row(table_run, change, record);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
         table_run_follow_deletes(table_run, table_run_topic(table_run, record), change);
@@ -359,7 +354,7 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
             table_run_target(table_run, i)->def != NULL) {
             table_run_read(table_run, &change, i);
             if (!table_run_may_alter(table_run, &change) &&
-                !table_run_make_row(table_run, &change, i, SIZE_MAX)) {
+                !table_run_make_row(table_run, &change, i)) {
                 ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
             }
             change_deinit(&change);
@@ -377,12 +372,26 @@ static int aside_compare(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
+static void table_run_sort(struct table_run *table_run)
+{
+    const struct batch_run *run = table_run->run;
+    bool has_parents = false;
+
+    for (size_t i = 0; i < table_run->targets->count; i++) {
+        has_parents |= table_run->targets->items[i]->is_parent;
+    }
+    table_run->order = has_parents
+                           ? change_order_by_log(run, &table_run->count)
+                           : change_order(run->records, run->first, run->limit, &table_run->count);
+    table_run->new_key_follows = change_order_join_keys(run, table_run->order, table_run->count);
+}
+
 static bool table_run_take_all(struct table_run *table_run, struct err *err)
 {
     struct batch_run *run = table_run->run;
     bool ok = table_run_prefilter(table_run, err);
 
-    table_run->order = change_order(run->records, run->first, run->limit, &table_run->count);
+    table_run_sort(table_run);
     for (size_t at = 0; ok && at < table_run->count; at++) {
         struct change change;
 
@@ -455,6 +464,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     table->ends = table_run.ends;
     row_deinit(&table_run.row);
     free(table_run.tombstones.slots);
+    free(table_run.new_key_follows);
     free(table_run.order);
     free(table_run.inputs);
     return ok;
@@ -482,8 +492,7 @@ static char *table_run_explain(struct table_run *table_run, struct change *chang
         shown = target_field_names(change);
         cause = mem_print("; the record has %s", shown[0] == '\0' ? "no fields" : shown);
     } else if (table_run_target(table_run, record)->def != NULL &&
-               !table_run_make_row(table_run, change, record, SIZE_MAX) &&
-               table_run->row.culprit != NULL) {
+               !table_run_make_row(table_run, change, record) && table_run->row.culprit != NULL) {
         shown = change_json_write(table_run->row.culprit, NULL);
         cause = mem_print("; it is %.*s", err_fit(shown, VALUE_SHOWN), shown);
     } else {

@@ -170,6 +170,8 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
         return FLAG_NEEDED;
     case ROWS_OBSOLETE:
         return FLAG_OBSOLETE;
+    case ROWS_DOUBTFUL:
+        return writer->asks_old ? FLAG_DOUBTFUL : FLAG_VALUE;
     case ROWS_NO_FLAG:
     case ROWS_TEXT:
         break;
@@ -219,6 +221,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
                                 size_t at, struct bytes value)
 {
     struct slot *slot = &writer->slots[at];
+    bool is_doubtful = rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_DOUBTFUL;
     bool is_text;
     char flag = writer_take_flag(writer, slot, &value, &is_text);
     bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED || flag == FLAG_OBSOLETE;
@@ -226,6 +229,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
     if (slot->column == NULL) {
         return;
     }
+    writer->has_doubts |= is_doubtful && !was_warned(slot->column->warned, WARN_OF_NULL);
     planned->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
@@ -297,6 +301,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
     writer->nulls_are_defaults = rows->roles == NULL && rows_follow_topic(rows);
     writer->guard.is_retry = rows->is_retry;
+    writer->guard.wins_ties = rows->wins_ties;
     writer->guard.is_one_partition = rows->is_one_partition;
     writer->only_writes = true;
     if (!writer_find_columns(writer, err)) {
@@ -391,7 +396,9 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
         }
     }
     array_add(first,
-              (struct bytes){.at = flags, .size = writer->has_flags ? (int64_t)writer->width : -1});
+              (struct bytes){.at = flags,
+                             .size = writer->has_flags || writer->asks_old ? (int64_t)writer->width
+                                                                           : -1});
 }
 
 bool postgres_writer_send(struct postgres_writer *writer, enum statement statement, struct err *err)

@@ -7,6 +7,7 @@
  *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
 #include "postgres/postgres_writer.h"
 
+#include "table/row.h"
 #include "table/strbuf.h"
 
 #define FLAGS "oncesink_marks"
@@ -14,7 +15,7 @@
 /* The lists that the statements are made of. Each column adds itself to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
-    struct buffer excluded, updates, equal, deleted, filled;
+    struct buffer excluded, updates, equal, deleted, filled, copied, from_copy;
     bool overrides; /* an identity gets values */
 };
 
@@ -80,6 +81,7 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
     strbuf_list(&lists->values, ", ", "%s", value);
     if (column->generation != GENERATED_ALWAYS) { /* it can't be updated */
         strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
+        strbuf_list(&lists->from_copy, ", ", "%s = n.%s", name, name);
         if (slot->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
@@ -108,7 +110,15 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
             strbuf_list(&lists->filled, ", ", "'0'");
             continue;
         }
-        strbuf_list(&lists->filled, ", ", "(t.%s IS NOT NULL)::int::text", name);
+        strbuf_list(&lists->filled, ", ",
+                    "coalesce(1 + (pg_column_size(t.%s) >= %d)::int, 0)::text", name,
+                    ROW_LARGE_BYTES);
+        if (slot->is_key ||
+            (slot->column->source != FROM_FIELD && slot->column->source != FROM_VALUE)) {
+            strbuf_list(&lists->copied, ", ", "n.%s", name);
+        } else {
+            strbuf_list(&lists->copied, ", ", "t.%s", name);
+        }
         strbuf_list(&lists->names, ", ", "%s", name);
         lists->overrides |= slot->column->generation == GENERATED_ALWAYS;
         if (!slot->is_key) {
@@ -125,10 +135,10 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
 
 static void lists_deinit(struct lists *lists)
 {
-    struct buffer *all[] = {&lists->names,    &lists->values,  &lists->keys,
-                            &lists->same_key, &lists->new_key, &lists->has_new_key,
-                            &lists->excluded, &lists->updates, &lists->equal,
-                            &lists->deleted,  &lists->filled};
+    struct buffer *all[] = {
+        &lists->names,       &lists->values,   &lists->keys,     &lists->same_key, &lists->new_key,
+        &lists->has_new_key, &lists->excluded, &lists->updates,  &lists->equal,    &lists->deleted,
+        &lists->filled,      &lists->copied,   &lists->from_copy};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         buffer_deinit(all[i]);
@@ -255,6 +265,48 @@ static void add_move(struct buffer *text, const struct postgres_writer *writer,
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
+/* A move in a table with kafka_deleted. The copy is a deleted row until its insert comes. */
+static void add_copy_of_row(struct buffer *text, const struct postgres_writer *writer,
+                            const struct lists *lists)
+{
+    const char *table = writer->def->name;
+    const char *deleted = writer->guard.parts[FROM_DELETED]->sql_name;
+
+    strbuf_add(text, "WITH oncesink_copy AS (SELECT %s FROM %s t, ", lists->copied.at, table);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s, ");
+    add_source(text, writer, 1 + postgres_writer_array_count(writer));
+    strbuf_add(text, " n WHERE %s AND t.%s IS DISTINCT FROM s.%s", lists->same_key.at, deleted,
+               deleted);
+    add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
+    strbuf_add(text,
+               "), oncesink_updated AS (UPDATE %s o SET %s FROM oncesink_copy n WHERE %s AND o.%s "
+               "= n.%s) ",
+               table, lists->from_copy.at, lists->has_new_key.at, deleted, deleted);
+    strbuf_add(text,
+               "INSERT INTO %s (%s)%s SELECT * FROM oncesink_copy n WHERE NOT EXISTS (SELECT FROM "
+               "%s o WHERE %s)",
+               table, lists->names.at, lists->overrides ? " OVERRIDING SYSTEM VALUE" : "", table,
+               lists->has_new_key.at);
+}
+
+/* TRUNCATE needs a permission of its own, and locks readers out. A retry that can't spare newer
+ * rows only returns a row: row_make refuses such a record, but a row may be retried as a row. */
+static void add_truncation(struct buffer *text, const struct postgres_writer *writer,
+                           const struct lists *lists)
+{
+    char *guard = version_guard_for_delete(&writer->guard, "s");
+
+    if (writer->guard.is_retry && guard == NULL) {
+        strbuf_add(text, "SELECT '%c' FROM ", ROWS_TRUNCATE);
+        add_source(text, writer, 1);
+        strbuf_add(text, " s");
+    } else {
+        add_deletion(text, writer, lists, NULL);
+    }
+    free(guard);
+}
+
 char *statement_text(const struct postgres_writer *writer, enum statement statement)
 {
     struct buffer text = {0};
@@ -286,10 +338,14 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         add_merge(&text, writer, &lists);
         break;
     case STATEMENT_MOVE:
-        add_move(&text, writer, &lists);
+        if (writer->guard.parts[FROM_DELETED] != NULL) {
+            add_copy_of_row(&text, writer, &lists);
+        } else {
+            add_move(&text, writer, &lists);
+        }
         break;
-    case STATEMENT_TRUNCATE: /* TRUNCATE needs a permission of its own, and locks readers out */
-        add_deletion(&text, writer, &lists, NULL);
+    case STATEMENT_TRUNCATE:
+        add_truncation(&text, writer, &lists);
         break;
     case STATEMENT_OLD_VALUES:
     case STATEMENTS:

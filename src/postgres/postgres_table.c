@@ -89,7 +89,16 @@ struct postgres_table {
     "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM pg_attribute"         \
     "  JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"     \
     "  THEN t.oid WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                      \
-    "  WHERE attrelid = c.oid AND e.typtype = 'e')"
+    "  WHERE attrelid = c.oid AND e.typtype = 'e'), " EVENTS_SQL
+
+/* The columns that the table is partitioned by, and the parents whose deletes change its rows. */
+#define EVENTS_SQL                                                                                 \
+    "'partitioned_by', (SELECT json_object_agg(attname, true ORDER BY attname) FROM"               \
+    "  pg_partitioned_table JOIN pg_attribute ON attrelid = partrelid AND attnum = ANY "           \
+    "(partattrs)"                                                                                  \
+    "  WHERE partrelid = ANY (family)),"                                                           \
+    " 'cascades', ARRAY (SELECT confrelid::bigint FROM pg_constraint WHERE conrelid = c.oid AND"   \
+    "  confrelid = ANY (parents) AND confdeltype IN ('c', 'n', 'd') ORDER BY 1)"
 
 enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
 

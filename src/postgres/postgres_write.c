@@ -233,12 +233,16 @@ static bool chunk_send_rounds(struct chunk *chunk, struct round_row **plan, size
 }
 
 /* A statement has returned a row, so it has failed. A merge returns the flags of the row that it
- * couldn't write. A delete that has found no equal row returns an empty text. */
+ * couldn't write. A delete that has found no equal row returns an empty text, and a truncate its
+ * letter. */
 static bool chunk_refuse_found(const struct postgres_writer *writer, struct err *err)
 {
     const char *flags = postgres_text(writer->postgres, 0, 0);
     const char *needed = strchr(flags, FLAG_NEEDED);
 
+    if (flags[0] == ROWS_TRUNCATE) {
+        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: truncate: " ROW_NO_AGE);
+    }
     if (needed == NULL) {
         return err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
     }
@@ -448,18 +452,50 @@ static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
     return false;
 }
 
-/* Warns if existing rows will lose values because their new records don't have these fields. An
- * error is ignored here: a row whose key PostgreSQL can't read is refused later. */
+/* True: the row has a doubtful null. Warns if the batch itself brings the value that it erases. */
+static bool writer_check_doubts(struct postgres_writer *writer, const struct round_row *planned)
+{
+    struct bytes line = writer->lines[planned->row];
+    struct bytes earlier = planned->earlier != NULL ? writer->lines[planned->earlier->row] : line;
+    bool has_doubts = false;
+
+    (void)rows_take_value(&line);
+    (void)rows_take_value(&earlier);
+    for (size_t i = 0; i < writer->width; i++) {
+        struct bytes value = rows_take_value(&line);
+        bool was_large = rows_take_value(&earlier).size >= ROW_LARGE_BYTES;
+
+        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
+            continue;
+        }
+        has_doubts = true;
+        if (was_large) {
+            row_warn_of_null(writer->def, writer->slots[i].column);
+        }
+    }
+    return has_doubts;
+}
+
+/* Warns if existing rows will lose values to missing fields, or to doubtful nulls. An error is
+ * ignored here: a row whose key PostgreSQL can't read is refused later. */
 static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
     struct postgres *postgres = writer->postgres;
 
-    for (size_t i = 0; writer->has_flags && i < writer->count && i < RESET_CHECKS_MAX; i++) {
-        if (writer_may_reset(writer, writer->lines[writer->rows[i].row])) {
-            postgres_writer_add_to_arrays(writer, writer->lines[writer->rows[i].row], false);
+    if (writer->has_doubts) { /* for each row's `earlier` */
+        free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
+    }
+    writer->asks_old = true;
+    for (size_t i = 0; i < writer->count; i++) {
+        struct bytes line = writer->lines[writer->rows[i].row];
+
+        if ((writer->has_doubts && writer_check_doubts(writer, &writer->rows[i])) ||
+            (writer->has_flags && i < RESET_CHECKS_MAX && writer_may_reset(writer, line))) {
+            postgres_writer_add_to_arrays(writer, line, false);
         }
     }
+    writer->asks_old = false;
     if (writer->arrays.rows == 0) {
         return true;
     }
@@ -473,9 +509,13 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
     }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
         for (size_t i = 0; i < writer->width; i++) {
-            if (postgres_text(postgres, row, 0)[i] == FLAG_MISSING &&
-                postgres_text(postgres, row, 1)[i] == '1') {
+            char flag = postgres_text(postgres, row, 0)[i];
+            char old = postgres_text(postgres, row, 1)[i];
+
+            if (flag == FLAG_MISSING && old != '0') {
                 row_warn_of_reset(writer->def, writer->slots[i].column);
+            } else if (flag == FLAG_DOUBTFUL && old == '2') {
+                row_warn_of_null(writer->def, writer->slots[i].column);
             }
         }
     }

@@ -20,7 +20,7 @@ enum statement {
     STATEMENT_MERGE,  /* UPDATE, and INSERT where there is no row */
     STATEMENT_MOVE,
     STATEMENT_TRUNCATE,
-    STATEMENT_OLD_VALUES, /* which of the old rows' columns have values */
+    STATEMENT_OLD_VALUES, /* for each column of an old row: 0 NULL, 2 a large value, else 1 */
     STATEMENTS,
 };
 
@@ -33,6 +33,7 @@ enum {
     FLAG_KEPT = 'k',
     FLAG_NEEDED = 'u',
     FLAG_OBSOLETE = 'o',
+    FLAG_DOUBTFUL = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
 };
 
 /* One column of the staged rows, and the table's column that it goes to. */
@@ -63,6 +64,8 @@ struct postgres_writer {
     bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
+    bool has_doubts; /* some null is doubtful, in a column that the log hasn't warned of */
+    bool asks_old;   /* the arrays are for STATEMENT_OLD_VALUES */
     bool only_writes;
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
     struct version_guard guard;

@@ -12,8 +12,9 @@
  * for each run of rows with the same table, columns and key. A section is:
  *
  *     one line     The table's name as PostgreSQL reads it, then the names of the columns.
- *                  output.table adds one value: \R; 1 or 0 for a retry; 1 or 0 for a table that
- *                  one partition fills; and for each column but the last k (key), v (version) or -.
+ *                  output.table adds one value: \R; 1 for a retry, 2 for one that wins ties, else
+ *                  0; 1 or 0 for a table that one partition fills; and for each column but the last
+ *                  k (key), v (version) or -.
  *     each row     The record: index of its input topic in the batch's definition, partition and
  *                  offset, with blanks between them. Then one value for each column.
  *     empty line
@@ -27,6 +28,7 @@
  *     \K   the column keeps its value; in a new row it gets its default
  *     \U   the column keeps its value; a new row is refused
  *     \O   the column keeps its value; a new row is left out
+ *     \Q   null, which may stand for a large value
  *
  * With output.table the last column is oncesink_deletes. Its last letter says what the row does:
  * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
@@ -62,6 +64,7 @@ enum rows_flag {
     ROWS_KEPT = 'K',
     ROWS_UNAVAILABLE = 'U',
     ROWS_OBSOLETE = 'O', /* as ROWS_UNAVAILABLE, in a row whose delete follows */
+    ROWS_DOUBTFUL = 'Q', /* null, in a cell that is_doubtful */
     ROWS_TEXT = 'T',     /* a text follows that looks like a number */
 };
 
@@ -77,6 +80,7 @@ struct rows_table {
     char *roles;
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
+    bool wins_ties;        /* of a retry: as in struct row (table/row.h) */
     struct buffer lines;
     size_t count;
 };

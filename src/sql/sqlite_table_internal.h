@@ -9,7 +9,7 @@ enum table_statement {
     TABLE_WRITE, /* an upsert, or without a key an insert */
     TABLE_UPDATE,
     TABLE_EXISTS,
-    TABLE_MOVE,
+    TABLE_MOVE, /* with kafka_deleted it copies the row */
     TABLE_DELETE,
     TABLE_TRUNCATE,
     TABLE_STATEMENTS,
@@ -17,9 +17,10 @@ enum table_statement {
 
 /* One table's statements. Each is prepared when it is first needed. */
 struct sqlite_table {
-    /* Their text depends on these three. */
+    /* Their text depends on these four. */
     const struct table_key *key;
     bool is_retry;
+    bool wins_ties;
     bool is_one_partition;
 
     sqlite3_stmt *statements[TABLE_STATEMENTS];

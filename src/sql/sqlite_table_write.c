@@ -32,7 +32,8 @@ void sqlite_table_forget(struct sqlite_tables *tables, const struct target *targ
 }
 
 static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const struct target *target,
-                                         const struct table_key *key, bool is_one_partition)
+                                         const struct table_key *key, bool is_one_partition,
+                                         bool wins_ties)
 {
     struct user_sql *sql = tables->sql;
     bool is_retry = sql->run != NULL && sql->run->is_retry;
@@ -46,11 +47,13 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
     }
     table = &tables->items[target->index];
     is_one_partition &= is_retry; /* only a retry's version guard uses it */
-    if (table->key != key || table->is_retry != is_retry ||
+    if (table->key != key || table->is_retry != is_retry || table->wins_ties != wins_ties ||
         table->is_one_partition != is_one_partition) {
         sqlite_table_forget(tables, target);
-        *table = (struct sqlite_table){
-            .key = key, .is_retry = is_retry, .is_one_partition = is_one_partition};
+        *table = (struct sqlite_table){.key = key,
+                                       .is_retry = is_retry,
+                                       .wins_ties = wins_ties,
+                                       .is_one_partition = is_one_partition};
     }
     return (struct sqlite_writer){.sql = sql,
                                   .settings = &tables->targets->config->table,
@@ -63,7 +66,7 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
 /* The lists that the statements are built from. Each column adds to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
-    struct buffer excluded, updates, equal, parts, deleted, filled;
+    struct buffer excluded, updates, equal, parts, deleted, filled, copied;
 };
 
 static void lists_add_value(struct lists *lists, const struct column *column, size_t at,
@@ -94,7 +97,8 @@ static void lists_init(struct lists *lists, const struct sqlite_writer *writer, 
         const struct column *column = &def->columns[i];
         const char *name = column->sql_name;
 
-        strbuf_list(&lists->filled, ", ", "%s IS NOT NULL", name);
+        strbuf_list(&lists->filled, ", ", "ifnull(1 + (length(CAST(%s AS BLOB)) >= %d), 0)", name,
+                    ROW_LARGE_BYTES);
         if (column->generation == GENERATED_STORED) {
             continue;
         }
@@ -109,6 +113,12 @@ static void lists_init(struct lists *lists, const struct sqlite_writer *writer, 
             (version != NULL && strcmp(version, column->name) == 0)) {
             strbuf_list(&lists->parts, ", ", "?%zu AS %s", at, name);
         }
+        if (table_key_has(writer->table->key, i) ||
+            (column->source != FROM_FIELD && column->source != FROM_VALUE)) {
+            strbuf_list(&lists->copied, ", ", "?%zu", flags + at);
+        } else {
+            strbuf_list(&lists->copied, ", ", "%s", name);
+        }
         if (table_key_has(writer->table->key, i)) {
             strbuf_list(&lists->keys, ", ", "%s", name);
             strbuf_list(&lists->same_key, " AND ", "%s = ?%zu", name, at);
@@ -122,10 +132,10 @@ static void lists_init(struct lists *lists, const struct sqlite_writer *writer, 
 
 static void lists_deinit(struct lists *lists)
 {
-    struct buffer *all[] = {&lists->names,    &lists->values,  &lists->keys,
-                            &lists->same_key, &lists->new_key, &lists->has_new_key,
-                            &lists->excluded, &lists->updates, &lists->equal,
-                            &lists->parts,    &lists->deleted, &lists->filled};
+    struct buffer *all[] = {
+        &lists->names,       &lists->values,   &lists->keys,    &lists->same_key, &lists->new_key,
+        &lists->has_new_key, &lists->excluded, &lists->updates, &lists->equal,    &lists->parts,
+        &lists->deleted,     &lists->filled,   &lists->copied};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         buffer_deinit(all[i]);
@@ -182,11 +192,33 @@ static void statement_delete(struct buffer *text, const struct sqlite_writer *wr
     free(is_alive);
 }
 
+static void statement_move(struct buffer *text, const struct table_def *def,
+                           const struct lists *lists, const struct version_guard *guard)
+{
+    const struct column *deleted = def->parts[FROM_DELETED];
+
+    if (deleted == NULL) {
+        strbuf_add(
+            text, "UPDATE %s AS t SET %s WHERE %s AND NOT EXISTS (SELECT 1 FROM %s WHERE %s)",
+            def->name, lists->new_key.at, lists->same_key.at, def->name, lists->has_new_key.at);
+    } else {
+        strbuf_add(text, "INSERT INTO %s (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT 1",
+                   def->name, lists->names.at, lists->copied.at, def->name, lists->same_key.at,
+                   deleted->sql_name);
+    }
+    statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
+    if (deleted != NULL) {
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS 1", lists->keys.at,
+                   lists->excluded.at, deleted->sql_name);
+    }
+}
+
 static char *statement_text(const struct sqlite_writer *writer, enum table_statement which)
 {
     const struct table_def *def = writer->def;
     const char *version = writer->settings->version;
     struct version_guard guard = {.is_retry = writer->table->is_retry,
+                                  .wins_ties = writer->table->wins_ties,
                                   .is_one_partition = writer->table->is_one_partition};
     struct buffer text = {0};
     struct lists lists;
@@ -208,10 +240,7 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
                    lists.same_key.at);
         break;
     case TABLE_MOVE:
-        strbuf_add(&text,
-                   "UPDATE %s AS t SET %s WHERE %s AND NOT EXISTS (SELECT 1 FROM %s WHERE %s)",
-                   def->name, lists.new_key.at, lists.same_key.at, def->name, lists.has_new_key.at);
-        statement_add_guard(&text, &lists, version_guard_for_delete(&guard, "s"));
+        statement_move(&text, def, &lists, &guard);
         break;
     case TABLE_DELETE:
     case TABLE_TRUNCATE:
@@ -251,7 +280,7 @@ bool sqlite_table_prepare(struct sqlite_tables *tables, const struct target *tar
                           struct err *err)
 {
     const struct table_key *key = row_usual_key(target->def, &tables->targets->config->table);
-    struct sqlite_writer writer = writer_begin(tables, target, key, false);
+    struct sqlite_writer writer = writer_begin(tables, target, key, false, false);
 
     return writer_statement(&writer, TABLE_WRITE, err) != NULL &&
            (key == NULL || writer_statement(&writer, TABLE_DELETE, err) != NULL);
@@ -334,8 +363,8 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
     return user_sql_step(writer->sql, &statement, err);
 }
 
-/* Looks up the row with the cells' key. Warns if a missing field would overwrite one of its
- * values. */
+/* Looks up the row with the cells' key. Warns if a missing field or a doubtful null would overwrite
+ * one of its values: TABLE_EXISTS has 0 for NULL, 2 for a large value, and else 1. */
 static bool writer_find_row(const struct sqlite_writer *writer, const struct cell *cells,
                             bool *is_there_out, struct err *err)
 {
@@ -351,6 +380,9 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
     for (size_t i = 0; code == SQLITE_ROW && i < writer->def->count; i++) {
         if (cells[i].kind == CELL_MISSING && sqlite3_column_int(statement, (int)i) != 0) {
             row_warn_of_reset(writer->def, &writer->def->columns[i]);
+        }
+        if (cells[i].is_doubtful && sqlite3_column_int(statement, (int)i) == 2) {
+            row_warn_of_null(writer->def, &writer->def->columns[i]);
         }
     }
     if (code != SQLITE_ROW && code != SQLITE_DONE) {
@@ -368,6 +400,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     const struct column *unavailable = NULL;
     bool is_partial = false;
     bool may_lose = false;
+    bool has_doubts = false;
     bool is_there = false;
     bool needs_lookup;
 
@@ -377,10 +410,12 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
         may_lose |= kind == CELL_MISSING && !was_warned(def->columns[i].warned, WARN_OF_DEFAULT);
+        has_doubts |=
+            row->cells[i].is_doubtful && !was_warned(def->columns[i].warned, WARN_OF_NULL);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
-    /* A lookup that only serves a warning is done for the first LOOKUPS_MAX such rows of a run. */
-    needs_lookup = is_partial || (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
+    /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
+    needs_lookup = is_partial || has_doubts || (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
     if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
         return false;
     }
@@ -423,7 +458,8 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
                         struct input_record *input, struct row *row, bool is_one_partition,
                         struct err *err)
 {
-    struct sqlite_writer writer = writer_begin(tables, target, row->key, is_one_partition);
+    struct sqlite_writer writer =
+        writer_begin(tables, target, row->key, is_one_partition, row->wins_ties);
 
     tables->sql->last = input; /* if a trigger fails, this record is the cause */
     switch (row->op) {

@@ -22,8 +22,24 @@
 
 /* ---- Debezium's placeholder ---- */
 
+/* An item of an array as a number; 0 = it is none. A decimal needs its type. */
+static double item_number(yyjson_val *item, const struct field_type *type)
+{
+    struct conversion conversion = {.kind = COLUMN_DECIMAL};
+    struct buffer digits = {0};
+    double number = yyjson_is_raw(item) ? strtod(yyjson_get_raw(item), NULL) : 0;
+
+    if (!yyjson_is_raw(item) && !yyjson_is_null(item) &&
+        logical_type_put(&conversion, type, item, &digits) == LOGICAL_NUMBER) {
+        buffer_put(&digits, "", 1);
+        number = strtod(digits.at, NULL);
+    }
+    buffer_deinit(&digits);
+    return number;
+}
+
 /* In an array of numbers, Debezium writes the placeholder as its character codes. */
-static bool is_placeholder_in_numbers(yyjson_val *list)
+static bool is_placeholder_in_numbers(yyjson_val *list, const struct field_type *type)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(list);
 
@@ -31,15 +47,14 @@ static bool is_placeholder_in_numbers(yyjson_val *list)
         return false;
     }
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        if (!yyjson_is_raw(item) ||
-            strtod(yyjson_get_raw(item), NULL) != CELL_PLACEHOLDER[items.idx - 1]) {
+        if (item_number(item, type) != CELL_PLACEHOLDER[items.idx - 1]) {
             return false;
         }
     }
     return true;
 }
 
-static bool is_placeholder(yyjson_val *json)
+static bool is_placeholder(yyjson_val *json, const struct field_type *item_type)
 {
     yyjson_val *only = yyjson_arr_size(json) == 1 ? yyjson_arr_get_first(json) : json;
 
@@ -51,7 +66,7 @@ static bool is_placeholder(yyjson_val *json)
     if (yyjson_obj_size(json) == 1) {
         return IS_TEXT(yyjson_obj_get(json, CELL_PLACEHOLDER), CELL_PLACEHOLDER);
     }
-    return is_placeholder_in_numbers(json);
+    return is_placeholder_in_numbers(json, item_type);
 }
 
 static void warn_of_placeholder(const struct table_def *def, struct column *column)
@@ -277,7 +292,9 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
     bool is_json = column->kind == COLUMN_JSON || (column->is_list && yyjson_is_arr(field.json));
     enum logical_form form = LOGICAL_SAME;
 
-    if (!in_key && is_placeholder(field.json)) {
+    if (!in_key &&
+        is_placeholder(field.json,
+                       type != NULL && type->kind != FIELD_LIST ? type : field_type_item(type))) {
         if (!rules->is_log) {
             cell->kind = CELL_UNAVAILABLE;
             return NULL;

@@ -26,6 +26,7 @@ enum cell_kind {
 /* Zero at first. */
 struct cell {
     enum cell_kind kind;
+    bool is_doubtful;   /* a CELL_NULL that Debezium may have sent for an unchanged large value */
     struct bytes text;  /* for CELL_TEXT and later kinds; borrowed from the change or `room` */
     struct buffer room; /* reused from record to record */
 };

@@ -2,9 +2,13 @@
 
 #include "table/change.h"
 
+#include <yyjson.h>
+
 /* A record's sort key. */
 struct entry {
     int64_t time_ms; /* the latest timestamp of its partition so far */
+    int64_t commit; /* where the transaction before its own ends in the source's log; 0 = unknown */
+    int64_t place;  /* where it is in that log; 0 = unknown */
     /* Debezium sends a change of a primary key as a delete and an insert, often in the same
      * millisecond and to two partitions. The insert sorts last: it may need the old row's large
      * values. */
@@ -14,7 +18,32 @@ struct entry {
 
 static bool entry_is_after(const struct entry *a, const struct entry *b)
 {
-    return a->time_ms != b->time_ms ? a->time_ms > b->time_ms : a->is_late && !b->is_late;
+    if (a->time_ms != b->time_ms) {
+        return a->time_ms > b->time_ms;
+    }
+    if (a->commit != b->commit) {
+        return a->commit > b->commit;
+    }
+    return a->place != b->place ? a->place > b->place : a->is_late && !b->is_late;
+}
+
+/* Transactions overlap in PostgreSQL's log, and come in the order of their commits. Its `sequence`
+ * is a text such as ["24023128","24023184"], or [null,"24023184"]. MySQL has `pos`. */
+static void entry_read_log(struct entry *entry, struct change_schemas *schemas,
+                           const struct batch_run *run, size_t record)
+{
+    struct change change;
+    yyjson_val *source;
+    const char *sequence;
+    const char *place;
+
+    change_read(&change, schemas, run->batch, run->records, record);
+    source = yyjson_obj_get(change.event, "source");
+    sequence = yyjson_get_str(yyjson_obj_get(source, "sequence"));
+    place = yyjson_get_raw(yyjson_obj_get(source, sequence != NULL ? "lsn" : "pos"));
+    entry->commit = sequence == NULL ? 0 : strtoll(sequence + strspn(sequence, "[\""), NULL, 10);
+    entry->place = place == NULL ? 0 : strtoll(place, NULL, 10);
+    change_deinit(&change);
 }
 
 /* The end of the sorted run that begins at `at`. */
@@ -50,8 +79,11 @@ static struct entry *entries_sort(struct entry *entries, size_t count)
     return entries;
 }
 
-uint32_t *change_order(const struct records *records, size_t first, size_t limit, size_t *count_out)
+/* `run`: NULL = the source's log doesn't count. */
+static uint32_t *records_order(const struct records *records, size_t first, size_t limit,
+                               const struct batch_run *run, size_t *count_out)
 {
+    struct change_schemas schemas = {0};
     struct entry *entries = mem_grow(NULL, limit - first + 1, sizeof(*entries));
     bool has_partitions =
         first < limit && records->items[first].range != records->items[limit - 1].range;
@@ -67,6 +99,9 @@ uint32_t *change_order(const struct records *records, size_t first, size_t limit
             continue;
         }
         entry.is_late = has_partitions && change_old_key(record).size >= 0;
+        if (has_partitions && run != NULL) {
+            entry_read_log(&entry, &schemas, run, i);
+        }
         if (before != NULL && records->items[before->record].range == record->range &&
             entry_is_after(before, &entry)) {
             entry = *before;
@@ -80,6 +115,17 @@ uint32_t *change_order(const struct records *records, size_t first, size_t limit
         order[i] = entries[i].record;
     }
     free(entries);
+    change_schemas_deinit(&schemas);
     *count_out = count;
     return order;
+}
+
+uint32_t *change_order(const struct records *records, size_t first, size_t limit, size_t *count_out)
+{
+    return records_order(records, first, limit, NULL, count_out);
+}
+
+uint32_t *change_order_by_log(const struct batch_run *run, size_t *count_out)
+{
+    return records_order(run->records, run->first, run->limit, run, count_out);
 }

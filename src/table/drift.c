@@ -267,6 +267,9 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
         field->has_joined_key =
             config_list_has(&now->key, field->name) && (!config_list_has(&old->key, field->name) ||
                                                         (before != NULL && before->has_joined_key));
+        field->has_left_key =
+            !config_list_has(&now->key, field->name) &&
+            (config_list_has(&old->key, field->name) || (before != NULL && before->has_left_key));
         if (before == NULL) {
             if (field->is_required || field->has_default) {
                 names_add(&added, field->name);
@@ -402,6 +405,15 @@ static const struct change_part *event_row(const struct change *change)
     return row->type != NULL || change->op != CHANGE_DELETE ? row : NULL;
 }
 
+static bool drift_is_of_other_table(const struct drift *drift, const struct origin *origin)
+{
+    const struct source_table *source = &drift->source;
+
+    return drift_is_known(drift) && source->table[0] != '\0' && origin->table != NULL &&
+           !(name_is(source->table, origin->table) && name_is(source->schema, origin->schema) &&
+             name_is(source->db, origin->db));
+}
+
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)
 {
     const struct change_part *row = event_row(change);
@@ -410,17 +422,20 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     struct origin origin;
     uint64_t shape;
 
-    /* Other programs imitate Debezium's events, and may leave out fields that are null. */
-    if (row == NULL || (row->type == NULL && change_connector_name(change).size < 0)) {
+    /* A truncate has no row, but names its table. Other programs imitate Debezium's events, and
+     * may leave out fields that are null. */
+    if (row == NULL ? change->op != CHANGE_TRUNCATE
+                    : row->type == NULL && change_connector_name(change).size < 0) {
         return;
     }
     origin = origin_read(change);
     /* Each table in a topic has its own migrations, so only the first one is followed. */
-    if (drift_is_known(drift) && source->table[0] != '\0' && origin.table != NULL &&
-        !(name_is(source->table, origin.table) && name_is(source->schema, origin.schema) &&
-          name_is(source->db, origin.db))) {
+    if (drift_is_of_other_table(drift, &origin)) {
         drift->has_changed |= !source->has_several_sources;
         source->has_several_sources = true;
+        return;
+    }
+    if (row == NULL) {
         return;
     }
     drift_observe_snapshot(drift, &origin, change);

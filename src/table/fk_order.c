@@ -161,7 +161,8 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
         }
     }
     roles[target->def->count] = '\0';
-    if (open_is_current(fk_order, open) && open_takes(open, row, roles)) {
+    if (open_is_current(fk_order, open) && open_takes(open, row, roles) &&
+        fk_order->rows->tables[open->index - 1].wins_ties == row->wins_ties) {
         return &fk_order->rows->tables[open->index - 1];
     }
     free(open->roles);
@@ -191,7 +192,10 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
         if (roles[i] == ABSENT) {
             continue;
         }
-        if (kind <= CELL_NULL || (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
+        if (kind == CELL_NULL && cells[i].is_doubtful) {
+            rows_put_flag(table, ROWS_DOUBTFUL);
+        } else if (kind <= CELL_NULL ||
+                   (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
             rows_put_null(table);
         } else if (kind == CELL_UNAVAILABLE && delete_follows) {
             rows_put_flag(table, ROWS_OBSOLETE);
@@ -234,6 +238,7 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     fk_order->deepest = target->rank > fk_order->deepest ? target->rank : fk_order->deepest;
     rows = fk_order_open(fk_order, target, row, is_late);
     rows->is_retry = fk_order->is_retry;
+    rows->wins_ties = row->wins_ties;
     rows->is_one_partition = is_one_partition;
     roles = is_late ? table->late.roles : table->early.roles;
     if (has_others) {

@@ -130,6 +130,7 @@ struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_
             struct round_row **latest = planning_find(&planning, row->key);
 
             row->round = planning_round(&planning, row, *latest);
+            row->earlier = *latest;
             *latest = row;
         }
         if (row->round >= planning.top) {

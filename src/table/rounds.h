@@ -36,7 +36,9 @@ struct round_row {
     int64_t rank;
     uint64_t source;
 
-    uint32_t round; /* rounds_plan sets it */
+    /* rounds_plan sets these. */
+    uint32_t round;
+    const struct round_row *earlier; /* the last row before it with its key; NULL = none is known */
 };
 
 enum { ROUND_LEFT_OUT = 0 }; /* a later row overwrites all that this one does */

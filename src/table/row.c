@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "table/compat.h"
+#include "table/version_guard.h"
 
 #include <stdio.h>
 #include <yyjson.h>
@@ -255,6 +256,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
+        cell->is_doubtful = row_builder_doubts_null(builder, column, field.type);
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }
@@ -424,6 +426,24 @@ static bool make_new_row(struct row_builder *builder)
     return row_builder_fill_values(builder);
 }
 
+/* True: the record is retried, and its delete can't spare the rows that are newer. */
+static bool row_builder_may_hit_newer(const struct row_builder *builder)
+{
+    return builder->source->is_retry &&
+           !version_guard_knows_age(builder->def->parts, builder->source->is_one_partition);
+}
+
+/* A process that has just begun may not have seen a second table yet. But ByLogicalTableRouter's
+ * field tells of them, too. */
+static bool row_builder_has_several_sources(const struct row_builder *builder)
+{
+    const struct source_table *source = builder->source->table;
+
+    return (source != NULL && source->has_several_sources) ||
+           table_def_column(builder->def, CHANGE_ROUTER_FIELD, strlen(CHANGE_ROUTER_FIELD), 0) !=
+               NULL;
+}
+
 static bool make_truncation(struct row_builder *builder)
 {
     builder->row->op = ROW_TRUNCATE;
@@ -433,6 +453,14 @@ static bool make_truncation(struct row_builder *builder)
             builder, "truncate",
             "several partitions fill the table, so which records come before it "
             "isn't known. Empty the table yourself, or fill it again");
+    }
+    if (row_builder_has_several_sources(builder)) {
+        return row_builder_refuse(builder, "truncate",
+                                  "several source tables fill the table, and only one of them was "
+                                  "emptied. Delete that one's rows yourself");
+    }
+    if (row_builder_may_hit_newer(builder)) {
+        return row_builder_refuse(builder, "truncate", ROW_NO_AGE);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);
 }
@@ -474,11 +502,11 @@ static bool make_deletion(struct row_builder *builder)
         row->op = ROW_SKIP;
         return row->fault[0] == '\0';
     }
-    if (change->new_key.json != NULL && is_in_order && builder->def->parts[FROM_DELETED] == NULL &&
-        row_builder_can_move(builder)) {
+    if (change->new_key.json != NULL && is_in_order && row_builder_can_move(builder)) {
         if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
             row_builder_fill_deletion(builder, row->others)) {
             row->op = ROW_MOVE;
+            row_builder_doubt_before(builder);
         }
         row->fault[0] = '\0';
     }
@@ -533,7 +561,10 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->fault[0] = '\0';
     row->culprit = NULL;
-    row->lacks_values = row->delete_follows = false;
+    row->lacks_values = row->delete_follows = row->wins_ties = false;
+    for (size_t i = 0; i < def->count; i++) {
+        row->cells[i].is_doubtful = false;
+    }
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
     row_builder_match(&builder, &change->row);
     if (!row_builder_choose_key(&builder)) {
@@ -551,5 +582,14 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     if (builder.finding == FIND_BY_BEFORE) {
         return make_without_key(&builder);
     }
-    return change->op >= CHANGE_DELETE ? make_deletion(&builder) : make_upsert(&builder);
+    if (!row_builder_check_key(&builder) ||
+        !(change->op >= CHANGE_DELETE ? make_deletion(&builder) : make_upsert(&builder))) {
+        return false;
+    }
+    /* A version column protects newer rows from retries, but a delete has no version. */
+    if (row->op > ROW_WRITE && source->settings->version != NULL &&
+        row_builder_may_hit_newer(&builder)) {
+        return row_builder_refuse(&builder, "delete", ROW_NO_AGE);
+    }
+    return true;
 }

@@ -7,25 +7,33 @@
 #define ROW_H
 
 #include "table/cell.h"
+#include "table/source_table.h"
 
 enum row_op {
     ROW_SKIP,     /* a tombstone whose key identifies no row */
     ROW_WRITE,    /* an upsert; without a key a new row */
     ROW_DELETE,   /* without a key, of one row that equals the cells */
     ROW_TRUNCATE, /* all rows are deleted */
-    ROW_MOVE,     /* the row gets the key in `others`; if that key exists, the row is deleted */
-    ROW_REPLACE,  /* the row that `others` identify is deleted, then this one is written */
+    /* The row gets the key in `others`; if that key exists, the row is deleted. With kafka_deleted
+     * the row stays, and a deleted copy of it gets that key, unless a living row has it. */
+    ROW_MOVE,
+    ROW_REPLACE, /* the row that `others` identify is deleted, then this one is written */
 };
 
 /* What row_make needs to know besides the record and the table. */
 struct row_source {
     const struct table_settings *settings;
-    bool is_one_topic;     /* only one topic fills the table */
-    bool is_one_partition; /* only one partition fills the table */
-    bool new_key_follows;  /* the insert with this delete's new key comes later in the batch */
+    bool is_one_topic;                /* only one topic fills the table */
+    bool is_one_partition;            /* only one partition fills the table */
+    bool is_retry;                    /* the record was set aside earlier */
+    const struct source_table *table; /* what the topic's events have told; NULL = nothing */
+    bool new_key_follows; /* the insert with this delete's new key comes later in the batch */
 };
 
-enum { ROW_FAULT_SIZE = 256 };
+enum {
+    ROW_FAULT_SIZE = 256,
+    ROW_LARGE_BYTES = 100, /* PostgreSQL hardly ever stores a smaller value apart (TOAST) */
+};
 
 /* The reasons for refusing a row: it has a CELL_UNAVAILABLE but no old row; it has no key, and no
  * row equals its `before`. */
@@ -35,6 +43,9 @@ enum { ROW_FAULT_SIZE = 256 };
 #define ROW_NO_EQUAL                                                                               \
     "the table has no row that equals the old row of this change, which has no key. Give the "     \
     "source's table a primary key, or fill the table again"
+#define ROW_NO_AGE                                                                                 \
+    "it isn't retried, since the table doesn't tell which rows are newer. Delete the rows that "   \
+    "should go yourself"
 
 /* Zero at first. Its memory is reused from record to record, for any table. */
 struct row {
@@ -43,6 +54,9 @@ struct row {
     struct cell *cells, *others; /* one for each of the table's columns */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
+    /* It is retried after a record of the same key and millisecond, and so replaces a row of that
+     * millisecond. The caller sets this, too. */
+    bool wins_ties;
 
     /* The names of the record's fields that have no column. */
     struct yyjson_val **extras;
@@ -77,5 +91,8 @@ void row_refuse(struct row *row, const char *subject, const char *why);
 
 /* Warns, once for each column, that a CELL_MISSING has overwritten a value. */
 void row_warn_of_reset(const struct table_def *def, struct column *column);
+
+/* Warns, once for each column, that a doubtful null has overwritten ROW_LARGE_BYTES or more. */
+void row_warn_of_null(const struct table_def *def, struct column *column);
 
 #endif

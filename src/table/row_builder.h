@@ -1,4 +1,4 @@
-/* What row.c and row_key.c share. Main thread. */
+/* What the files behind row.h share. Main thread. */
 #ifndef ROW_BUILDER_H
 #define ROW_BUILDER_H
 
@@ -34,7 +34,29 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key);
 
+/* ---- row_stand_in.c ---- */
+
+/* True: a null for that column may stand for a large value that the change didn't touch. */
+bool row_builder_doubts_null(const struct row_builder *builder, const struct column *column,
+                             const struct field_type *type);
+
+/* For a ROW_MOVE: marks the cells for which `before` has such a null. */
+void row_builder_doubt_before(struct row_builder *builder);
+
+/* The key that identifies the event's row in the source, if `key` has only been widened by the
+ * columns that the table is partitioned by. Otherwise `key`. */
+const struct table_key *row_builder_source_key(struct row_builder *builder,
+                                               const struct table_key *key);
+
+/* For an update or a delete whose key has columns that the record's key lacks: warns if the event
+ * may not tell their old values. False: the source's key has lost one; the record is refused. */
+bool row_builder_check_key(struct row_builder *builder);
+
 /* ---- row_key.c ---- */
+
+/* The part's field for that column; its `json` is NULL if it is missing or null. */
+struct field row_part_field(const struct table_def *def, const struct change_part *part,
+                            const struct column *column);
 
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);

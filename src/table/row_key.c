@@ -14,8 +14,8 @@
 
 /* ---- the key's columns ---- */
 
-static struct field part_field(const struct table_def *def, const struct change_part *part,
-                               const struct column *column)
+struct field row_part_field(const struct table_def *def, const struct change_part *part,
+                            const struct column *column)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
 
@@ -56,7 +56,8 @@ static bool key_fits(const struct row_builder *builder, const struct table_key *
                      const struct change_part *part)
 {
     for (size_t i = 0; i < key->count; i++) {
-        if (part_field(builder->def, part, &builder->def->columns[key->columns[i]]).json == NULL) {
+        if (row_part_field(builder->def, part, &builder->def->columns[key->columns[i]]).json ==
+            NULL) {
             return false;
         }
     }
@@ -93,7 +94,8 @@ static void warn_of_surplus_field(const struct row_builder *builder, const struc
     const char *surplus = yyjson_obj_size(part->json) > 1 ? key_surplus_field(builder, key) : NULL;
 
     if (surplus == NULL ||
-        (key->count == 1 && part_field(def, part, &def->columns[key->columns[0]]).json == NULL)) {
+        (key->count == 1 &&
+         row_part_field(def, part, &def->columns[key->columns[0]]).json == NULL)) {
         return;
     }
     if (warn_once(&def->warned, WARN_OF_KEY)) {
@@ -181,7 +183,11 @@ bool row_builder_choose_key(struct row_builder *builder)
 
     row->key = NULL;
     if (setting == TABLE_KEY_KEY) {
-        return choose_by_record_key(builder);
+        if (!choose_by_record_key(builder)) {
+            return false;
+        }
+        row->key = row_builder_source_key(builder, row->key);
+        return true;
     }
     row->key = row_usual_key(builder->def, builder->source->settings);
     if (setting == TABLE_KEY_VALUE) {
@@ -203,6 +209,10 @@ bool row_builder_can_move(const struct row_builder *builder)
 {
     const struct table_key *key = builder->row->key;
 
+    /* A soft delete leaves the old row, so its copy would break any other unique index. */
+    if (builder->def->parts[FROM_DELETED] != NULL && builder->def->key_count > 1) {
+        return false;
+    }
     return builder->finding == FIND_BY_KEY && !compat_keeps_whole_key(builder->def) &&
            !key_is_generated(builder->def, key) &&
            key_fits(builder, key, &builder->change->new_key);
@@ -220,7 +230,7 @@ static void warn_of_contradiction(const struct row_builder *builder, const struc
                                   const char *key_text)
 {
     const char *value_text =
-        scalar_text(part_field(builder->def, &builder->change->row, column).json);
+        scalar_text(row_part_field(builder->def, &builder->change->row, column).json);
 
     if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
         warn_once(&builder->def->warned, WARN_OF_KEY)) {
@@ -244,7 +254,7 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     struct serial_key *seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
     int64_t offset = builder->change->record->offset;
 
-    if (!is_serial || part_field(def, &builder->change->row, column).json != NULL) {
+    if (!is_serial || row_part_field(def, &builder->change->row, column).json != NULL) {
         return;
     }
     if (seen->number == number + 1 && seen->offset != offset &&
@@ -320,13 +330,13 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     const char *fault;
 
     if (!(is_only && compat_keeps_whole_key(def))) {
-        field = part_field(def, key, column);
+        field = row_part_field(def, key, column);
     }
     if (field.json != NULL && may_warn_of_key(builder)) {
         warn_of_contradiction(builder, column, scalar_text(field.json));
     }
     if (field.json == NULL && !is_only) {
-        field = part_field(def, value, column);
+        field = row_part_field(def, value, column);
     }
     if (field.json != NULL) {
         fault = cell_fill(cell, &builder->rules, column, true, field);

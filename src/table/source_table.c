@@ -127,6 +127,7 @@ static void source_field_write(const struct source_field *field, yyjson_mut_doc 
         yyjson_mut_obj_add_str(doc, object, "old_type", TYPE_NAMES[field->old_kind]);
     }
     object_add_flag(doc, object, "joined_key", field->has_joined_key);
+    object_add_flag(doc, object, "left_key", field->has_left_key);
 }
 
 char *source_table_write(const struct source_table *source)
@@ -199,6 +200,7 @@ static struct source_field source_field_read(yyjson_val *json)
         .labels = mem_text(yyjson_get_str(yyjson_obj_get(json, "labels"))),
         .old_kind = json_read_kind(yyjson_obj_get(json, "old_type")),
         .has_joined_key = yyjson_is_true(yyjson_obj_get(json, "joined_key")),
+        .has_left_key = yyjson_is_true(yyjson_obj_get(json, "left_key")),
     };
 }
 

@@ -28,6 +28,7 @@ struct source_field {
     /* What migrations have done to it. */
     enum field_kind old_kind; /* before its type changed last; FIELD_ANY = it never did */
     bool has_joined_key;      /* the key didn't have it at first */
+    bool has_left_key;        /* the key had it once */
 };
 
 /* When an event happened in the source. */

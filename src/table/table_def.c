@@ -115,6 +115,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
     def->primary_name = member_text(root, "primary");
     def->parents = yyjson_obj_get(root, "parents");
+    def->cascades = yyjson_obj_get(root, "cascades");
     def->bases = yyjson_obj_get(root, "bases");
     def->columns = mem_array(columns.max, sizeof(*def->columns));
     def->keys = mem_array(keys.max, sizeof(*def->keys));
@@ -125,6 +126,8 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
             return false;
         }
         column->is_domain = member_is_true(yyjson_obj_get(root, "domains"), column->name);
+        column->is_partition_key =
+            member_is_true(yyjson_obj_get(root, "partitioned_by"), column->name);
         column->labels = yyjson_obj_get(yyjson_obj_get(root, "labels"), column->name);
         if (column->source != FROM_FIELD && column->generation != GENERATED_STORED) {
             def->parts[column->source] = column;
@@ -164,6 +167,7 @@ void table_def_free(struct table_def *def)
     }
     free(def->columns);
     free(def->keys);
+    free(def->source_key.columns);
     yyjson_doc_free(def->doc);
     free(def->text);
     free(def);
@@ -238,6 +242,11 @@ static bool ids_have(yyjson_val *list, int64_t wanted)
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent)
 {
     return def->id != parent->id && ids_have(def->parents, parent->id);
+}
+
+bool table_def_cascades_from(const struct table_def *def, const struct table_def *parent)
+{
+    return ids_have(def->cascades, parent->id);
 }
 
 bool table_def_is_part_of(const struct table_def *def, const struct table_def *base)

@@ -75,6 +75,7 @@ struct column {
     bool is_strict;   /* SQLite's: the table is STRICT */
     bool is_literal;  /* a text type whose values are equal only if their bytes are */
     bool is_domain;
+    bool is_partition_key;     /* PostgreSQL then demands it in the primary key */
     struct yyjson_val *labels; /* of an enum; else NULL */
 
     /* What the job has seen so far. */
@@ -116,6 +117,8 @@ struct table_def {
     struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = there is none */
     struct table_key *keys;               /* the primary key first, if there is one */
     size_t key_count;
+    struct table_key
+        source_key; /* the primary key without what partitioning has added; row_key.c */
 
     /* PostgreSQL's only. */
     enum table_order order;
@@ -126,9 +129,10 @@ struct table_def {
     bool has_heirs; /* other tables inherit from it, and aren't its partitions */
     bool is_utc;    /* the session's time zone is UTC */
     int64_t id;
-    const char *primary_name;   /* of the primary key's constraint; NULL = unknown */
-    struct yyjson_val *parents; /* ids of the tables that its foreign keys point to */
-    struct yyjson_val *bases;   /* … of those that it inherits from, or is a partition of */
+    const char *primary_name;    /* of the primary key's constraint; NULL = unknown */
+    struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
+    struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */
+    struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
 
     enum table_release release;
     bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
@@ -150,6 +154,9 @@ enum warning {
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
+    WARN_OF_NULL,        /* a null may stand for a large value */
+    WARN_OF_OLD_KEY,     /* an event may not tell its row's old key */
+    WARN_OF_CASCADE,     /* a parent's delete may hit newer rows */
     WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
 };
@@ -191,6 +198,9 @@ bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL 
 
 /* A foreign key of `def` points to `parent`, which is another table. */
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent);
+
+/* That foreign key has ON DELETE CASCADE, SET NULL or SET DEFAULT. */
+bool table_def_cascades_from(const struct table_def *def, const struct table_def *parent);
 
 /* `def` is a partition of `base`, or inherits from it. */
 bool table_def_is_part_of(const struct table_def *def, const struct table_def *base);

@@ -195,6 +195,20 @@ static void targets_warn_of_bases(const struct targets *targets, struct table_de
     }
 }
 
+/* Nothing orders the events of two topics across batches. */
+static void warn_of_cascade(struct table_def *child, const struct table_def *parent)
+{
+    if (table_def_cascades_from(child, parent) && warn_once(&child->warned, WARN_OF_CASCADE)) {
+        log_warning(
+            "a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
+            "a parent's delete late, that hits newer rows of the child. If the child's "
+            "topic has its own deletes, as Debezium's does, add "
+            "options=-csession_replication_role%%3Dreplica to output.database; see "
+            "oncesink-debezium(7), Foreign keys and triggers",
+            parent->name, child->name);
+    }
+}
+
 /* A child's rank is above the ranks of its parents. In a cycle of foreign keys that is impossible,
  * so the loop ends after RANKS_MAX passes. */
 void targets_rank(struct targets *targets)
@@ -217,6 +231,7 @@ void targets_rank(struct targets *targets)
                 continue;
             }
             parent->is_parent = true;
+            warn_of_cascade(child->def, parent->def);
             if (child->rank <= parent->rank) {
                 child->rank = parent->rank + 1;
                 has_changed = true;

@@ -54,13 +54,45 @@ static char *version_guard_for_retry(const struct version_guard *guard, const ch
     if (offset != NULL && guard->is_one_partition) {
         return version_guard_not_lower(offset, values);
     }
-    return timestamp == NULL ? NULL : version_guard_not_lower(timestamp, values);
+    if (timestamp == NULL) {
+        return NULL;
+    }
+    /* A row of the same millisecond may be the newer one. */
+    return mem_print("(%s.%s %s t.%s) IS NOT FALSE", values, timestamp->sql_name,
+                     guard->wins_ties ? ">=" : ">", timestamp->sql_name);
+}
+
+bool version_guard_knows_age(struct column *const *parts, bool is_one_partition)
+{
+    return parts[FROM_TIMESTAMP] != NULL ||
+           (parts[FROM_OFFSET] != NULL && (parts[FROM_PARTITION] != NULL || is_one_partition));
+}
+
+/* A soft delete leaves the row's version as it was, so that version tells nothing about the delete.
+ * There, and between equal versions, the kafka_* columns decide. A write has 0 for kafka_deleted,
+ * which is lower only than a deleted row's. */
+static char *version_guard_for_retried_version(const struct version_guard *guard,
+                                               const char *values)
+{
+    const struct column *deleted = guard->parts[FROM_DELETED];
+    const char *version = guard->version->sql_name;
+    char *not_lower = version_guard_not_lower(guard->version, values);
+    char *is_alive = deleted == NULL ? mem_text("true") : version_guard_not_lower(deleted, values);
+    char *is_later = version_guard_for_retry(guard, values);
+    char *all = mem_print("(%s AND ((%s.%s > t.%s AND %s) OR %s))", not_lower, values, version,
+                          version, is_alive, is_later != NULL ? is_later : is_alive);
+
+    free(not_lower);
+    free(is_alive);
+    free(is_later);
+    return all;
 }
 
 char *version_guard_for_write(const struct version_guard *guard, const char *values)
 {
     if (guard->version != NULL) {
-        return version_guard_not_lower(guard->version, values);
+        return guard->is_retry ? version_guard_for_retried_version(guard, values)
+                               : version_guard_not_lower(guard->version, values);
     }
     if (guard->is_retry) {
         return version_guard_for_retry(guard, values);

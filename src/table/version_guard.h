@@ -10,6 +10,7 @@ struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_retry;                              /* the record was set aside earlier */
+    bool wins_ties;                             /* as in struct row */
     bool is_one_partition;                      /* only one partition fills the table */
 };
 
@@ -19,5 +20,8 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
 
 /* The same for a delete. */
 char *version_guard_for_delete(const struct version_guard *guard, const char *values);
+
+/* True: a table with these kafka_* columns tells whether a row is newer than a retried delete. */
+bool version_guard_knows_age(struct column *const *parts, bool is_one_partition);
 
 #endif

@@ -33,10 +33,171 @@ static void a_repeated_update_of_a_deleted_row_is_left_out(void **state)
     PLAY(DOCS, .records = {"1 -", CHANGED(20), "2 -"}, .rows = "", .refused = "no old row");
 }
 
+#define GOES(old, new) "{'id':" #old "} " DELETE("{}") " __debezium.newkey={'id':" #new "}"
+#define COMES(old, new)                                                                            \
+    "{'id':" #new "} " INSERT("{'body':" LARGE "}") " __debezium.oldkey={'id':" #old "}"
+#define COMES_AT(lsn)                                                                              \
+    "{'id':2} " AT(lsn, "c", "null", "{'body':" LARGE "}") " __debezium.oldkey={'id':1}"
+
+static void a_repeated_change_of_a_key_is_warned_of(void **state)
+{
+    (void)state;
+    PLAY(DOCS, FIRST_ROW,
+         .records = {GOES(1, 2), COMES_AT(20), "{'id':2} " AT(30, "d", "{}", "null"), GOES(1, 2),
+                     COMES_AT(20)},
+         .rows = "", .warnings = {"has repeated a change of a primary key"});
+}
+
+/* ---- stand-ins ---- */
+
+#define TEN       "1,2,3,4,5,6,7,8,9,10"
+#define LONG_LIST "[" TEN "," TEN "," TEN "," TEN "," TEN "," TEN "]"
+#define LIST_OF(item)                                                                              \
+    "{'type':'struct','field':'after','fields':[{'field':'v','type':'array','items':" item "}]}"
+#define WITH_LIST(op, old, v) "1 " TYPED(LIST_OF("{'type':'float'}"), AT(1, op, old, "{'v':" v "}"))
+#define LISTS                 "(id INT PRIMARY KEY, v)"
+
+static void a_null_that_may_stand_for_a_large_value_is_warned_of(void **state)
+{
+    (void)state;
+    PLAY(LISTS, .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "null", "null")},
+         .rows = "1|NULL", .warnings = {"REPLICA IDENTITY FULL"});
+    PLAY(LISTS, .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "{'v':[1]}", "null")},
+         .rows = "1|NULL");
+    PLAY(LISTS, .records = {WITH_LIST("c", "null", "[1]"), WITH_LIST("u", "null", "null")},
+         .rows = "1|NULL");
+}
+
+/* The placeholder's character codes, each as a decimal in base64. */
+#define LARGE_DECIMALS                                                                             \
+    "['JRw=','JRw=','JxA=','J3Q=','Jkg=','J3Q=','L6g=','KQQ=','LbQ=','KpQ=','JRw=','LbQ=','Kvg='," \
+    "'JeQ=','Lhg=','JeQ=','KQQ=','KjA=','JeQ=','Jkg=','KjA=','J3Q=','JRw=','Lhg=','JeQ=','KjA=','" \
+    "LbQ=','J3Q=']"
+
+static void an_array_of_decimals_has_a_placeholder_too(void **state)
+{
+    (void)state;
+    PLAY(LISTS, .before = "INSERT INTO t VALUES (1, 'kept')",
+         .records = {"1 " TYPED(LIST_OF(CENTS_FIELD("")),
+                                UPDATE("null", "{'v':" LARGE_DECIMALS "}"))},
+         .rows = "1|'kept'");
+}
+
+#define WIDE "(id INT, day INT, PRIMARY KEY (id, day))", .before = "INSERT INTO t VALUES (1, 7)"
+
+static void a_key_column_whose_old_value_is_unknown_is_warned_of(void **state)
+{
+    (void)state;
+    PLAY(WIDE, .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':0}", "null")}, .rows = "1|7",
+         .warnings = {"has the column day, which the records' key lacks"});
+    PLAY(WIDE, .settings.key = TABLE_KEY_VALUE,
+         .records = {"{'id':1} " AT(1, "u", "null", "{'id':1,'day':8}")}, .rows = "1|7; 1|8",
+         .warnings = {"REPLICA IDENTITY FULL"});
+    PLAY(WIDE, .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':7}", "null")}, .rows = "");
+}
+
+static void an_update_after_the_key_has_lost_a_column_is_refused(void **state)
+{
+    (void)state;
+    PLAY(WIDE, .settings.key = TABLE_KEY_KEY,
+         .records = {"{'id':1,'day':7} " AT(1, "c", "null", "{'id':1,'day':7}"),
+                     "{'id':1} " AT(2, "u", "null", "{'id':1,'day':8}")},
+         .rows = "1|7",
+         .refused = "day: a column of the table's key that the record's key has lost");
+}
+
+#define OF(table, op, row)                                                                         \
+    "{'op':'" op "','after':" row ",'source':{'connector':'postgresql','table':'" table "'}}"
+
+static void a_truncate_of_one_of_several_source_tables_is_refused(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY)",
+         .records = {"1 " OF("north", "c", "{}"), "2 " OF("south", "c", "{}"),
+                     "- " OF("north", "t", "null")},
+         .rows = "1; 2", .refused = "several source tables");
+    PLAY("(id INT PRIMARY KEY)",
+         .records = {"1 " OF("north", "c", "{}"), "- " OF("south", "t", "null")}, .rows = "1",
+         .refused = "several source tables");
+    PLAY("(id INT PRIMARY KEY)",
+         .records = {"1 " OF("north", "c", "{}"), "- " OF("north", "t", "null")}, .rows = "");
+}
+
+/* ---- changes of a key ---- */
+
+static void only_the_insert_with_its_new_key_lets_a_delete_move_its_row(void **state)
+{
+    (void)state;
+    PLAY(DOCS, FIRST_ROW, .has_partitions = true, .is_one_batch = true,
+         .records = {GOES(1, 2), "{'id':1} " INSERT("{'body':'new'}"), GOES(1, 3),
+                     COMES(1, 3) " @1"},
+         .rows = "3|NULL|'new'");
+}
+
+#define OF_SHARD(id) "{'id':" #id ",'__dbz__physicalTableIdentifier':'a'} "
+
+static void the_halves_of_a_routed_table_find_each_other(void **state)
+{
+    (void)state;
+    PLAY("(id INT, body, __dbz__physicalTableIdentifier TEXT, PRIMARY KEY (id, "
+         "__dbz__physicalTableIdentifier))",
+         .before = "INSERT INTO t VALUES (1, 'long', 'a')", .has_partitions = true,
+         .is_one_batch = true,
+         .records = {OF_SHARD(1) DELETE("{}") " __debezium.newkey={'id':2}",
+                     OF_SHARD(2) INSERT("{'body':" LARGE "}") " __debezium.oldkey={'id':1} @1"},
+         .rows = "2|'long'|'a'");
+}
+
+static void with_soft_deletes_a_changed_key_keeps_its_own_large_value(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, body, kafka_deleted)",
+         .before = "INSERT INTO t VALUES (1, 'one', 0), (2, 'two', 0), (3, 'dead', 1)",
+         .records = {GOES(1, 4), COMES(1, 4), GOES(2, 3), "{'id':2} - __debezium.newkey={'id':3}",
+                     COMES(2, 3)},
+         .rows = "1|'one'|1; 2|'two'|1; 3|'two'|0; 4|'one'|0");
+}
+
+/* ---- retries ---- */
+
+#define VERSION .settings.version = (char *)"v"
+
+static void a_retried_delete_that_cannot_spare_newer_rows_is_refused(void **state)
+{
+    (void)state;
+    PLAY(DOCS, FIRST_ROW, .is_retry = true, .records = {"- " TRUNCATE}, .rows = "1|1|'long'",
+         .refused = "truncate: it isn't retried");
+    PLAY("(id INT PRIMARY KEY, kafka_offset INT)", .before = "INSERT INTO t VALUES (1, 5), (2, 20)",
+         .is_retry = true, .records = {"- " TRUNCATE}, .rows = "2|20");
+    PLAY("(id INT PRIMARY KEY, v INT)", VERSION, .before = "INSERT INTO t VALUES (1, 2)",
+         .is_retry = true, .records = {"1 -"}, .rows = "1|2",
+         .refused = "delete: it isn't retried");
+}
+
+static void a_retried_version_revives_no_row_that_was_deleted_later(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, v INT, kafka_deleted INT, kafka_offset INT)", VERSION,
+         .before = "INSERT INTO t VALUES (1, 1, 1, 20), (2, 1, 1, 5), (3, 1, 0, 20), (4, 2, 0, 20)",
+         .is_retry = true, .records = {"1 {'v':2}", "2 {'v':2}", "3 {'v':2}", "4 {'v':2}"},
+         .rows = "1|1|1|20; 2|2|0|11; 3|2|0|12; 4|2|0|20");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_repeated_update_of_a_deleted_row_is_left_out),
+        cmocka_unit_test(a_repeated_change_of_a_key_is_warned_of),
+        cmocka_unit_test(a_null_that_may_stand_for_a_large_value_is_warned_of),
+        cmocka_unit_test(an_array_of_decimals_has_a_placeholder_too),
+        cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_warned_of),
+        cmocka_unit_test(an_update_after_the_key_has_lost_a_column_is_refused),
+        cmocka_unit_test(a_truncate_of_one_of_several_source_tables_is_refused),
+        cmocka_unit_test(only_the_insert_with_its_new_key_lets_a_delete_move_its_row),
+        cmocka_unit_test(the_halves_of_a_routed_table_find_each_other),
+        cmocka_unit_test(with_soft_deletes_a_changed_key_keeps_its_own_large_value),
+        cmocka_unit_test(a_retried_delete_that_cannot_spare_newer_rows_is_refused),
+        cmocka_unit_test(a_retried_version_revives_no_row_that_was_deleted_later),
     };
 
     return cmocka_run_group_tests(tests, scene_setup, scene_teardown);

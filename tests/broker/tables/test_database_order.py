@@ -1,11 +1,17 @@
-"""Where the order of rows matters in PostgreSQL: foreign keys between topics, and records that are retried."""
+"""Where the order of rows matters in PostgreSQL: foreign keys between topics, changes of a key, and records that are retried."""
+
+import re
+import time
 
 import pytest
 
+from changes import UNAVAILABLE
 from recover import do
+from sql_case import encoded
 
 SET_ASIDE = {"on.bad.record": "set-aside", "output.create.topics": "true"}
 ORDERS = range(1, 31)
+NOW_MS = int(time.time() * 1000)
 
 
 @pytest.fixture
@@ -87,3 +93,72 @@ def test_the_refusal_of_a_zero_character_names_its_column_and_the_way_out(new_ca
     for column, (reason,) in zip(["body", "document"], reasons, strict=True):
         assert f"column {column} has U+0000: oncesink-sql(7), batch" in reason
     assert database.rows("SELECT a FROM t") == [("fine",)]
+
+
+def event(op, before=None, after=None, **source):
+    return {"op": op, "before": before, "after": after, "source": {"connector": "postgresql", **source}}
+
+
+def send(case, topic, events, **more):
+    """EVENTS: (ID, VALUE), or with a dict of the record's other members. All have one timestamp."""
+    case.topics("produce", records=[{"topic": f"{case.name}-{topic}", "key": encoded({"id": key}), "value": encoded(value),
+                                     "partition": 0, "timestamp": NOW_MS, **more, **dict(*own)} for key, value, *own in events])
+
+
+def key_change(old, new, partitions=1, /, **after):
+    def parts(own, header, other):
+        return {"partition": own % partitions, "headers": [[f"__debezium.{header}", encoded({"id": other})]]}
+    return [(old, event("d", {"id": old}), parts(old, "newkey", new)), (old, None, parts(old, "newkey", new)),
+            (new, event("c", after={"id": new, **after}), parts(new, "oldkey", old))]
+
+
+def test_a_cascade_spares_the_children_that_came_after_it_and_is_warned_of(new_shop, database):
+    case = new_shop(["lines", "orders"], "ON DELETE CASCADE")
+
+    def at(key, step):
+        return {"lsn": 10 * key + step, "sequence": f'["{10 * key}","{10 * key + step}"]'}
+    send(case, "orders", [each for key in ORDERS for each in (
+        (key, event("d", {"id": key}, **at(key, 1))), (key, None), (key, event("c", after={"id": key}, **at(key, 2))))])
+    send(case, "lines", [(key, event("c", after={"id": key, "parent": key}, **at(key, 3))) for key in ORDERS])
+    case.until_end()
+    assert ids(database, case, "lines") == list(ORDERS)
+    assert case.service.log().count("session_replication_role%3Dreplica") == 1
+
+
+def test_events_find_their_rows_and_large_values(new_case, database):
+    """Each key moves to the one before it, all in one millisecond."""
+    case = new_case({"moved": 3, "soft": 3, "days": 1, "lists": 1}, **{
+        "output.database": database.address, "output.table": "{topic}", "output.table.key": "key"})
+    database.run("""
+        CREATE TABLE "@moved" (id int PRIMARY KEY, body text); INSERT INTO "@moved" SELECT i, i FROM generate_series(1, 30) i;
+        CREATE TABLE "@soft" (id int PRIMARY KEY, body text, kafka_deleted boolean); INSERT INTO "@soft" SELECT *, false FROM "@moved";
+        CREATE TABLE "@days" (id int, day int, body text, PRIMARY KEY (id, day)) PARTITION BY LIST (day);
+        CREATE TABLE first PARTITION OF "@days" FOR VALUES IN (7); CREATE TABLE second PARTITION OF "@days" FOR VALUES IN (8);
+        INSERT INTO "@days" VALUES (1, 7, 'one'), (2, 7, 'two');
+        CREATE TABLE "@lists" (id int PRIMARY KEY, old real[], new real[], moved real[], small real[]);
+        INSERT INTO "@lists" (id, old, small) VALUES (1, array_fill(1, '{99}'), '{1}');
+        INSERT INTO "@lists" (id, moved) VALUES (3, array_fill(1, '{99}'))""".replace("@", f"{case.name}-"))
+    for topic in "moved", "soft":
+        send(case, topic, [each for key in ORDERS for each in key_change(key, key - 1, 3, body=UNAVAILABLE)])
+    send(case, "days", [(1, event("d", {"id": 1, "day": 0})), (2, event("u", after={"id": 2, "day": 8, "body": UNAVAILABLE}))])
+    nulls = dict.fromkeys(["old", "new", "moved", "small"])
+    goes, *comes = key_change(3, 4, **nulls)
+    send(case, "lists", [(2, event("c", after={**nulls, "new": [1] * 99})), *((key, event("u", after=nulls)) for key in (1, 2)),
+                         (3, event("d", {"id": 3, **nulls}), goes[2]), *comes])
+    case.until_end()
+    moved = [(key - 1, str(key)) for key in ORDERS]
+    assert database.rows(f'SELECT * FROM "{case.name}-moved" ORDER BY id') == moved
+    assert database.rows(f'SELECT id, body FROM "{case.name}-soft" WHERE NOT kafka_deleted ORDER BY id') == moved
+    assert database.rows(f'TABLE "{case.name}-days"') == [(2, 8, "two")]
+    assert sorted(re.findall(r"erases a large value in the column (\w+)", case.service.log())) == ["moved", "new", "old"]
+
+
+def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, a int CONSTRAINT small CHECK (a < 10), kafka_timestamp bigint)")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", **SET_ASIDE})
+    send(case, "in", [(key, {"a": a}) for key, a in [(1, 10), (1, 1), (2, 20), (2, 21)]])
+    case.until_end()
+    database.run("ALTER TABLE t DROP CONSTRAINT small")
+    do("retry", case.service.ledger, case.service.file)
+    case.until_end()
+    assert database.rows("SELECT id, a FROM t ORDER BY id") == [(1, 1), (2, 21)]

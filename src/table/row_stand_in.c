@@ -1,0 +1,189 @@
+/* PostgreSQL's log lacks a part of each row, unless the table has REPLICA IDENTITY FULL. Debezium's
+ * events then have stand-ins that look like values:
+ *
+ *     `after` of an update     null for an unchanged large value whose type has no placeholder
+ *     `before` of an update    null
+ *     `before` of a delete     null, zero, "" or the default for each column outside the key */
+#include "table/row_builder.h"
+
+#include "base/log.h"
+
+#include <yyjson.h>
+
+static bool change_is_from_postgres(const struct change *change)
+{
+    static const char NAME[] = "postgresql";
+    struct bytes name = change->is_debezium ? change_connector_name(change) : (struct bytes){0};
+
+    return name.size == (int64_t)strlen(NAME) && memcmp(name.at, NAME, strlen(NAME)) == 0;
+}
+
+/* ---- a null for a large value ---- */
+
+/* Strings, bytes and maps have a placeholder, and most other types are small. */
+static bool type_may_lack_placeholder(const struct column *column, const struct field_type *type)
+{
+    if (type == NULL) {
+        return column->is_list || column->kind == COLUMN_OTHER || column->kind == COLUMN_BITS ||
+               column->kind == COLUMN_GEOMETRY;
+    }
+    return type->kind == FIELD_LIST || type->kind == FIELD_STRUCT || type->kind == FIELD_BITS ||
+           type->kind == FIELD_GEOMETRY;
+}
+
+/* A flattened event may be an update, and so is the insert of a change of a key. */
+bool row_builder_doubts_null(const struct row_builder *builder, const struct column *column,
+                             const struct field_type *type)
+{
+    const struct change *change = builder->change;
+
+    if (builder->row->key == NULL || change->before.json != NULL ||
+        !type_may_lack_placeholder(column, type) || !change_is_from_postgres(change)) {
+        return false;
+    }
+    return change->op == CHANGE_UPDATE || change->event == NULL ||
+           change_old_key(change->record).size >= 0;
+}
+
+/* PostgreSQL's rows are looked up before a batch is written, when they still have their old key. */
+void row_builder_doubt_before(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    bool is_from_postgres = change_is_from_postgres(builder->change);
+
+    for (size_t i = 0; is_from_postgres && i < def->count; i++) {
+        struct field old = row_part_field(def, &builder->change->before, &def->columns[i]);
+
+        builder->row->cells[i].is_doubtful =
+            old.json == NULL && type_may_lack_placeholder(&def->columns[i], old.type) &&
+            yyjson_obj_get(builder->change->before.json, def->columns[i].name) != NULL;
+    }
+}
+
+void row_warn_of_null(const struct table_def *def, struct column *column)
+{
+    if (warn_once(&column->warned, WARN_OF_NULL)) {
+        log_warning("%s: an update's null erases a large value in the column %s. The source may "
+                    "still have that value: for such types Debezium also sends null if an update "
+                    "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
+                    "oncesink-recover repair, or a new snapshot, brings lost values back",
+                    def->name, column->name);
+    }
+}
+
+/* ---- a key that is wider than the source's ---- */
+
+static bool builder_key_has(const struct row_builder *builder, size_t column)
+{
+    const struct table_def *def = builder->def;
+
+    return row_part_field(def, &builder->change->key, &def->columns[column]).json != NULL;
+}
+
+/* Any other column may be there because the record's key doesn't identify a row: the connector's
+ * message.key.columns can name a part of the source's key. Rows would then overwrite each other. */
+const struct table_key *row_builder_source_key(struct row_builder *builder,
+                                               const struct table_key *key)
+{
+    struct table_def *def = builder->def;
+    struct table_key *own = &def->source_key;
+    size_t size = yyjson_obj_size(builder->change->key.json);
+    size_t found = 0;
+
+    if (key == NULL || size == 0 || size >= key->count ||
+        !change_is_from_postgres(builder->change)) {
+        return key;
+    }
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+
+        if (builder_key_has(builder, key->columns[i])) {
+            found++;
+        } else if (!column->is_partition_key || column->source != FROM_FIELD) {
+            return key;
+        }
+    }
+    if (found != size) {
+        return key;
+    }
+    if (own->count == 0) {
+        log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
+                   "identifies a row without it. If several rows may share a record's key, set "
+                   "output.table.key = auto",
+                   def->name);
+    }
+    own->columns = mem_grow(own->columns, size, sizeof(*own->columns));
+    own->count = 0;
+    for (size_t i = 0; i < key->count; i++) {
+        if (builder_key_has(builder, key->columns[i])) {
+            own->columns[own->count++] = key->columns[i];
+        }
+    }
+    return own;
+}
+
+/* Zero in each of Debezium's encodings, or the column's default. */
+static bool field_may_be_stand_in(struct field field)
+{
+    const char *text =
+        yyjson_is_raw(field.json) ? yyjson_get_raw(field.json) : yyjson_get_str(field.json);
+
+    if (yyjson_is_false(field.json) || (field.type != NULL && field.type->has_default)) {
+        return true;
+    }
+    if (text == NULL) {
+        return false;
+    }
+    text += strncmp(text, "1970-01-01", strlen("1970-01-01")) == 0 ? strlen("1970-01-01") : 0;
+    return text[strspn(text, "0.:-TZ")] == '\0' || strcmp(text, "AA==") == 0;
+}
+
+static bool builder_may_lack_old_value(const struct row_builder *builder,
+                                       const struct column *column)
+{
+    const struct change *change = builder->change;
+
+    if (change->op == CHANGE_UPDATE) {
+        return change->before.json == NULL;
+    }
+    return field_may_be_stand_in(row_part_field(builder->def, &change->before, column));
+}
+
+bool row_builder_check_key(struct row_builder *builder)
+{
+    struct table_def *def = builder->def;
+    const struct table_key *key = builder->row->key;
+    const struct source_table *source = builder->source->table;
+    const struct change *change = builder->change;
+
+    /* A single column that matches no field gets the record's whole key. */
+    if ((change->op != CHANGE_UPDATE && change->op != CHANGE_DELETE) ||
+        yyjson_obj_size(change->key.json) == 0 ||
+        (key->count == 1 && builder->finding == FIND_BY_KEY)) {
+        return true;
+    }
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+        const struct source_field *field;
+
+        if (column->source != FROM_FIELD || builder_key_has(builder, key->columns[i]) ||
+            !change_is_from_postgres(change) || !builder_may_lack_old_value(builder, column)) {
+            continue;
+        }
+        field = source == NULL ? NULL : source_table_field(source, column->name);
+        if (field != NULL && field->has_left_key &&
+            builder->source->settings->key == TABLE_KEY_KEY) {
+            return row_builder_refuse(builder, column->name,
+                                      "a column of the table's key that the record's key has lost. "
+                                      "Give the table the primary key that its source has now");
+        }
+        if (warn_once(&def->warned, WARN_OF_OLD_KEY)) {
+            log_warning("%s: the table's key has the column %s, which the records' key lacks, and "
+                        "an event may not tell its old value. Then a delete misses its row, and an "
+                        "update of that column adds a row. Give the table its source's primary "
+                        "key, or set REPLICA IDENTITY FULL in the source",
+                        def->name, column->name);
+        }
+    }
+    return true;
+}
