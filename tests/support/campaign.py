@@ -1,4 +1,5 @@
 """What the random campaigns share: crash/test_random_sql.py and crash/test_random_modes.py.
+crash/test_random_debezium.py takes only the seed, the minutes and the folder.
 
 A campaign is a series of *lives*. A life is a job with topics of its own, from its first start until all that was sent
 is compared with all that is there. Everything in it is drawn from its seed, which is in the name of its folder:

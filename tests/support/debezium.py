@@ -80,10 +80,7 @@ class JavaServer:
 
     def __enter__(self):
         try:
-            with self.log_path.open("ab") as log:
-                self.process = subprocess.Popen(self.command(), stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                                cwd=self.dir, preexec_fn=die_with_parent)
-            self.await_true(self.is_ready, "its start")
+            self.start(self.command())
         except BaseException:
             self.__exit__()
             raise
@@ -94,6 +91,12 @@ class JavaServer:
             self.process.kill()
             self.process.wait()
         shutil.rmtree(self.dir)
+
+    def start(self, command):
+        with self.log_path.open("ab") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
+                                            cwd=self.dir, preexec_fn=die_with_parent)
+        self.await_true(self.is_ready, "its start")
 
     def ask(self, method, path, body=None):
         """(the status, the answer's JSON or an error's text)"""
@@ -142,10 +145,12 @@ class Apicurio(JavaServer):
 class Connect(JavaServer):
     READY_PATH = "/connectors"
 
-    def __init__(self, topics, plugins, java=None):
-        """topics: the peer at the broker. plugins: profiles of the pom. java: the beginning of the command line."""
+    def __init__(self, topics, plugins, java=None, settings=None):
+        """topics: the peer at the broker. plugins: profiles of the pom. java: the beginning of the command line.
+        settings: more of the worker's."""
         super().__init__()
         self.topics, self.plugins, self.java = topics, plugins, java or jvm("768m")
+        self.settings, self.connectors = settings or {}, {}
 
     def command(self):
         for plugin in self.plugins:
@@ -160,7 +165,7 @@ class Connect(JavaServer):
         settings = {"bootstrap.servers": self.topics.bootstrap, "listeners": self.url,
                     "key.converter": JSON_CONVERTER, "value.converter": JSON_CONVERTER,
                     "offset.storage.file.filename": self.dir / "offsets",
-                    "plugin.path": self.dir / "plugins", "plugin.discovery": "service_load"}
+                    "plugin.path": self.dir / "plugins", "plugin.discovery": "service_load", **self.settings}
         file = self.dir / "worker.properties"
         file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         return [*self.java, "-Duser.timezone=UTC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
@@ -169,10 +174,20 @@ class Connect(JavaServer):
     def add(self, name, settings):
         status, answer = self.ask("PUT", f"/connectors/{name}/config", settings)
         assert status == 201, answer
+        self.connectors[name] = settings
 
     def remove(self, name):
         status, answer = self.ask("DELETE", f"/connectors/{name}")
         assert status == 204, answer
+        del self.connectors[name]
+
+    def crash(self):
+        """kill -9, and a new start. Each connector goes on at its stored offsets, and repeats what it has sent since."""
+        self.process.kill()
+        self.process.wait()
+        self.start(self.process.args)
+        for name, settings in list(self.connectors.items()):    # a standalone worker stores only their offsets
+            self.add(name, settings)
 
     def assert_healthy(self, name):
         status, answer = self.ask("GET", f"/connectors/{name}/status")
@@ -208,7 +223,12 @@ class Capture:
 
         def have_arrived():
             self.connect.assert_healthy(self.prefix)
-            return any(topic.endswith(MARK) and sum(ends.values()) >= marks for topic, ends in self.ends().items())
+            ends = {topic: ends for topic, ends in self.ends().items() if topic.endswith(MARK)}
+            if sum(sum(each.values()) for each in ends.values()) < marks:
+                return False
+            # After a crash some of them are repeats.
+            records = self.connect.topics("fetch", to=ends, isolation="read_uncommitted", **{"from": {}})["records"]
+            return len({record["key"] for record in records}) >= marks
         self.connect.await_true(have_arrived, f"mark {marks} of {self.prefix}")
 
     def catch_up(self):
@@ -224,6 +244,12 @@ class Capture:
         while (ends := self.ends()) != before:
             before = ends
             time.sleep(QUIET_S)
+
+    def store_offsets(self):
+        """Connect does that when it stops a task."""
+        status, answer = self.connect.ask("POST", f"/connectors/{self.prefix}/tasks/0/restart")
+        assert status == 204, answer
+        self.catch_up()
 
     def close(self):
         self.connect.remove(self.prefix)
