@@ -110,9 +110,11 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
             strbuf_list(&lists->filled, ", ", "'0'");
             continue;
         }
+        /* A large value may be compressed to a few bytes. Only then is its text worth making. */
         strbuf_list(&lists->filled, ", ",
-                    "coalesce(1 + (pg_column_size(t.%s) >= %d)::int, 0)::text", name,
-                    ROW_LARGE_BYTES);
+                    "coalesce(1 + (pg_column_size(t.%s) >= %d OR octet_length(t.%s::text) >= %d)"
+                    "::int, 0)::text",
+                    name, ROW_LARGE_BYTES, name, ROW_LARGE_BYTES);
         if (slot->is_key ||
             (slot->column->source != FROM_FIELD && slot->column->source != FROM_VALUE)) {
             strbuf_list(&lists->copied, ", ", "n.%s", name);

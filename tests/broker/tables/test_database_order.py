@@ -136,7 +136,7 @@ def test_events_find_their_rows_and_large_values(new_case, database):
         CREATE TABLE first PARTITION OF "@days" FOR VALUES IN (7); CREATE TABLE second PARTITION OF "@days" FOR VALUES IN (8);
         INSERT INTO "@days" VALUES (1, 7, 'one'), (2, 7, 'two');
         CREATE TABLE "@lists" (id int PRIMARY KEY, old real[], new real[], moved real[], small real[]);
-        INSERT INTO "@lists" (id, old, small) VALUES (1, array_fill(1, '{99}'), '{1}');
+        INSERT INTO "@lists" (id, old, small) VALUES (1, array_fill(1, '{700}'), '{1}');    -- compressed to a few bytes
         INSERT INTO "@lists" (id, moved) VALUES (3, array_fill(1, '{99}'))""".replace("@", f"{case.name}-"))
     for topic in "moved", "soft":
         send(case, topic, [each for key in ORDERS for each in key_change(key, key - 1, 3, body=UNAVAILABLE)])
