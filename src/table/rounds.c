@@ -117,21 +117,22 @@ struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_
     planning.latest = mem_array(planning.room, sizeof(*planning.latest));
     for (size_t i = 0; i < count; i++) {
         struct round_row *row = plan[i] = &rows[i];
+        struct round_row *earlier = NULL;
 
         if (i == 0 || row->source != rows[i - 1].source) {
             planning.source_first = row;
         }
+        if (row->key.size >= 0) {
+            struct round_row **latest = planning_find(&planning, row->key);
+
+            row->earlier = earlier = *latest;
+            *latest = row;
+        }
         if (row->has_own_round || order == ORDER_SINGLE) {
             row->round = planning.top + 1;
             planning.floor = row->round + 1;
-        } else if (row->key.size < 0) {
-            row->round = planning_round(&planning, row, NULL);
         } else {
-            struct round_row **latest = planning_find(&planning, row->key);
-
-            row->round = planning_round(&planning, row, *latest);
-            row->earlier = *latest;
-            *latest = row;
+            row->round = planning_round(&planning, row, earlier);
         }
         if (row->round >= planning.top) {
             planning.top = row->round;

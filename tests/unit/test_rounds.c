@@ -185,6 +185,17 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
     }
 }
 
+static void a_row_with_its_own_round_knows_the_earlier_one_of_its_key(void **state)
+{
+    const struct bytes key = {.at = "k", .size = 1};
+    struct round_row rows[] = {{.key = key}, {.key = key, .has_own_round = true}, {.key = key}};
+
+    (void)state;
+    free(rounds_plan(rows, 3, ORDER_FREE));
+    assert_ptr_equal(rows[1].earlier, &rows[0]);
+    assert_ptr_equal(rows[2].earlier, &rows[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +203,7 @@ int main(void)
         cmocka_unit_test(no_row_passes_one_with_its_own_round_and_a_needed_one_stays),
         cmocka_unit_test(keys_with_several_texts_stay_in_order),
         cmocka_unit_test(a_plan_leaves_the_table_that_its_rows_leave_one_by_one),
+        cmocka_unit_test(a_row_with_its_own_round_knows_the_earlier_one_of_its_key),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
