@@ -40,7 +40,7 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_speculation", "broker/groups/test_idle_marks", "broker/limits/test_fetch_wait",
     "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
     "broker/limits/test_requests", "broker/limits/test_slow_sink", "broker/operation/test_kubernetes_api",
-    "broker/operation/test_package", "broker/topics/test_many_topics",
+    "broker/operation/test_package", "broker/tables/test_extensions", "broker/topics/test_many_topics",
     "crash/test_sharing_storm")]
 
 

@@ -109,6 +109,9 @@ static bool checking_try_missing(struct checking *it, struct target *target, str
     bool ok;
 
     check_sample_table(it->check, it->scratch, target);
+    if (!database_admin_find_types(it->admin, target, err)) {
+        return false;
+    }
     if (!targets->config->table.create_tables) {
         check_say(it->check, "table", target->name, "is missing");
         (void)database_columns_refuse(targets, target, err);

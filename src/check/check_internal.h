@@ -44,7 +44,7 @@ void check_read_newest(const struct check *check, const struct listed_offset *en
                        bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
 
 /* Notes in the target's `ddl` what the newest records of its first topic ask for. */
-void check_sample_table(const struct check *check, struct ledger *ledger, struct target *target);
+void check_sample_table(struct check *check, struct ledger *ledger, struct target *target);
 
 /* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
 void check_codec(struct check *check);

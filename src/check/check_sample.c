@@ -87,7 +87,7 @@ static int64_t table_sample_find(const struct check *check, const char *topic,
     return 0;
 }
 
-void check_sample_table(const struct check *check, struct ledger *ledger, struct target *target)
+void check_sample_table(struct check *check, struct ledger *ledger, struct target *target)
 {
     struct definition_input input = {.topic =
                                          target->topics.count > 0 ? target->topics.items[0] : NULL};
@@ -95,6 +95,7 @@ void check_sample_table(const struct check *check, struct ledger *ledger, struct
     const struct batch batch = {
         .definition = {.inputs = &input, .input_count = 1}, .ranges = &range, .range_count = 1};
     struct table_sample sample = {.check = check};
+    struct row refused = {0};
     struct listed_offset end;
     int64_t offsets = input.topic == NULL ? 0 : table_sample_find(check, input.topic, &end);
     struct err err;
@@ -107,8 +108,13 @@ void check_sample_table(const struct check *check, struct ledger *ledger, struct
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
-        ddl_add_change(&target->ddl, &DIALECT_POSTGRES, &check->config->table, &change);
+        if (target_takes_form(target, &check->config->table, &change, &refused)) {
+            ddl_add_change(&target->ddl, &DIALECT_POSTGRES, &check->config->table, &change);
+        }
         change_deinit(&change);
+    }
+    if (refused.fault[0] != '\0') {
+        check_warn(check, "the topic '%s' has bad records: %s", input.topic, refused.fault);
     }
     records_deinit(&sample.records);
     serde_close(sample.serde);

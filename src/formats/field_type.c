@@ -46,6 +46,16 @@ static const struct {
 };
 
 static const struct {
+    const char *name, *type;
+} EXTENSION_TYPES[] = {
+    {DEBEZIUM "data.geometry.Geometry", "geometry"},
+    {DEBEZIUM "data.geometry.Geography", "geography"},
+    {DEBEZIUM "data.DoubleVector", "vector"},
+    {DEBEZIUM "data.FloatVector", "halfvec"},
+    {DEBEZIUM "data.SparseDoubleVector", "sparsevec"},
+};
+
+static const struct {
     const char *name;
     enum field_kind kind;
 } BASES[] = {
@@ -137,6 +147,12 @@ void field_type_set_logical(struct field_type *type, const char *name, yyjson_va
                       yyjson_obj_get(parameters, "truncateLength") != NULL;
     if (name != NULL && strcmp(name, DEBEZIUM "data.Enum") == 0) {
         type->labels = mem_text(labels != NULL ? labels : "");
+    }
+    for (size_t i = 0; name != NULL && i < sizeof(EXTENSION_TYPES) / sizeof(EXTENSION_TYPES[0]);
+         i++) {
+        if (strcmp(EXTENSION_TYPES[i].name, name) == 0) {
+            type->extension_type = EXTENSION_TYPES[i].type;
+        }
     }
     while (at < sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0]) &&
            (name == NULL || strcmp(LOGICAL_TYPES[at].name, name) != 0)) {

@@ -62,11 +62,12 @@ struct field_type {
     /* Of a decimal, its scale. Of a time, its unit: 3 for ms, 6 for µs, 9 for ns. Of bits, how
      * many there are; 0 = that varies. */
     int digits;
-    int precision;    /* of a decimal; 0 = unknown */
-    bool is_required; /* never null */
-    bool has_default; /* of a struct's member: one that isn't null */
-    bool is_masked;   /* Debezium masks, hashes or truncates its values */
-    char *labels;     /* of Debezium's Enum, with commas between; else NULL */
+    int precision;              /* of a decimal; 0 = unknown */
+    bool is_required;           /* never null */
+    bool has_default;           /* of a struct's member: one that isn't null */
+    bool is_masked;             /* Debezium masks, hashes or truncates its values */
+    const char *extension_type; /* the type of PostGIS or pgvector that it stands for; static */
+    char *labels;               /* of Debezium's Enum, with commas between; else NULL */
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
      * integer, and null can be 0 or "". */
     bool has_lost_logical_types;

@@ -141,7 +141,10 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
         return;
     }
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
-        if (ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
+        /* The record may be refused for its capitals. Then the user renames the column. */
+        if ((row->fault[0] == '\0' ||
+             table_def_column_alike(target->def, change_json_name(row->extras[i])) == NULL) &&
+            ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
             table_run->needs_ddl = target->needs_ddl = true;
         }
     }
@@ -295,6 +298,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     struct drift *drift = &table_run_topic(table_run, record)->drift;
     bool fits;
 
+    if (!target_takes_form(target, settings, change, row)) {
+        return table_run_set_aside(table_run, record, row->fault, err);
+    }
     change->is_debezium |= target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM;
     drift_observe(drift, change, settings->create_columns ? target->def : NULL);
     if (table_run_ends_before(table_run, change, record)) {

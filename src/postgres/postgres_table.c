@@ -9,6 +9,7 @@ struct postgres_table {
     char *asked;           /* the name that it is found by */
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
+    char *version;         /* VERSION_SQL, as it was then */
     bool is_used;          /* it was needed since then */
     bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
@@ -100,10 +101,29 @@ struct postgres_table {
     " 'cascades', ARRAY (SELECT confrelid::bigint FROM pg_constraint WHERE conrelid = c.oid AND"   \
     "  confrelid = ANY (parents) AND confdeltype IN ('c', 'n', 'd') ORDER BY 1)"
 
-enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
+/* `limited`: the commands that row security doesn't allow the role for every row. */
+#define LIMITS_SQL                                                                                 \
+    "'dropped', (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND attisdropped),"      \
+    " 'limited', (SELECT string_agg(cmd, '' ORDER BY cmd) FROM unnest('{r,w,d}'::text[]) cmd"      \
+    "  WHERE c.relrowsecurity AND row_security_active(c.oid) AND"                                  \
+    "  (SELECT bool_or(polpermissive AND is_all) AND bool_and(polpermissive OR is_all)"            \
+    "   FROM pg_policy, LATERAL (SELECT pg_get_expr(polqual, polrelid) = 'true' AS is_all) q"      \
+    "   WHERE polrelid = c.oid AND polcmd::text IN (cmd, '*') AND EXISTS"                          \
+    "   (SELECT FROM unnest(polroles) r WHERE r = 0 OR pg_has_role(r, 'USAGE'))) IS NOT TRUE)"
 
-/* A row for each name of the array, in its order. COLUMNS_SQL and ALTER_SQL are put in later: a C
- * compiler needn't accept so long a string. */
+/* Changes with each change of a column of the table c.oid: that rewrites its row in the catalog. */
+#define VERSION_SQL "(SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid)"
+
+/* PostgreSQL locks the table when it parses the WITH, and never runs it. So this needs no
+ * permission, unlike LOCK TABLE. The second statement sees what was committed during the wait. */
+#define LOCK_SQL                                                                                   \
+    "WITH unused AS (SELECT FROM %s) SELECT; "                                                     \
+    "SELECT " VERSION_SQL " FROM (SELECT to_regclass(%s) AS oid) c"
+
+enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
+
+/* A row for each name of the array, in its order. Some parts are put in later: a C compiler needn't
+ * accept so long a string. */
 #define TABLES_SQL                                                                                 \
     "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
     " 'database', true, 'id', c.oid::bigint, 'columns', (%s),"                                     \
@@ -114,7 +134,8 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN };
     " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
     " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
-    "  extract(timezone FROM timestamptz '2000-07-01') = 0, %s) END, part, is_foreign "            \
+    "  extract(timezone FROM timestamptz '2000-07-01') = 0, %s) END, part, "                       \
+    "is_foreign, " VERSION_SQL " "                                                                 \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
     "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
@@ -129,6 +150,7 @@ void postgres_tables_deinit(struct postgres_tables *tables)
     for (size_t i = 0; i < tables->count; i++) {
         table_def_free(tables->items[i].def);
         free(tables->items[i].asked);
+        free(tables->items[i].version);
     }
     free(tables->items);
     *tables = (struct postgres_tables){0};
@@ -201,15 +223,18 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
             free(name);
         }
     }
-    ok = postgres_run(
-        postgres, mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL, ALTER_SQL, names.at),
-        err);
+    ok = postgres_run(postgres,
+                      mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
+                                ALTER_SQL ", " LIMITS_SQL, names.at),
+                      err);
     buffer_deinit(&names);
     for (size_t i = 0; ok && i < tables->count; i++) {
         struct postgres_table *table = &tables->items[i];
 
         if (table_is_due(table, now_ms)) {
             table_warn_of_unsafe(table, postgres, row);
+            free(table->version);
+            table->version = mem_text(postgres_text(postgres, row, TABLES_VERSION));
             ok = table_update(table, postgres_text(postgres, row++, TABLES_JSON), err);
             table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
             table->is_used = false;
@@ -218,10 +243,9 @@ static bool tables_describe(struct postgres_tables *tables, struct postgres *pos
     return ok;
 }
 
-bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postgres,
-                          const char *name, struct table_def **def_out, struct err *err)
+/* Adds the table if it is new. */
+static struct postgres_table *tables_entry(struct postgres_tables *tables, const char *name)
 {
-    struct postgres_table *table;
     size_t at = 0;
 
     while (at < tables->count && strcmp(tables->items[at].asked, name) != 0) {
@@ -231,7 +255,14 @@ bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postg
         tables->items = mem_grow(tables->items, at + 1, sizeof(*tables->items));
         tables->items[tables->count++] = (struct postgres_table){.asked = mem_text(name)};
     }
-    table = &tables->items[at];
+    return &tables->items[at];
+}
+
+bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postgres,
+                          const char *name, struct table_def **def_out, struct err *err)
+{
+    struct postgres_table *table = tables_entry(tables, name);
+
     table->is_used = true;
     if (table_is_due(table, wait_now_ms()) && !tables_describe(tables, postgres, err)) {
         return false;
@@ -249,6 +280,26 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
             err_set(err, ERR_SETTINGS, 0,
                     "the database %s has no table %s: create it, or fix its name",
                     postgres_name(postgres), name));
+}
+
+bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
+                          const char *name, struct table_def **def_out, struct err *err)
+{
+    struct postgres_table *table = tables_entry(tables, name);
+    char *quoted;
+    bool ok;
+
+    if (!postgres_tables_need(tables, postgres, name, def_out, err)) {
+        return false;
+    }
+    quoted = postgres_quote_text(name);
+    ok = postgres_run(postgres, mem_print(LOCK_SQL, (*def_out)->name, quoted), err);
+    free(quoted);
+    if (!ok || strcmp(postgres_text(postgres, 0, 0), table->version) == 0) {
+        return ok;
+    }
+    table->asked_ms = 0;
+    return postgres_tables_need(tables, postgres, name, def_out, err);
 }
 
 /* ---- the user's SQL ---- */

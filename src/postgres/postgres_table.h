@@ -26,6 +26,11 @@ MUST_CHECK bool postgres_tables_find(struct postgres_tables *tables, struct post
 MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *name, struct table_def **def_out, struct err *err);
 
+/* Inside a transaction: as postgres_tables_need, but the columns are those of this moment, and
+ * nobody can alter them until the transaction ends. */
+MUST_CHECK bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
+                                     const char *name, struct table_def **def_out, struct err *err);
+
 /* ERR_SETTINGS: the rows of an INSERT in the user's SQL don't fit the table's columns or key. */
 MUST_CHECK bool postgres_table_check(const struct table_def *def, const struct rows_table *rows,
                                      struct err *err);

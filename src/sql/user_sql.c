@@ -104,6 +104,13 @@ bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
     while (ok && (statement = sql_statement(&at), statement.at < statement.end)) {
         ok = sql_begins(statement, "CREATE") ? user_sql_create(sql, &names, statement, wall_ms, err)
                                              : prepare_statement(sql, statement, err);
+        /* Only a warning, since a job with such names works. An error names it by itself. */
+        if (ok && sql_hidden(statement) != NULL) {
+            log_warning("%s:%d: this statement has %s, which SQLite takes for a part of a name. "
+                        "Write an ordinary space. A table that was created so keeps these names, "
+                        "until you rename its columns or drop it",
+                        sql->file, sql_line_of(sql->text, statement.at), sql_hidden(statement));
+        }
     }
     user_sql_names_reset(&names);
     return ok;

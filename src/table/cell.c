@@ -8,6 +8,7 @@
 #include "table/ddl.h"
 #include "table/logical_type.h"
 #include "table/compat.h"
+#include "table/rounds.h"
 
 #include <errno.h>
 #include <math.h>
@@ -137,6 +138,14 @@ static const char *cell_check(struct cell *cell, const struct table_def *def,
     return NULL;
 }
 
+/* In a table that isn't STRICT, a type that SQLite doesn't know has NUMERIC affinity. Keys aren't
+ * asked: they keep the form that the table's rows have. */
+static bool column_makes_numbers(const struct column *column)
+{
+    return column->kind == COLUMN_REAL ||
+           (column->kind == COLUMN_ANY && !column->is_strict && column->type[0] != '\0');
+}
+
 /* ---- warnings about values that may be stored wrongly ---- */
 
 static void warn_of_form(const struct cell_rules *rules, struct column *column, yyjson_val *json)
@@ -161,6 +170,42 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
                     "base64, as Debezium writes it by default. If so, set output.table.types = "
                     "debezium",
                     rules->def->name, column->name, text);
+    }
+}
+
+/* With another binary.handling.mode than `bytes`, no record tells the encoding, and hex digits are
+ * valid base64. Without a schema, only such digits are a sign of that. */
+static void warn_of_encoding(const struct table_def *def, struct column *column, struct field field)
+{
+    const struct field_type *item = column->is_list ? field_type_item(field.type) : field.type;
+    const char *text = yyjson_get_str(field.json);
+    bool is_hex = text != NULL && text[0] != '\0' && text[strspn(text, "0123456789abcdef")] == '\0';
+
+    if ((item != NULL ? item->kind == FIELD_TEXT : is_hex) &&
+        warn_once(&column->warned, WARN_OF_FORM)) {
+        log_warning("%s: the column %s is for bytes, but Debezium sends a string in an unknown "
+                    "encoding, so it may get other bytes than the source has. Leave the "
+                    "connector's binary.handling.mode at its default, bytes",
+                    def->name, column->name);
+    }
+}
+
+void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name)
+{
+    enum { CHARACTER_BYTES_MAX = 4 };
+    uint64_t hash;
+
+    if (column->name_size + CHARACTER_BYTES_MAX <= def->dialect->name_max) {
+        return;
+    }
+    hash = rounds_hash(ROUNDS_HASH_FIRST, name);
+    if (column->field_hash == 0) {
+        column->field_hash = hash;
+    } else if (column->field_hash != hash && warn_once(&column->warned, WARN_OF_NAME)) {
+        log_warning("%s: the field %.*s shares the column %s with another field, as PostgreSQL "
+                    "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
+                    "shorter names in the source",
+                    def->name, err_fit(name.at, 200), name.at, column->name);
     }
 }
 
@@ -286,7 +331,10 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
                                            [LOGICAL_DOCUMENT] = CELL_TEXT,
                                            [LOGICAL_BYTES] = CELL_BYTES};
     struct conversion conversion = {.kind = column->kind,
-                                    .keeps_times = compat_keeps_times(rules->def)};
+                                    .keeps_times = compat_keeps_times(rules->def),
+                                    .shape = column->shape,
+                                    .makes_numbers = !in_key && column_makes_numbers(column),
+                                    .is_debezium = rules->change->is_debezium};
     struct field_type by_column;
     const struct field_type *type = type_for(rules, column, field, &by_column);
     bool is_json = column->kind == COLUMN_JSON || (column->is_list && yyjson_is_arr(field.json));
@@ -305,6 +353,9 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
     if (!compat_takes_types(rules->def, column, in_key)) {
         type = NULL;
     }
+    if (column->kind == COLUMN_BYTES && rules->change->is_debezium) {
+        warn_of_encoding(rules->def, column, field);
+    }
     if (type == NULL || type->kind == FIELD_TEXT) {
         warn_of_form(rules, column, field.json);
     } else if (!rules->def->dialect->is_ledger && type == field.type) {
@@ -318,6 +369,7 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         /* An array or object is stored as one JSON text, so its values are converted as for
          * JSON. */
         conversion.kind = is_json ? column->kind : COLUMN_JSON;
+        conversion.makes_numbers &= is_json;
         if (!logical_type_put_json(&conversion, type, field.json, &cell->room)) {
             return conversion.fault;
         }

@@ -54,6 +54,9 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
 const char *cell_fill_text(struct cell *cell, const struct table_def *def,
                            const struct column *column, bool in_key, struct bytes text);
 
+/* The field `name` has found the column. Warns if a field of another name has found it, too. */
+void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
+
 void cell_fill_integer(struct cell *cell, int64_t number);
 
 /* True: the text is a whole number that fits an int64; 7.0 counts too. A zero byte must follow the

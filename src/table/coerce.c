@@ -236,6 +236,15 @@ static void put_item(const struct coercion *list, yyjson_val *json, struct buffe
     free(json_text);
 }
 
+/* pg_type.typdelim. */
+static const char *list_delimiter(const struct column *column)
+{
+    if (column->kind == COLUMN_GEOMETRY) {
+        return ":";
+    }
+    return column->shape == SHAPE_BOX ? ";" : ",";
+}
+
 static void put_items(const struct coercion *coercion, yyjson_val *list, struct buffer *array,
                       int depth)
 {
@@ -243,7 +252,7 @@ static void put_items(const struct coercion *coercion, yyjson_val *list, struct 
 
     PUT(array, "{");
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        buffer_put(array, ",", items.idx > 1 ? 1 : 0);
+        buffer_put(array, list_delimiter(coercion->column), items.idx > 1 ? 1 : 0);
         if (yyjson_is_null(item)) {
             PUT(array, "NULL");
         } else if (yyjson_is_arr(item) && coercion->column->kind != COLUMN_JSON &&

@@ -10,6 +10,7 @@ void ddl_deinit(struct ddl *ddl)
 {
     for (size_t i = 0; i < ddl->count; i++) {
         free(ddl->columns[i].name);
+        free(ddl->columns[i].type);
     }
     free(ddl->columns);
     *ddl = (struct ddl){0};
@@ -66,6 +67,23 @@ static bool kind_widens(enum field_kind narrow, enum field_kind wide)
            (narrow == FIELD_DATE && wide == FIELD_TIMESTAMP);
 }
 
+/* Other databases send the same logical types for other things: MySQL's FloatVector has twice the
+ * bits of a halfvec. PostgreSQL's own shapes come as a Geometry with `extensions`. */
+static void column_learn_extension(struct ddl_column *column, const struct change *change,
+                                   struct field field)
+{
+    struct bytes connector = change_connector_name(change);
+    const struct field_type *type = field.type;
+
+    column->is_extension_list = type->extension_type == NULL && column->is_list;
+    type = column->is_extension_list ? field_type_item(type) : type;
+    if (connector.size == (int64_t)strlen("postgresql") &&
+        memcmp(connector.at, "postgresql", strlen("postgresql")) == 0 &&
+        !yyjson_is_obj(yyjson_obj_get(field.json, "extensions"))) {
+        column->extension_type = type->extension_type;
+    }
+}
+
 /* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
  * first wins, as it would if its record were in an earlier batch, unless the later type is
  * wider. */
@@ -94,10 +112,30 @@ static void column_learn(struct ddl_column *column, const struct change *change,
         column->is_guessed = false;
         column->is_list = is_list;
         column->kind = kind;
+        column_learn_extension(column, change, field);
     }
 }
 
 /* ---- fields ---- */
+
+static bool name_is_allowed(const struct dialect *dialect, const char *text, size_t size)
+{
+    for (const char *const *name = dialect->reserved_names; *name != NULL; name++) {
+        if (strcmp(*name, text) == 0) {
+            return false;
+        }
+    }
+    return size > 0 && strlen(text) == size && text_valid(text, size) == size;
+}
+
+bool ddl_may_add(const struct table_def *def, yyjson_val *name)
+{
+    const char *text = change_json_name(name);
+
+    return def->count + def->dropped_count < def->dialect->columns_max &&
+           name_is_allowed(def->dialect, text, yyjson_get_len(name)) &&
+           !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
+}
 
 /* Finds the column of that name, or adds it. NULL: the name is invalid, or there are too many
  * columns. */
@@ -106,7 +144,7 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t siz
 {
     char *name;
 
-    if (size == 0 || strlen(text) != size || text_valid(text, size) != size) {
+    if (!name_is_allowed(dialect, text, size)) {
         return NULL;
     }
     name = mem_print("%.*s", (int)dialect_name_size(dialect, text, size), text);
@@ -116,7 +154,7 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t siz
             return &ddl->columns[i];
         }
     }
-    if (ddl->count == DDL_COLUMNS_MAX) {
+    if (ddl->taken + ddl->count >= dialect->columns_max) {
         free(name);
         return NULL;
     }
@@ -150,11 +188,10 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
         return false;
     }
-    for (size_t i = 0; def->dialect->ignores_case && i < def->count; i++) {
-        if (dialect_is_same_name(def->dialect, def->columns[i].name, change_json_name(name))) {
-            return false;
-        }
+    if (!ddl_may_add(def, name)) {
+        return false;
     }
+    ddl->taken = def->count + def->dropped_count;
     ddl->is_for_columns = true;
     column = ddl_add(ddl, def->dialect, change, &change->row, name);
     return column != NULL && column->kind != FIELD_ANY;

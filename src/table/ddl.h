@@ -8,9 +8,6 @@
 #include "table/change.h"
 #include "table/table_def.h"
 
-/* Above the column limits of both databases, so the database refuses a table that is too wide. */
-enum { DDL_COLUMNS_MAX = 2001 };
-
 struct ddl_column {
     char *name;
     /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
@@ -18,18 +15,26 @@ struct ddl_column {
     bool is_list; /* an array of `kind` */
     bool is_guessed;
     bool is_key;
+    /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
+    const char *extension_type;
+    bool is_extension_list; /* an array of that type */
+    char *type;             /* the database's name of that type, if it has the extension; owned */
 };
 
 /* Zero at first. */
 struct ddl {
     struct ddl_column *columns;
     size_t count;
+    size_t taken;        /* of the dialect's columns_max, by the table as it is */
     bool has_record;     /* the key was taken from a record already */
     bool is_for_columns; /* the table exists: ALTER TABLE */
     bool has_lost_types; /* a record of Debezium's came without its logical types */
 };
 
 void ddl_deinit(struct ddl *ddl);
+
+/* False: the table can't have a column for this field, because of its name, or as it is full. */
+bool ddl_may_add(const struct table_def *def, struct yyjson_val *name);
 
 /* Adds a column for the field `name` of the change's row, which has no column in `def`. False: no
  * column can have that name, or the field's type isn't known yet. */

@@ -1,5 +1,6 @@
 #include "table/dialect.h"
 
+#include "protocol/rows.h"
 #include "table/ddl.h"
 
 #include <strings.h>
@@ -67,13 +68,21 @@ static enum column_kind type_kind_in_sqlite(const char *type)
     return COLUMN_ANY;
 }
 
-static enum column_kind type_kind_in_postgres(const char *type)
+static void column_read_postgres_name(struct column *column)
 {
+    static const char *const SHAPES[] = {[SHAPE_BOX] = "box",
+                                         [SHAPE_LSEG] = "lseg",
+                                         [SHAPE_PATH] = "path",
+                                         [SHAPE_POLYGON] = "polygon",
+                                         [SHAPE_CIRCLE] = "circle",
+                                         [SHAPE_LINE] = "line",
+                                         [SHAPE_SPARSEVEC] = "sparsevec"};
     char name[64];
     size_t size = 0;
     bool is_inside = false;
 
-    for (const char *at = type; *at != '\0' && *at != '[' && size + 1 < sizeof(name); at++) {
+    for (const char *at = column->type; *at != '\0' && *at != '[' && size + 1 < sizeof(name);
+         at++) {
         if (*at == '(' || *at == ')') {
             is_inside = *at == '(';
         } else if (*at == '.') {
@@ -83,15 +92,20 @@ static enum column_kind type_kind_in_postgres(const char *type)
         }
     }
     name[size] = '\0';
+    column->kind = COLUMN_OTHER;
     if (strncmp(name, "interval ", strlen("interval ")) == 0) { /* DAY TO SECOND */
-        return COLUMN_INTERVAL;
+        column->kind = COLUMN_INTERVAL;
     }
     for (size_t i = 0; i < COUNT(POSTGRES_TYPES); i++) {
         if (strcmp(name, POSTGRES_TYPES[i].name) == 0) {
-            return POSTGRES_TYPES[i].kind;
+            column->kind = POSTGRES_TYPES[i].kind;
         }
     }
-    return COLUMN_OTHER;
+    for (enum column_shape shape = SHAPE_BOX; shape <= SHAPE_SPARSEVEC; shape++) {
+        if (strcmp(name, SHAPES[shape]) == 0) {
+            column->shape = shape;
+        }
+    }
 }
 
 static int type_size(const char *type, enum column_kind kind)
@@ -113,7 +127,7 @@ static int type_size(const char *type, enum column_kind kind)
 
 static void postgres_read_type(struct column *column)
 {
-    column->kind = type_kind_in_postgres(column->type);
+    column_read_postgres_name(column);
     column->is_list = strstr(column->type, "[]") != NULL;
     column->size = type_size(column->type, column->kind);
 }
@@ -162,6 +176,9 @@ static const struct {
 
 static char *postgres_type_for(const struct ddl_column *column)
 {
+    if (column->type != NULL) {
+        return mem_print("%s%s", column->type, column->is_extension_list ? "[]" : "");
+    }
     return mem_print("%s%s", TYPES[column->kind].postgres, column->is_list ? "[]" : "");
 }
 
@@ -210,6 +227,11 @@ const struct dialect DIALECT_POSTGRES = {
     .retype = postgres_retype,
     .add_column = "ADD COLUMN IF NOT EXISTS", /* another job may add the same column */
     .table_suffix = "",
+    .reserved_names = (const char *const[]){"tableoid", "xmin", "cmin", "xmax", "cmax", "ctid",
+                                            ROWS_DELETES, NULL},
+    .columns_max = 1600,
+    .column_rules = "PostgreSQL has system columns such as xmin and ctid, and allows 1600 columns. "
+                    "A name must be UTF-8, and not empty. A column kafka_value keeps all fields",
     .name_max = 63,
     .checks_values = true,
 };
@@ -220,6 +242,10 @@ const struct dialect DIALECT_SQLITE = {
     .retype = sqlite_retype,
     .add_column = "ADD COLUMN",
     .table_suffix = " STRICT",
+    .reserved_names = (const char *const[]){NULL},
+    .columns_max = 2000,
+    .column_rules = "SQLite ignores capitals in names, and allows 2000 columns. A name must be "
+                    "UTF-8, and not empty. A column kafka_value keeps all fields",
     .name_max = SIZE_MAX,
     .ignores_case = true,
     .is_ledger = true,

@@ -21,6 +21,10 @@ struct dialect {
     const char *add_column;   /* stands between ALTER TABLE name and the new column */
     const char *table_suffix; /* ends a CREATE TABLE */
 
+    const char *const *reserved_names; /* no column can have one; NULL ends them */
+    size_t columns_max;
+    const char *column_rules; /* for a message: why a field may get no column */
+
     size_t name_max;    /* longer names are cut to so many bytes */
     bool ignores_case;  /* in DDL, `Name` and `name` are one column, or one table */
     bool checks_values; /* the database refuses wrong types and NULLs; otherwise table/ does */

@@ -3,6 +3,7 @@
 #include "formats/avro_decimal.h"
 #include "formats/json_writer.h"
 #include "table/change.h"
+#include "table/logical_type_shape.h"
 #include "table/logical_type_time.h"
 
 #include <yyjson.h>
@@ -91,7 +92,8 @@ static bool bit_is_set(const struct buffer *bytes, size_t bit)
 static enum logical_form put_bits(struct conversion *conversion, const struct field_type *type,
                                   yyjson_val *json, struct buffer *out)
 {
-    bool is_number = conversion->kind == COLUMN_INTEGER || conversion->kind == COLUMN_DECIMAL;
+    bool is_number = conversion->kind == COLUMN_INTEGER || conversion->kind == COLUMN_DECIMAL ||
+                     conversion->makes_numbers;
     struct buffer bytes = {0};
     enum logical_form form = is_number ? LOGICAL_NUMBER : LOGICAL_TEXT;
     size_t length;
@@ -121,66 +123,6 @@ static enum logical_form put_bits(struct conversion *conversion, const struct fi
     }
     buffer_deinit(&bytes);
     return form;
-}
-
-/* ---- points and geometries ---- */
-
-/* A coordinate may be the text "NaN". */
-static bool put_coordinate(yyjson_val *json, struct buffer *out)
-{
-    const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
-
-    buffer_put(out, text, text == NULL ? 0 : yyjson_get_len(json));
-    return text != NULL;
-}
-
-static enum logical_form put_point(struct conversion *conversion, yyjson_val *json,
-                                   struct buffer *out)
-{
-    bool ok;
-
-    PUT(out, "(");
-    ok = put_coordinate(yyjson_obj_get(json, "x"), out);
-    PUT(out, ",");
-    ok = put_coordinate(yyjson_obj_get(json, "y"), out) && ok;
-    PUT(out, ")");
-    return ok ? LOGICAL_TEXT : logical_type_refuse(conversion, "a point needs x and y");
-}
-
-/* PostGIS reads SRID=4326; and the WKB in hex digits. */
-static enum logical_form put_geometry(struct conversion *conversion, yyjson_val *json,
-                                      struct buffer *out)
-{
-    static const char DIGITS[] = "0123456789ABCDEF";
-    yyjson_val *srid = yyjson_obj_get(json, "srid");
-    struct buffer bytes = {0};
-    bool ok;
-
-    if (!yyjson_is_obj(json)) {
-        return LOGICAL_SAME;
-    }
-    if (conversion->kind == COLUMN_POINT) {
-        return put_point(conversion, json, out);
-    }
-    if (conversion->kind != COLUMN_GEOMETRY && conversion->kind != COLUMN_BYTES) {
-        return LOGICAL_SAME;
-    }
-    ok = read_bytes(yyjson_obj_get(json, "wkb"), conversion->kind == COLUMN_BYTES ? out : &bytes);
-    if (conversion->kind == COLUMN_GEOMETRY && yyjson_is_raw(srid)) {
-        PUT(out, "SRID=");
-        put_as_it_is(srid, out);
-        PUT(out, ";");
-    }
-    for (size_t i = 0; i < bytes.size; i++) {
-        unsigned char byte = (unsigned char)bytes.at[i];
-
-        buffer_put(out, (char[]){DIGITS[byte >> 4], DIGITS[byte & 15]}, 2);
-    }
-    buffer_deinit(&bytes);
-    if (!ok) {
-        return logical_type_refuse(conversion, "a geometry needs its wkb in base64");
-    }
-    return conversion->kind == COLUMN_BYTES ? LOGICAL_BYTES : LOGICAL_TEXT;
 }
 
 /* ---- documents ---- */
@@ -241,12 +183,25 @@ static enum logical_form put_document(struct conversion *conversion, yyjson_val 
 
 /* ---- any type ---- */
 
+/* With include.unknown.datatypes, Debezium sends a value of a type that it doesn't know, such as a
+ * composite type, as the bytes of its text. */
+static enum logical_form put_bytes(const struct conversion *conversion, yyjson_val *json,
+                                   struct buffer *out)
+{
+    bool is_text = conversion->kind == COLUMN_OTHER && conversion->is_debezium;
+
+    if ((conversion->kind != COLUMN_BYTES && !is_text) || !read_bytes(json, out)) {
+        return LOGICAL_SAME;
+    }
+    return is_text ? LOGICAL_TEXT : LOGICAL_BYTES;
+}
+
 enum logical_form logical_type_put(struct conversion *conversion, const struct field_type *type,
                                    yyjson_val *json, struct buffer *out)
 {
     enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
 
-    /* These two need no schema: the column couldn't parse the value in its JSON form. */
+    /* These three need no schema: the column couldn't parse the value in its JSON form. */
     if (conversion->kind == COLUMN_BITS && yyjson_is_bool(json)) {
         buffer_put(out, yyjson_is_true(json) ? "1" : "0", 1);
         return LOGICAL_TEXT;
@@ -254,6 +209,9 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
     if (conversion->kind == COLUMN_HSTORE && yyjson_is_obj(json)) {
         put_hstore(json, out);
         return LOGICAL_TEXT;
+    }
+    if (conversion->shape != SHAPE_NONE && yyjson_is_obj(json)) {
+        return logical_type_put_shape(conversion, json, out);
     }
     switch (kind) {
     case FIELD_DECIMAL:
@@ -273,10 +231,9 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
         return put_bits(conversion, type, json, out);
     case FIELD_POINT:
     case FIELD_GEOMETRY:
-        return put_geometry(conversion, json, out);
+        return logical_type_put_geometry(conversion, json, out);
     case FIELD_BYTES:
-        return conversion->kind == COLUMN_BYTES && read_bytes(json, out) ? LOGICAL_BYTES
-                                                                         : LOGICAL_SAME;
+        return put_bytes(conversion, json, out);
     case FIELD_ANY:
     case FIELD_BOOLEAN:
     case FIELD_INT16:
@@ -376,6 +333,7 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
             return put_json_list(conversion, type, json, out, depth);
         }
         if (yyjson_is_obj(json) && conversion->kind != COLUMN_HSTORE &&
+            conversion->shape == SHAPE_NONE &&
             (type->kind == FIELD_MAP || type->kind == FIELD_STRUCT)) {
             return put_json_object(conversion, type, json, out, depth);
         }

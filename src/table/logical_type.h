@@ -8,8 +8,10 @@
  *     Json             json, hstore             the document
  *     Bits             bit, text, of numbers    1000000011, or 515
  *     Point, Geometry  point, geometry, bytea   (1.5,-2.0), or its WKB
+ *     an object        box, circle, sparsevec … its text: <(1,2),3>
  *     a map            hstore                   its pairs
  *     bytes            bytea, BLOB              the bytes
+ *                      of an unknown type       from Debezium: the text in these bytes
  *
  * All other values stay as the JSON has them. Any thread. */
 #ifndef LOGICAL_TYPE_H
@@ -30,6 +32,9 @@ enum logical_form {
 struct conversion {
     enum column_kind kind; /* of the column, or of its items */
     bool keeps_times;      /* times stay numbers in text, JSON and untyped columns (compat.h) */
+    enum column_shape shape;
+    bool makes_numbers; /* the column reads a text of digits as a decimal number */
+    bool is_debezium;
     const char *fault;
 };
 

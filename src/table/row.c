@@ -120,6 +120,8 @@ static void row_builder_match(struct row_builder *builder, const struct change_p
                         "that name. To keep that field, rename it in the source",
                         builder->def->name, column->name);
         }
+        cell_note_field_name(builder->def, column,
+                             (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
         column->has_field = true;
         near++;
     }
@@ -234,8 +236,7 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
         return CELL_KEPT;
     }
-    /* A change event has the whole row, so the source has no such column: no warning. */
-    return builder->change->is_debezium ? CELL_DEFAULT : CELL_MISSING;
+    return CELL_MISSING;
 }
 
 static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,

@@ -41,7 +41,8 @@ enum {
     "Debezium has left out this large value, and the table has no old row with it. Take a new "    \
     "snapshot of the row, or set REPLICA IDENTITY FULL in the source"
 #define ROW_NO_EQUAL                                                                               \
-    "the table has no row that equals the old row of this change, which has no key. Give the "     \
+    "the table has no row that equals this change's old row. Likely causes: a new column with a "  \
+    "default, which older rows lack here; a repeated event; several partitions. Give the "         \
     "source's table a primary key, or fill the table again"
 #define ROW_NO_AGE                                                                                 \
     "it isn't retried, since the table doesn't tell which rows are newer. Delete the rows that "   \

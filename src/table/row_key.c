@@ -129,6 +129,25 @@ static const struct table_key *key_of_a_record(const struct row_builder *builder
     return tells_topic && tells_partition ? primary : NULL;
 }
 
+static const char *surplus_advice(const struct row_builder *builder, const char *field)
+{
+    const struct change *change = builder->change;
+    const struct column *alike = table_def_column_alike(builder->def, field);
+    yyjson_val *image = change->row.json != NULL ? change->row.json : change->before.json;
+
+    if (alike != NULL &&
+        table_key_has(builder->row->key, (size_t)(alike - builder->def->columns))) {
+        return "a field of the record's key whose column has other capitals. Names are "
+               "case-sensitive: rename the table's columns as the fields are written";
+    }
+    if (change->event != NULL && image != NULL && yyjson_obj_get(image, field) == NULL) {
+        return "a transform has added this field to the key. Add such a column to the primary key. "
+               "If no two source tables share a key, key.enforce.uniqueness=false omits the field";
+    }
+    return "a field of the record's key that the table's key lacks. Give the table the primary key "
+           "that its source has now";
+}
+
 static bool choose_by_record_key(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
@@ -154,10 +173,7 @@ static bool choose_by_record_key(struct row_builder *builder)
     }
     surplus = key_surplus_field(builder, builder->row->key);
     return surplus == NULL ||
-           row_builder_refuse(
-               builder, surplus,
-               "a field of the record's key that the table's key lacks. Give the table "
-               "the primary key that its source has now");
+           row_builder_refuse(builder, surplus, surplus_advice(builder, surplus));
 }
 
 const struct table_key *row_usual_key(const struct table_def *def,

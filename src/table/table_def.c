@@ -104,6 +104,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     static const char *const ORDERS[] = {[ORDER_KEPT] = "kept", [ORDER_SINGLE] = "single"};
     yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
     yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
+    const char *limited = member_text(root, "limited"); /* letters of pg_policy.polcmd */
 
     def->name = member_text(root, "name");
     def->dialect = member_is_true(root, "database") ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
@@ -138,6 +139,10 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
             return false;
         }
     }
+    def->dropped_count = yyjson_get_uint(yyjson_obj_get(root, "dropped"));
+    /* A delete must see its row. A soft delete is an update. */
+    def->hides_rows =
+        limited != NULL && strpbrk(limited, def->parts[FROM_DELETED] != NULL ? "rw" : "rd") != NULL;
     return def->name != NULL;
 }
 
@@ -188,6 +193,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
         if (before != NULL && strcmp(before->type, column->type) == 0) {
             column->warned = before->warned;
             column->has_field = before->has_field;
+            column->field_hash = before->field_hash;
         }
     }
 }
@@ -207,6 +213,17 @@ struct column *table_def_column(const struct table_def *def, const char *name, s
         }
         if (def->columns[at].name_size == size && memcmp(def->columns[at].name, name, size) == 0) {
             return &def->columns[at];
+        }
+    }
+    return NULL;
+}
+
+const struct column *table_def_column_alike(const struct table_def *def, const char *name)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        if (strcasecmp(def->columns[i].name, name) == 0 &&
+            strcmp(def->columns[i].name, name) != 0) {
+            return &def->columns[i];
         }
     }
     return NULL;

@@ -35,6 +35,18 @@ enum column_kind {
     COLUMN_UUID,
 };
 
+/* Types of COLUMN_OTHER for which Debezium sends an object. */
+enum column_shape {
+    SHAPE_NONE,
+    SHAPE_BOX,
+    SHAPE_LSEG,
+    SHAPE_PATH,
+    SHAPE_POLYGON,
+    SHAPE_CIRCLE,
+    SHAPE_LINE,
+    SHAPE_SPARSEVEC,
+};
+
 /* Where a column's value comes from. The column's name decides. */
 enum column_source {
     FROM_FIELD,
@@ -66,6 +78,7 @@ struct column {
     const char *cast;         /* PostgreSQL's: the type for a cast that doesn't truncate */
     const char *default_expr; /* its default, as SQL; NULL = it has none */
     enum column_kind kind;
+    enum column_shape shape;
     bool is_list; /* an array, of items of that kind */
     int size;     /* a decimal's scale, a time's digits of a second, a bit string's length */
     enum column_source source;
@@ -79,8 +92,9 @@ struct column {
     struct yyjson_val *labels; /* of an enum; else NULL */
 
     /* What the job has seen so far. */
-    bool has_field;  /* some record had a field of this name */
-    unsigned warned; /* for warn_once */
+    bool has_field;      /* some record had a field of this name */
+    unsigned warned;     /* for warn_once */
+    uint64_t field_hash; /* of its field's whole name, if that may be truncated; 0 = none came */
 };
 
 /* The primary key, or a unique index. */
@@ -126,8 +140,10 @@ struct table_def {
     /* The table has constraints that only writing a row can test: a CHECK, a domain, a partition's
      * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;
-    bool has_heirs; /* other tables inherit from it, and aren't its partitions */
-    bool is_utc;    /* the session's time zone is UTC */
+    bool has_heirs;       /* other tables inherit from it, and aren't its partitions */
+    bool is_utc;          /* the session's time zone is UTC */
+    bool hides_rows;      /* row security may keep a row from the job's delete */
+    size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;
     const char *primary_name;    /* of the primary key's constraint; NULL = unknown */
     struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
@@ -151,6 +167,8 @@ enum warning {
     WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
     WARN_OF_TOMBSTONES,  /* they are skipped */
     WARN_OF_EMPTY,       /* columns get no field */
+    WARN_OF_ENVELOPE,    /* change events of another form are stored as rows */
+    WARN_OF_POLICY,      /* row security may keep rows from deletes */
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
@@ -190,6 +208,9 @@ bool table_def_differs(const struct table_def *def, const struct table_def *old)
  * begins at the index `near`. PostgreSQL truncates long names, so `name` is truncated too. */
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near);
+
+/* A column whose name is `name` with other capitals; NULL = there is none. */
+const struct column *table_def_column_alike(const struct table_def *def, const char *name);
 
 /* NULL = it has none. */
 const struct table_key *table_def_primary(const struct table_def *def);

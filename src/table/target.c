@@ -273,7 +273,8 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
     }
     err_set(&why, ERR_SETTINGS, 0,
             "output.table = %s gives the topics '%s' and '%s' the same table, %s. Give them a job "
-            "each; if they shall share it, write its name in output.table",
+            "each, with another output.table; if they shall share it, write its name in "
+            "output.table",
             targets->config->output_table, target->topics.items[0], target->topics.items[1],
             target->name);
     if (target->def == NULL || !compat_may_share(target->def)) {

@@ -114,6 +114,13 @@ char *target_statement(const struct targets *targets, const struct target *targe
  * be NULL. */
 char *target_name_in_database(const char *schema, const char *table);
 
+/* ---- target_form.c ---- */
+
+/* Looks for change events of a form that the job doesn't read, such as MongoDB's or Canal's. False:
+ * the record is a bad one, and row->fault says why. Otherwise it may warn, once for the table. */
+bool target_takes_form(struct target *target, const struct table_settings *settings,
+                       const struct change *change, struct row *row);
+
 /* ---- target_warnings.c ---- */
 
 /* Notes that the record at `index` has become `row`. Logs new fields that have no column. */

@@ -61,6 +61,7 @@ static void warnings_extras(struct target *target, const struct change *change,
 {
     struct target_warnings *warnings = &target->warnings;
     struct ddl ddl = {0};
+    struct buffer impossible = {0};
     uint64_t hash = ROUNDS_HASH_FIRST;
 
     for (size_t i = 0; i < row->extra_count; i++) {
@@ -79,11 +80,21 @@ static void warnings_extras(struct target *target, const struct change *change,
     for (size_t i = 0; i < row->extra_count && warnings->left_out.count < LEFT_OUT_MAX; i++) {
         const char *name = yyjson_get_str(row->extras[i]);
 
-        if (!config_list_has(&warnings->left_out, name) &&
-            ddl_add_field(&ddl, target->def, change, row->extras[i])) {
-            config_list_add(&warnings->left_out, mem_text(name));
+        if (config_list_has(&warnings->left_out, name)) {
+            continue;
         }
+        if (!ddl_may_add(target->def, row->extras[i])) {
+            list_add(&impossible, name[0] != '\0' ? name : "\"\"");
+        } else if (!ddl_add_field(&ddl, target->def, change, row->extras[i])) {
+            continue;
+        }
+        config_list_add(&warnings->left_out, mem_text(name));
     }
+    if (impossible.size > 0) {
+        log_warning("%s can't have a column for these fields, which are left out: %s. %s",
+                    target->def->name, impossible.at, target->def->dialect->column_rules);
+    }
+    buffer_deinit(&impossible);
     if (ddl_has_columns(&ddl)) {
         warnings_tell_left_out(target, &ddl);
     }
@@ -152,6 +163,18 @@ static bool is_for_field(const struct table_def *def, size_t index)
            !change_is_envelope_name(column->name, column->name_size);
 }
 
+static const char *empty_advice(const struct change *change, bool has_typo)
+{
+    if (has_typo) {
+        return "Name the columns as the fields are written, with the same capitals";
+    }
+    if (change->is_debezium) {
+        return "If the source still has such a column, the connector excludes it, or doesn't know "
+               "its type: include.unknown.datatypes=true sends such types";
+    }
+    return "If a column is meant for one of these fields, give it that name";
+}
+
 /* Warns of columns that no field fills. A column with a default may be meant that way. A field may
  * be optional, so the warning waits for SAMPLE_RECORDS records, unless a schema names all fields, a
  * name looks misspelt, or no column has got a field at all. */
@@ -161,6 +184,7 @@ static void warnings_columns(struct target *target, const struct change *last)
     struct buffer empty = {0};
     bool is_certain = target->warnings.records >= SAMPLE_RECORDS || last->row.type != NULL;
     bool has_any = false;
+    bool has_typo = false;
 
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
@@ -174,18 +198,18 @@ static void warnings_columns(struct target *target, const struct change *last)
             continue;
         }
         is_typo = is_misspelt(column, last);
-        is_certain |= is_typo;
+        has_typo |= is_typo;
         if (is_typo || column->default_expr == NULL) {
             list_add(&empty, column->name);
         }
     }
-    if (empty.size > 0 && (is_certain || !has_any) && warn_once(&def->warned, WARN_OF_EMPTY)) {
+    if (empty.size > 0 && (is_certain || has_typo || !has_any) &&
+        warn_once(&def->warned, WARN_OF_EMPTY)) {
         char *fields = target_field_names(last);
 
         log_warning("output.table: columns of %s stay empty, as no record has fields of these "
-                    "names: %s. The records have: %s. Name the columns as the fields are written, "
-                    "with the same capitals",
-                    target->name, empty.at, fields);
+                    "names: %s. The records have: %s. %s",
+                    target->name, empty.at, fields, empty_advice(last, has_typo));
         free(fields);
         for (size_t i = 0; i < def->count; i++) {
             (void)warn_once(&def->columns[i].warned, WARN_OF_EMPTY);

@@ -57,10 +57,14 @@ saved_as() {
     printf 'INSERT\u00a0INTO output (value) SELECT value FROM batch;' >p.sql
     run_it --try
     [[ $complaints == *"p.sql:1: a non-breaking space"* ]]
+    # SQLite accepts it as a part of a name.
+    printf 'CREATE TABLE x (id\u00a0INTEGER);\nINSERT INTO x SELECT 1 FROM batch;' >p.sql
+    run_it --try
+    [[ $status -eq 0 && $complaints == *"warning: "*"p.sql:1: this statement has a non-breaking space"* ]]
     # Within quotes it belongs to the text.
     printf "INSERT INTO output (value) SELECT '\u00a0' || value FROM batch;" >p.sql
     run_it --try
-    [ "$status" -eq 0 ]
+    [[ $status -eq 0 && $complaints != *"breaking space"* ]]
 }
 
 @test "SQL in Windows-1252 is named with its line, unless only comments are" {

@@ -37,7 +37,7 @@ static void a_repeated_update_of_a_deleted_row_is_left_out(void **state)
 #define COMES(old, new)                                                                            \
     "{'id':" #new "} " INSERT("{'body':" LARGE "}") " __debezium.oldkey={'id':" #old "}"
 #define COMES_AT(lsn)                                                                              \
-    "{'id':2} " AT(lsn, "c", "null", "{'body':" LARGE "}") " __debezium.oldkey={'id':1}"
+    "{'id':2} " AT(lsn, "c", "null", "{'n':1,'body':" LARGE "}") " __debezium.oldkey={'id':1}"
 
 static void a_repeated_change_of_a_key_is_warned_of(void **state)
 {

@@ -239,7 +239,8 @@ static void in_a_change_event_null_is_null(void **state)
     PLAY(NEWS,
          .records = {"1 " INSERT("{'news':null,'note':'x'}"),
                      "2 " INSERT("{'news':'no','note':'x'}"), "2 " UPDATE("null", "{}")},
-         .rows = "1|NULL|'x'; 2|'yes'|NULL");
+         .rows = "1|NULL|'x'; 2|'yes'|NULL",
+         .warnings = {"no field for the column news", "no field for the column note"});
 }
 
 static void merge_leaves_missing_columns_alone(void **state)

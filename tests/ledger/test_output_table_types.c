@@ -27,6 +27,17 @@ static void a_typed_field_arrives_as_what_it_means(void **state)
          .rows = "'19.99'|'2026-12-24'|20811|x0001ff|515|5");
 }
 
+#define BITS TYPED(NAMED("a", "bytes", "data.Bits"), "{'a':'AwI='}")
+
+static void bits_are_never_read_as_decimal_digits(void **state)
+{
+    (void)state;
+    PLAY("(a REAL) STRICT", .records = {"- " BITS}, .query = "SELECT a = 515 FROM t", .rows = "1");
+    PLAY("(a BIT(10))", .records = {"- " BITS}, .rows = "515");
+    PLAY("(a ANY) STRICT", .records = {"- " BITS}, .rows = "'1000000011'");
+    PLAY("(a)", .records = {"- " BITS}, .rows = "'1000000011'");
+}
+
 static void values_inside_others_are_converted_too(void **state)
 {
     (void)state;
@@ -201,6 +212,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_typed_field_arrives_as_what_it_means),
+        cmocka_unit_test(bits_are_never_read_as_decimal_digits),
         cmocka_unit_test(values_inside_others_are_converted_too),
         cmocka_unit_test(a_typed_key_finds_its_row),
         cmocka_unit_test(a_value_that_is_not_of_its_type_is_a_bad_record),

@@ -11,6 +11,7 @@
         primary.kill(); standby.promote(); pooler.lead_to(standby)
 
 ONCESINK_POSTGRES=newest takes conda-forge's PostgreSQL in place of Debian's.
+ONCESINK_POSTGRES=postgis takes one with PostGIS and pgvector.
 
 Its owner logs in without a password; any other role needs one.
 """
@@ -33,9 +34,9 @@ AS_USER = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.ge
 
 
 def postgres_program(name):
-    if os.environ.get("ONCESINK_POSTGRES") == "newest":
+    if folder := {"newest": "postgres", "postgis": "postgis"}.get(os.environ.get("ONCESINK_POSTGRES", "")):
         # The user postgres can't read root's cache.
-        program = (pathlib.Path("/var/cache/oncesink") if AS_USER else cache_dir()) / "postgres" / "bin" / name
+        program = (pathlib.Path("/var/cache/oncesink") if AS_USER else cache_dir()) / folder / "bin" / name
         if not program.exists():
             raise RuntimeError(f"no {program}: run tools/setup full")
         return str(program)

@@ -252,7 +252,7 @@ static bool database_write_table(struct database *database, const struct postgre
 {
     struct table_def *def;
 
-    if (postgres_tables_need(&database->tables, database->postgres, table->rows->name, &def, err) &&
+    if (postgres_tables_lock(&database->tables, database->postgres, table->rows->name, &def, err) &&
         postgres_write(database->postgres, def, table, err)) {
         return true;
     }

@@ -173,6 +173,11 @@ bool database_admin_try_rows(struct database_admin *admin, struct table_def *def
     return postgres_write(admin->postgres, def, &(struct postgres_rows){.rows = rows}, err);
 }
 
+bool database_admin_find_types(struct database_admin *admin, struct target *target, struct err *err)
+{
+    return database_columns_find_types(admin->postgres, &target->ddl, err);
+}
+
 bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                const char *statement, struct err *err)
 {

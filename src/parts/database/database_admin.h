@@ -94,6 +94,10 @@ MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const ch
 MUST_CHECK bool database_admin_try_rows(struct database_admin *admin, struct table_def *def,
                                         const struct rows_table *rows, struct err *err);
 
+/* As database_columns_find_types, for the target's missing table. */
+MUST_CHECK bool database_admin_find_types(struct database_admin *admin, struct target *target,
+                                          struct err *err);
+
 /* Tries the statement that would create the target's table. */
 MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                           const char *statement, struct err *err);

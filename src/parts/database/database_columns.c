@@ -8,21 +8,36 @@ enum { ANSWER_MS = 10000 };
 
 /* ---- the tables as they are ---- */
 
+/* PostgreSQL refuses a write that a policy forbids, but a delete just finds no row. */
+static void columns_warn_of_policies(struct table_def *def)
+{
+    if (def->hides_rows && warn_once(&def->warned, WARN_OF_POLICY)) {
+        log_warning("%s has row security, and its policies don't let the job's role see and %s "
+                    "every row. A delete of such a row does nothing, without an error. If records "
+                    "may delete any row, give the role policies with USING (true)",
+                    def->name, def->parts[FROM_DELETED] != NULL ? "update" : "delete");
+    }
+}
+
 static bool columns_load_target(const struct database_columns *columns, struct target *target,
                                 struct err *err)
 {
+    const struct table_settings *settings =
+        &output_table_targets(columns->pipeline->table)->config->table;
     struct table_def *def;
 
     if (!postgres_tables_find(columns->tables, columns->postgres, target->name, &def, err)) {
         return false;
+    }
+    if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
+        columns_warn_of_policies(def);
     }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
         table_def_differs(def, target->def)) {
         log_notice("the columns of the table %s have changed: the job goes on with them",
                    def->name);
     }
-    if (def == NULL && target->def != NULL &&
-        output_table_targets(columns->pipeline->table)->config->table.create_tables) {
+    if (def == NULL && target->def != NULL && settings->create_tables) {
         log_warning("the table %s is gone. Its next record creates it again, without the rows that "
                     "it had",
                     target->name);
@@ -82,6 +97,9 @@ bool database_columns_load(const struct database_columns *columns, const struct 
         ok = postgres_tables_need(columns->tables, columns->postgres, shape->tables[i].name, &def,
                                   err) &&
              postgres_table_check(def, &shape->tables[i], err);
+        if (ok && rows_follow_topic(&shape->tables[i])) {
+            columns_warn_of_policies(def);
+        }
     }
     return ok;
 }
@@ -147,6 +165,29 @@ bool database_columns_find_foreign_keys(const struct database_columns *columns,
 }
 
 /* ---- missing tables and columns ---- */
+
+#define EXTENSION_TYPE_SQL                                                                         \
+    "SELECT format_type(t.oid, NULL) FROM pg_extension JOIN pg_type t ON typnamespace = "          \
+    "extnamespace WHERE extname IN ('postgis', 'vector') AND typname = '%s' AND "                  \
+    "has_schema_privilege(extnamespace, 'USAGE') AND has_type_privilege(t.oid, 'USAGE')"
+
+bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl, struct err *err)
+{
+    for (size_t i = 0; i < ddl->count; i++) {
+        struct ddl_column *column = &ddl->columns[i];
+
+        if (column->extension_type == NULL || column->type != NULL) {
+            continue;
+        }
+        if (!postgres_run(postgres, mem_print(EXTENSION_TYPE_SQL, column->extension_type), err)) {
+            return false;
+        }
+        if (postgres_row_count(postgres) > 0) {
+            column->type = mem_text(postgres_text(postgres, 0, 0));
+        }
+    }
+    return true;
+}
 
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err)
@@ -220,6 +261,9 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     bool is_done;
     bool ok;
 
+    if (!database_columns_find_types(columns->postgres, &target->ddl, err)) {
+        return false;
+    }
     if (target->def == NULL && !targets->config->table.create_tables) {
         return database_columns_refuse(targets, target, err);
     }

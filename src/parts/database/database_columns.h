@@ -34,6 +34,10 @@ MUST_CHECK bool database_columns_create(const struct database_columns *columns, 
  * refuses gets a warning. ERR_TEMPORARY: somebody else has locked the table. */
 MUST_CHECK bool database_columns_alter(const struct database_columns *columns, struct err *err);
 
+/* Gives the missing columns their types of PostGIS and pgvector, if the database has these. */
+MUST_CHECK bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl,
+                                            struct err *err);
+
 /* Inside a transaction: runs the statement that creates or alters the target's table. A missing
  * schema is created before. */
 MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct target *target,

@@ -4,9 +4,11 @@ Each test is one job with one set of settings. Its scenes have a topic and a tab
 a later batch of the same process, so a warning that is told for each batch is found twice.
 """
 
+import base64
 import dataclasses
 import json
 import re
+import struct
 import subprocess
 
 import pytest
@@ -35,6 +37,13 @@ def typed(**fields):
     """NAME=(SCHEMA, VALUE), in Kafka Connect's envelope."""
     return {"schema": {"type": "struct", "fields": [{"field": name, **schema} for name, (schema, _) in fields.items()]},
             "payload": {name: value for name, (_, value) in fields.items()}}
+
+
+def wkb(*points, is_ring=False, **extensions):
+    """One of PostgreSQL's own shapes, as Debezium sends it."""
+    head = struct.pack("<BIII", 1, 3, 1, len(points)) if is_ring else struct.pack("<BII", 1, 2, len(points))
+    return {"wkb": base64.b64encode(head + b"".join(struct.pack("<dd", *point) for point in points)).decode(),
+            "extensions": extensions}
 
 
 @dataclasses.dataclass
@@ -137,6 +146,9 @@ COLUMNS = {
     "loses_nothing": Scene("id int PRIMARY KEY, a int, note text", [("1", {"a": 1})], [(1, 2, None)], later=[("1", {"a": 2})]),
     "capitals": again("a int, shopId int", {"a": 1, "shopId": 2}, (1, None), "fields of these names: shopid"),
     "long_names": Scene(f"{LONG} int PRIMARY KEY, x{LONG} int", [({LONG: 1}, {f"x{LONG}": 2})], [(1, 2)]),
+    "same_beginning": Scene(f"{LONG} int", [(None, {f"{LONG}a": 1})], [(1,), (2,), (3,)],
+                            later=[(None, {f"{LONG}b": 2}), (None, {f"{LONG}c": 3})], warnings=("shares the column",)),
+    "left_out_type": again("a int, price text", event({"b": 1}), (None, None), "include.unknown.datatypes"),
     "later_field": Scene("a int", [(None, {"a": 1})], [(1,), (2,), (3,)], later=[(None, {"a": 2, "b": 1}), (None, {"a": 3, "b": 1})],
                          warnings=('ALTER TABLE s.later_field ADD COLUMN IF NOT EXISTS "b" bigint',)),
 }
@@ -162,6 +174,15 @@ TYPES = {
                      ("1970-01-01",), 'ALTER TABLE s.cut_day ALTER "day" TYPE timestamp without time zone'),
     "cut_real": again("x real", typed(x=({"type": "double"}, 0.5)), (0.5,), "TYPE double precision"),
     "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,), "rounded or truncated"),
+    "hex": again("raw bytea", event({"raw": "deadbeef"}), ("\\x75e69d6de79f",), "binary.handling.mode"),
+    "shapes": Scene("id int PRIMARY KEY, b box, p polygon, o path, c path, s lseg, r circle, l line", [
+        ("1", {"b": wkb((2.1, 3), (2.1, 0), (0, 0), (0, 3), (2.1, 3), is_ring=True),
+               "p": wkb((0, 0), (1, 0), (1, 1), (0, 0), is_ring=True), "o": wkb((0, 0), (1, 1e-300), closed="false"),
+               "c": wkb((0, 0), (1, 1), closed="true"), "s": wkb((0, 0), (1, 1)),
+               "r": {"center": {"x": 1, "y": 1.5}, "radius": 2}, "l": {"a": 1, "b": 2, "c": 3}}),
+        ("2", {"b": wkb((0, 0), (1, 1), is_ring=True)}), ("3", {"p": {"wkb": "AQMAAAABAAAA/////w=="}}), ("4", {"r": {}})],
+        [(1, "(2.1,3),(0,0)", "((0,0),(1,0),(1,1))", "[(0,0),(1,1e-300)]", "((0,0),(1,1))", "[(0,0),(1,1)]", "<(1,1.5),2>",
+          "{1,2,3}")], refused=("not the one that Debezium sends",) * 3),
     "pairs": Scene("prices jsonb", [(None, typed(prices=({"type": "map", "keys": DAY, "values": CENTS}, [[1, "B88="]])))],
                    [([["1970-01-02", 19.99]],)]),
     "own_type": Scene("day timestamp, doc jsonb, list text", [(None, {"day": "20261224", "doc": "7", "list": "[1]"})],
@@ -173,6 +194,8 @@ EVENTS = {
                       later=[REPEATED[0], ("2", logged(40, "u", {"body": LARGE}))], refused=("no old row",)),
     "large": Scene("id int PRIMARY KEY, n int, body text NOT NULL", [("1", event({"n": 1, "body": "long"}))], [(1, 2, "long")],
                    later=[(key, event({"n": 2, "body": LARGE}, "u")) for key in "12"], refused=("no old row",)),
+    "own_column": Scene("id int PRIMARY KEY, n serial", [("1", event({}))], [(1, 2)], later=[("1", event({}, "u"))],
+                        warnings=("no field for the column n",)),
     "truncated": Scene("id int PRIMARY KEY", [("1", {})], [(3,)], later=[("2", {}), (None, TRUNCATE), ("3", {})]),
     "spread": Scene("id int PRIMARY KEY", [("1", {}), (None, TRUNCATE)], [(1,)], partitions=2, refused=("several partitions",)),
     "flat": Scene("id int PRIMARY KEY", [("1", {"__deleted": "false"}), ("2", {}), ("2", {"__deleted": "true"})], [(1,)]),
@@ -215,6 +238,47 @@ def test_a_merge_that_row_security_keeps_from_its_row_is_refused(new_copy_job, d
     assert case.rows('SELECT "offset" FROM set_aside_records') == [(0,)]
 
 
+def test_a_policy_that_keeps_rows_from_deletes_is_warned_of(new_copy_job, database, name):
+    writes = "CREATE POLICY s ON @ FOR SELECT USING (true); CREATE POLICY i ON @ FOR INSERT WITH CHECK (true);"
+    policies = {"open": "CREATE POLICY p ON @ USING (true)", "lacking": writes, "some": "CREATE POLICY p ON @ USING (id > 0)",
+                "others": f"{writes} CREATE POLICY d ON @ FOR DELETE TO pg_monitor USING (true)",
+                "narrowed": "CREATE POLICY p ON @ USING (true); CREATE POLICY r ON @ AS RESTRICTIVE FOR DELETE USING (id > 0)"}
+    database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'secret'; GRANT CREATE ON SCHEMA public TO "{name}";""" + "".join(
+        f'CREATE TABLE @ (id int PRIMARY KEY); GRANT ALL ON @ TO "{name}"; ALTER TABLE @ ENABLE ROW LEVEL SECURITY; {sql};'
+        .replace("@", f"t_{table}") for table, sql in policies.items()))
+    case = new_copy_job({f"public.t_{table}": 1 for table in policies}, **{"output.database": database.address_for(f"{name}:secret")})
+    produce(case, {f"db.public.t_{table}": [("1", {})] for table in policies})
+    assert case.service.run("--until-end") == 0, case.service.log_tail()
+    assert sorted(re.findall(r"t_(\w+) has row security", case.service.log())) == ["lacking", "narrowed", "others", "some"]
+
+
+def test_a_full_table_gets_no_more_columns(new_copy_job, database):
+    """A dropped column still counts."""
+    database.run(f"CREATE TABLE t ({', '.join(f'c{n} boolean' for n in range(1599))}); ALTER TABLE t DROP c0")
+    case = new_copy_job({"public.t": 1}, **{"output.create.columns": "true"})
+    produce(case, {"db.public.t": [(None, {"c1": True, "last": 1, "more": 2})]})
+    assert case.service.run("--until-end") == 0, case.service.log_tail()
+    assert database.rows("SELECT last FROM t") == [(1,)]
+    assert "can't have a column for these fields, which are left out: more" in case.service.log()
+
+
+@pytest.mark.parametrize("settings", [{}, POD], ids=["alone", "shared"])
+def test_a_batch_that_waits_for_a_migration_is_written_for_the_new_columns(new_copy_job, database, name, settings):
+    """The role may only insert, and only into some columns."""
+    database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'secret'; GRANT CREATE ON SCHEMA public TO "{name}";
+        CREATE TABLE t (price numeric(10, 2), x real); GRANT INSERT (price, x) ON t TO "{name}" """)
+    case = new_copy_job({"public.t": 1}, **settings, **{"output.database": database.address_for(f"{name}:secret")})
+    produce(case, {"db.public.t": [(None, {"price": 1.2345, "x": 0.123456789}), (None, {"price": 2})]})
+    with subprocess.Popen(database.psql(), stdin=subprocess.PIPE, text=True) as migration:
+        print("BEGIN; ALTER TABLE t ALTER price TYPE numeric(12, 4), ALTER x TYPE float8;", file=migration.stdin, flush=True)
+        database.await_rows("SELECT count(*) > 0 FROM pg_locks WHERE relation = 't'::regclass AND mode = 'AccessExclusiveLock'", [(True,)])
+        case.service.start()
+        database.await_rows("SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass AND NOT granted", [(1,)])
+        print("COMMIT;", file=migration.stdin)
+    assert migration.returncode == 0
+    database.await_rows("SELECT * FROM t ORDER BY 1", [(1.2345, 0.123456789), (2, None)])
+
+
 def test_debeziums_types_without_a_schema(play, database):
     database.run("CREATE DOMAIN price AS numeric(12, 2); CREATE DOMAIN prices AS price[]")
     play({"bare": Scene("price price, prices prices, days date[], doc jsonb, note text DEFAULT 'none'",
@@ -233,6 +297,9 @@ def test_the_records_key_with_merge(play):
                         later=[(None, event(None, "d", {"a": 1, "b": None})), (None, None),
                                (None, event({"a": 2, "b": "x"}, "u", {"a": 1, "b": None})),
                                (None, event(None, "d", {"a": 9, "b": None}))], refused=("no row that equals",)),
+        "capitals": Scene("id int PRIMARY KEY", [({"ID": 1}, event({"ID": 1}))], [], refused=("has other capitals",)),
+        "routed": Scene("id int PRIMARY KEY", [({"id": 1, "__dbz__physicalTableIdentifier": "a"}, event({"id": 1}))], [],
+                        refused=("key.enforce.uniqueness",)),
         "merged": Scene("id int PRIMARY KEY, shop text NOT NULL, news text DEFAULT 'yes', n int",
                         [("1", {"shop": "a", "news": "no", "n": 1}), ("2", {"shop": "b"}), ("2", {"n": 2})],
                         [(1, "a", None, 1), (2, "b", "yes", 2)], later=[("1", {"news": None}), ("3", {"n": 3})],
@@ -260,6 +327,7 @@ def test_no_key_and_columns_on_request(play):
                                                                                  (2, None, None, "1970-01-02")],
                        later=[(None, {"a": None, "b": "x", LONG: 1.5}), (None, typed(a=({"type": "int32"}, 2), day=(DAY, 1)))],
                        warnings=("a null became the default",)),
+        "system": again("a int", {"a": 1, "xmin": 2, "oncesink_deletes": 3}, (1,), "left out: xmin, oncesink_deletes"),
     }, **{"output.table.key": "none", "output.create.columns": "true"})
 
 

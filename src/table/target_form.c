@@ -1,0 +1,105 @@
+/* Change events of a form that the job doesn't read. To change.c such an event is a row, whose
+ * fields are the members of its envelope. That suits a log of events, and no copy of a table. */
+#include "table/target.h"
+
+#include "base/log.h"
+#include "table/compat.h"
+
+#include <yyjson.h>
+
+enum { MEMBERS_MAX = 5 };
+
+struct foreign_form {
+    const char *name;
+    const char *members[MEMBERS_MAX]; /* an event has them all; the first one has its row */
+    const char *advice;
+    bool is_debezium; /* so the connector can write a form that the job reads */
+};
+
+#define IN_SQL "Apply them with SQL of your own (pipeline.sql)"
+
+/* The first one that matches counts. */
+static const struct foreign_form FORMS[] = {
+    {"Debezium's events from MongoDB",
+     {"after", "op", "updateDescription"},
+     "Flatten them with the connector's transform ExtractNewDocumentState",
+     true},
+    {"Debezium's CloudEvents",
+     {"data", "specversion", "iodebeziumop"},
+     "Give the connector JsonConverter as its value.converter",
+     true},
+    {"Canal's events", {"data", "isDdl", "pkNames", "type"}, IN_SQL, false},
+    {"Maxwell's events", {"data", "database", "table", "type", "ts"}, IN_SQL, false},
+    {"GoldenGate's events", {"after", "op_type", "op_ts"}, IN_SQL, false},
+    {"GoldenGate's events", {"before", "op_type", "op_ts"}, IN_SQL, false},
+};
+static const struct foreign_form EXTENDED = {
+    "Debezium's events with more members than their envelope has",
+    {"after"},
+    "Remove the transform that adds a member, or flatten the events with ExtractNewRecordState",
+    true};
+static const struct foreign_form COCKROACH = {
+    "CockroachDB's changefeeds", {"after"}, IN_SQL, false};
+
+/* NULL: the value is an ordinary row, or an event that the job reads. */
+static const struct foreign_form *form_find(const struct change *change)
+{
+    yyjson_val *value = change->event == NULL ? change->row.json : NULL;
+    yyjson_val *after = yyjson_obj_get(value, "after");
+
+    if (after == NULL && yyjson_obj_get(value, "data") == NULL &&
+        yyjson_obj_get(value, "before") == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof(FORMS) / sizeof(FORMS[0]); i++) {
+        bool has_all = true;
+
+        for (size_t m = 0; has_all && m < MEMBERS_MAX && FORMS[i].members[m] != NULL; m++) {
+            has_all = yyjson_obj_get(value, FORMS[i].members[m]) != NULL;
+        }
+        if (has_all) {
+            return &FORMS[i];
+        }
+    }
+    if (!yyjson_is_obj(after) && !yyjson_is_null(after)) {
+        return NULL;
+    }
+    if (yyjson_obj_get(value, "op") != NULL &&
+        yyjson_obj_get(yyjson_obj_get(value, "source"), "connector") != NULL) {
+        return &EXTENDED;
+    }
+    /* A changefeed's key is an array. */
+    return change->key.text.size > 0 && change->key.text.at[0] == '[' ? &COCKROACH : NULL;
+}
+
+bool target_takes_form(struct target *target, const struct table_settings *settings,
+                       const struct change *change, struct row *row)
+{
+    const struct foreign_form *form = form_find(change);
+    struct table_def *def = target->def;
+    bool is_copy = settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE;
+    bool keeps_envelope;
+
+    if (form == NULL || (def != NULL && !compat_opens_envelopes(def))) {
+        return true;
+    }
+    keeps_envelope = def != NULL &&
+                     (def->parts[FROM_VALUE] != NULL ||
+                      table_def_column(def, form->members[0], strlen(form->members[0]), 0) != NULL);
+    if (form->is_debezium && is_copy && !keeps_envelope) {
+        char *why = mem_print("the job doesn't read %s. %s", form->name, form->advice);
+
+        row_refuse(row, "value", why);
+        free(why);
+        return false;
+    }
+    if (def == NULL || (keeps_envelope && row_usual_key(def, settings) == NULL)) {
+        return true;
+    }
+    if (warn_once(&def->warned, WARN_OF_ENVELOPE)) {
+        log_warning("%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
+                    "event deletes nothing. %s",
+                    def->name, form->name, form->advice);
+    }
+    return true;
+}

@@ -1,0 +1,67 @@
+/* oncesink-tables(7), "Events of other forms". */
+#include "support_ledger.h"
+#include "support_scene.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define MONGO      "{'before':null,'after':'{}','updateDescription':null,'op':'c'}"
+#define CLOUD      "{'specversion':'1.0','iodebeziumop':'c','data':{'after':{'a':1}}}"
+#define EXTENDED   "{'after':{'a':1},'source':{'connector':'mysql'},'op':'c','region':'north'}"
+#define CANAL      "{'data':[{'a':'1'}],'isDdl':false,'pkNames':['id'],'type':'DELETE'}"
+#define MAXWELL    "{'database':'d','table':'t','type':'delete','ts':1,'data':{'a':1}}"
+#define GOLDENGATE "{'op_type':'D','op_ts':'2026','before':{'a':1}}"
+
+#define TABLE "(id INTEGER PRIMARY KEY, a DEFAULT 0)"
+
+static void a_copy_refuses_debeziums_other_forms(void **state)
+{
+    const struct table_settings copy = {.key = TABLE_KEY_KEY, .create_columns = true};
+
+    (void)state;
+    PLAY(TABLE, .settings = copy, .records = {"1 " MONGO}, .rows = "", .refused = "from MongoDB");
+    PLAY(TABLE, .settings = copy, .records = {"1 " CLOUD}, .rows = "", .refused = "CloudEvents");
+    PLAY(TABLE, .settings = copy, .records = {"1 " EXTENDED}, .rows = "",
+         .refused = "more members");
+}
+
+static void a_table_that_has_the_envelopes_goes_on_with_a_warning(void **state)
+{
+    (void)state;
+    PLAY("(id INTEGER PRIMARY KEY, after, op)", .settings.key = TABLE_KEY_KEY,
+         .records = {"1 " MONGO, "2 " MONGO}, .rows = "1|'{}'|'c'; 2|'{}'|'c'",
+         .warnings = {"from MongoDB"});
+}
+
+static void the_forms_of_other_tools_are_named_once(void **state)
+{
+    (void)state;
+    PLAY(TABLE, .records = {"1 " CANAL, "2 " CANAL}, .rows = "1|0; 2|0", .warnings = {"Canal"});
+    PLAY(TABLE, .records = {"1 " MAXWELL}, .rows = "1|0", .warnings = {"Maxwell"});
+    PLAY(TABLE, .records = {"1 " GOLDENGATE}, .rows = "1|0", .warnings = {"GoldenGate"});
+    PLAY("(id TEXT PRIMARY KEY, after)", .records = {"[1] {'after':null}"}, .rows = "'[1]'|NULL",
+         .warnings = {"CockroachDB"});
+}
+
+static void a_log_of_events_and_an_ordinary_row_get_no_warning(void **state)
+{
+    (void)state;
+    PLAY("(data, type)", .records = {"1 " MAXWELL}, .rows = "'{'a':1}'|'delete'");
+    PLAY("(id INTEGER PRIMARY KEY, after, op, data)", .settings.key = TABLE_KEY_KEY,
+         .records = {"1 {'after':null,'op':'x','data':2}"}, .rows = "1|NULL|'x'|2");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_copy_refuses_debeziums_other_forms),
+        cmocka_unit_test(a_table_that_has_the_envelopes_goes_on_with_a_warning),
+        cmocka_unit_test(the_forms_of_other_tools_are_named_once),
+        cmocka_unit_test(a_log_of_events_and_an_ordinary_row_get_no_warning),
+    };
+
+    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+}
