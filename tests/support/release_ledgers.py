@@ -70,8 +70,9 @@ CASES = {
     },
     "0.2": SINCE_0_2,
     "0.3": SINCE_0_2,
+    "0.4": SINCE_0_2,
 }
-WITH_TABLES = ["0.3"]       # these have the cases of release_tables.py, too
+WITH_TABLES = ["0.3", "0.4"]        # these have the cases of release_tables.py and release_values.py, too
 
 
 def clusters(release):
@@ -108,9 +109,9 @@ def tidy(service):
             path.unlink()
 
 
-def pack(folder, release):
+def pack(folder, release, name="left"):
     """What is in the folder: a broker's data for each cluster, and jobs/."""
-    archive = ARCHIVES / release / "left.tar.xz"
+    archive = ARCHIVES / release / f"{name}.tar.xz"
     archive.parent.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "--sort=name", "--sparse", "-C", folder, "-cJf", archive, "."], check=True)
     return archive
@@ -121,10 +122,10 @@ def pack(folder, release):
 class Left:
     """Goes on where a release has ended."""
 
-    def __init__(self, release, folder, peer):
-        self.release, self.folder = release, pathlib.Path(folder)
-        subprocess.run(["tar", "-C", folder, "-xJf", ARCHIVES / release / "left.tar.xz"], check=True)
-        self.kafkas = {cluster: new_kafka(cluster) for cluster in clusters(release)}
+    def __init__(self, release, folder, peer, name="left"):
+        self.release, self.name, self.folder = release, name, pathlib.Path(folder)
+        subprocess.run(["tar", "-C", folder, "-xJf", ARCHIVES / release / f"{name}.tar.xz"], check=True)
+        self.kafkas = {cluster: new_kafka(cluster) for cluster in CLUSTERS if (self.folder / cluster).exists()}
         for cluster, kafka in self.kafkas.items():
             shutil.move(self.folder / cluster, kafka.data)
             kafka.log_path.touch()

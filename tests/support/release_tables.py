@@ -9,6 +9,7 @@ import dataclasses
 import json
 import pathlib
 import subprocess
+import uuid
 
 from postgres import postgres_program
 from service import Service
@@ -102,10 +103,11 @@ class TableJob:
         if self.case.refuses:
             settings["on.bad.record"] = "set-aside"
         if self.case.in_database:
-            self.database = postgres.create(job)
+            role = f"{job}-{uuid.uuid4().hex[:8]}"      # each release has a job of this name
+            self.database = postgres.create(role)
             self.database.run(dump or IN_DATABASE.replace("NAME", name))
-            self.database.run(GRANTS.format(role=job).replace("NAME", name))
-            settings["output.database"] = self.database.address_for(f"{job}:p")
+            self.database.run(GRANTS.format(role=role).replace("NAME", name))
+            settings["output.database"] = self.database.address_for(f"{role}:p")
 
     def feed(self, lot):
         """Returns how many records that were. In the ledger, every other key comes as Kafka Connect writes it."""
@@ -129,11 +131,12 @@ class TableJob:
         return {"refused": self.topics("ends", topics=[self.error])[self.error]["0"]["high"],
                 **{table: sorted(lines(table)) for table in self.tables}}
 
-    def dump(self):
-        """Without psql's own commands, which differ between its versions."""
-        text = subprocess.run([postgres_program("pg_dump"), "--no-owner", "--no-privileges", self.database.address],
-                              check=True, capture_output=True, encoding="utf-8").stdout
-        return "".join(line for line in text.splitlines(True) if not line.startswith(("\\restrict", "\\unrestrict")))
+
+def dump_of(database):
+    """Without psql's own commands, which differ between its versions."""
+    text = subprocess.run([postgres_program("pg_dump"), "--no-owner", "--no-privileges", database.address],
+                          check=True, capture_output=True, encoding="utf-8").stdout
+    return "".join(line for line in text.splitlines(True) if not line.startswith(("\\restrict", "\\unrestrict")))
 
 
 def run_table_case(name, folder, twins_folder, topics, postgres):
@@ -151,7 +154,7 @@ def run_table_case(name, folder, twins_folder, topics, postgres):
     twin.until_end()
     (job.service.folder / "whole.json").write_text(json.dumps(twin.whole(), indent=1))
     if job.case.in_database:
-        (job.service.folder / "database.sql").write_text(job.dump(), encoding="utf-8")
+        (job.service.folder / "database.sql").write_text(dump_of(job.database), encoding="utf-8")
     job.service.close()
     twin.service.close()
     return job.service
