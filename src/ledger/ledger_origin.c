@@ -3,18 +3,24 @@
  * A person may drop a table and make it again with sqlite3, and no row of ours would know. So each
  * table that is there gets a trigger which never fires: SQLite drops it with the table, and keeps
  * it when the table is renamed or gets columns. Virtual tables and those of the database can't have
- * that trigger. They are listed in oncesink_old_table. */
+ * that trigger. They are listed in oncesink_old_table.
+ *
+ * Release 0.4 has noted the origin in the same way. Later ones add SKIPPED_0_4 to that list. */
 #include "ledger/ledger_origin.h"
 
 #include "ledger/ledger_internal.h"
 
 #include <assert.h>
 
+/* No table of the database has this name: one with a blank is in double quotes. */
+#define SKIPPED_0_4 "'without 0.4'"
+
 /* ---- noting it ---- */
 
 /* Release 0.3 kept the columns of the tables of output.table among the registries' answers. */
 static const char LIST_SQL[] =
     "INSERT INTO main.oncesink_old_table (in_database, name) "
+    "SELECT 1, " SKIPPED_0_4 " UNION ALL "
     "SELECT 1, path FROM main.oncesink_schema WHERE registry = 'postgresql' UNION ALL "
     "SELECT 0, name FROM pragma_table_list WHERE schema = 'main' AND type = 'virtual'";
 
@@ -78,6 +84,13 @@ bool ledger_origin_of_table(struct ledger *ledger, const char *table, bool in_da
     return true;
 }
 
+bool ledger_origin_has_skipped_0_4(struct ledger *ledger, bool *has_out, struct err *err)
+{
+    return ledger_ask_if(ledger, has_out, err,
+                         "SELECT 1 FROM main.oncesink_old_table "
+                         "WHERE in_database AND name = " SKIPPED_0_4);
+}
+
 bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
                           struct err *err)
 {
@@ -88,4 +101,29 @@ bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_data
     return ledger_run(ledger, err, "DELETE FROM " ITS_ROW, table, in_database) &&
            ledger_exec_made(ledger, ledger_rows(ledger, err, DROP_SQL, table, in_database),
                             "forget a table's origin", err);
+}
+
+/* ---- for a ledger that is rebuilt ---- */
+
+bool ledger_origin_export(struct ledger *ledger, char **json_out, struct err *err)
+{
+    return ledger_take_text(ledger,
+                            ledger_rows(ledger, err,
+                                        "SELECT json_group_array(name) "
+                                        "FROM main.oncesink_old_table WHERE in_database"),
+                            json_out, err);
+}
+
+/* Of the releases that have an origin, only 0.3 has filled tables of the database. */
+bool ledger_origin_import(struct ledger *ledger, const char *json, bool is_of_0_3, struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err,
+                      "REPLACE INTO main.oncesink_old_table SELECT 1, value FROM json_each(?1) "
+                      "UNION SELECT 1, " SKIPPED_0_4 " WHERE ?2",
+                      json, is_of_0_3) &&
+           ledger_run(ledger, err,
+                      "UPDATE main.oncesink_ledger SET origin = ? WHERE EXISTS "
+                      "(SELECT 1 FROM main.oncesink_old_table WHERE name <> " SKIPPED_0_4 ")",
+                      (int64_t)LEDGER_ORIGIN_SCHEMA - 1);
 }

@@ -25,8 +25,21 @@ MUST_CHECK bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_
 MUST_CHECK bool ledger_origin_of_table(struct ledger *ledger, const char *table, bool in_database,
                                        enum ledger_origin *origin_out, struct err *err);
 
+/* The ledger came from 0.3 or an older release, and not by way of 0.4. */
+MUST_CHECK bool ledger_origin_has_skipped_0_4(struct ledger *ledger, bool *has_out,
+                                              struct err *err);
+
 /* [txn] The table is filled anew: from now on it has ORIGIN_TODAY. */
 MUST_CHECK bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
+                                     struct err *err);
+
+/* What the ledger knows of the database's old tables, as a JSON array; the caller frees it. The
+ * job's row in the database keeps it, so that it isn't lost with the ledger. */
+MUST_CHECK bool ledger_origin_export(struct ledger *ledger, char **json_out, struct err *err);
+
+/* [txn] Gives a rebuilt ledger what the lost one has exported. `is_of_0_3`: release 0.3 has used
+ * the lost one last, and `json` has the names of its tables. */
+MUST_CHECK bool ledger_origin_import(struct ledger *ledger, const char *json, bool is_of_0_3,
                                      struct err *err);
 
 #endif

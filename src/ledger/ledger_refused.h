@@ -68,12 +68,18 @@ MUST_CHECK bool ledger_refused_is_skipped(struct ledger *ledger, int64_t positio
 
 /* ---- a person wants rows retried ---- */
 
-/* As ledger_retry_reasons. Adds to *unfit the kept rows that can't be retried: an earlier version
- * has refused them (schema/0021_refused.sql). */
+/* Kept rows that release 0.3 has refused. */
+struct ledger_left_out {
+    int64_t unfit;   /* can't be retried (schema/0021_refused.sql) */
+    int64_t unnamed; /* are retried only if `which` has their offset */
+};
+
+/* As ledger_retry_reasons. Adds the rows that wouldn't be retried to *left_out. */
 MUST_CHECK bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *which,
                                        int64_t after_batch,
                                        void (*take)(void *arg, const char *reason, int64_t rows),
-                                       void *arg, int64_t *unfit, struct err *err);
+                                       void *arg, struct ledger_left_out *left_out,
+                                       struct err *err);
 
 /* [txn] As ledger_retry_want. */
 MUST_CHECK bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which,
@@ -90,6 +96,10 @@ struct ledger_error_row {
 /* As ledger_retry_find. A row that can't be retried is GONE. */
 MUST_CHECK bool ledger_refused_find(struct ledger *ledger, const struct ledger_error_row *from,
                                     enum ledger_aside *aside_out, struct err *err);
+
+/* Release 0.3 has refused the row. */
+MUST_CHECK bool ledger_refused_is_of_0_3(struct ledger *ledger, const struct ledger_error_row *from,
+                                         bool *is_out, struct err *err);
 
 /* [txn] The row is KEPT, and wanted from now on. */
 MUST_CHECK bool ledger_refused_want_one(struct ledger *ledger, const struct ledger_error_row *from,

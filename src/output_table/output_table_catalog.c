@@ -2,12 +2,31 @@
  * the caller, and the ledger keeps its last answer, so that --try needs no database. */
 #include "output_table/output_table_internal.h"
 
+#include "base/log.h"
 #include "base/wait.h"
+#include "formats/json_writer.h"
 #include "ledger/ledger_origin.h"
+#include "table/compat.h"
+#include "table/strbuf.h"
 
 #define KEPT_AS "postgresql" /* its name in the ledger's table of schema registry answers */
 
 /* ---- definitions ---- */
+
+/* `old`: the definition that `def` replaces; may be NULL. */
+static void catalog_make_deleted_a_field(struct table_def *def, const struct table_def *old)
+{
+    struct column *column = def->parts[FROM_DELETED];
+
+    column->source = FROM_FIELD;
+    def->parts[FROM_DELETED] = NULL;
+    if (old == NULL || table_def_column(old, column->name, column->name_size, 0) == NULL) {
+        log_notice("%s: an earlier release has filled this table, so its column kafka_deleted gets "
+                   "the field of that name, and deletes remove rows. For soft deletes, fill a new "
+                   "table",
+                   def->name);
+    }
+}
 
 /* Takes `def`, which may be NULL. */
 static bool catalog_define(struct output_table *table, struct target *target, struct table_def *def,
@@ -19,11 +38,16 @@ static bool catalog_define(struct output_table *table, struct target *target, st
 
     if (def != NULL) {
         if (!ledger_origin_of_table(table->ledger, target->name, !def->dialect->is_ledger, &origin,
-                                    err)) {
+                                    err) ||
+            (origin != ORIGIN_TODAY &&
+             !ledger_origin_has_skipped_0_4(table->ledger, &def->has_skipped_0_4, err))) {
             table_def_free(def);
             return false;
         }
         def->release = RELEASES[origin];
+        if (def->parts[FROM_DELETED] != NULL && !compat_has_soft_deletes(def)) {
+            catalog_make_deleted_a_field(def, target->def);
+        }
     }
     if (table->sqlite != NULL) {
         if (target->def == NULL && origin == ORIGIN_0_3 &&
@@ -75,6 +99,77 @@ bool output_table_define(struct output_table *table, struct target *target, cons
     }
     return ledger_finish(ledger, ok, err) &&
            catalog_define(table, target, table_def_new(json), err);
+}
+
+/* ---- the columns as release 0.3 has kept them ---- */
+
+/* Moves *at behind `word`, if that stands there. */
+static bool columns_skip(const char **at, const char *word)
+{
+    bool is_there = strncmp(*at, word, strlen(word)) == 0;
+
+    *at += is_there ? strlen(word) : 0;
+    return is_there;
+}
+
+/* Appends the name in double quotes at *at as a JSON string, and moves *at behind it. */
+static void columns_take_name(const char **at, struct buffer *json)
+{
+    struct buffer name = {0};
+
+    (void)columns_skip(at, "\"");
+    for (; **at != '\0' && (!columns_skip(at, "\"") || **at == '"'); ++*at) {
+        buffer_put(&name, *at, 1);
+    }
+    json_put_string(json, name.size == 0 ? "" : name.at, name.size);
+    buffer_deinit(&name);
+}
+
+/* `at` is such as: "id" TEXT, "doc" ANY DEFAULT NULL, "kafka_key" BLOB, PRIMARY KEY ("id"). It
+ * tells only these three types apart. NULL: it is something else. */
+static struct table_def *columns_to_def(const char *table, const char *at)
+{
+    struct buffer json = {0};
+    struct table_def *def;
+
+    strbuf_add(&json, "{\"database\":true,\"name\":");
+    json_put_string(&json, table, strlen(table));
+    strbuf_add(&json, ",\"columns\":[");
+    for (const char *comma = ""; *at == '"'; comma = ",") {
+        const char *type;
+
+        strbuf_add(&json, "%s{\"name\":", comma);
+        columns_take_name(&at, &json);
+        type = columns_skip(&at, " ANY") ? "jsonb" : "text";
+        type = columns_skip(&at, " BLOB") ? "bytea" : type;
+        (void)columns_skip(&at, " TEXT");
+        strbuf_add(&json, ",\"type\":\"%s\"%s}", type,
+                   columns_skip(&at, " DEFAULT NULL") ? ",\"default\":\"DEFAULT\"" : "");
+        (void)columns_skip(&at, ", ");
+    }
+    if (columns_skip(&at, "PRIMARY KEY (")) {
+        strbuf_add(&json, "],\"keys\":[{\"primary\":true,\"columns\":[");
+        do {
+            columns_take_name(&at, &json);
+            strbuf_add(&json, "%s", *at == ',' ? "," : "]}");
+        } while (columns_skip(&at, ", "));
+        (void)columns_skip(&at, ")");
+    }
+    strbuf_add(&json, "]}");
+    def = *at == '\0' ? table_def_new(json.at) : NULL;
+    buffer_deinit(&json);
+    return def;
+}
+
+bool output_table_load_of_0_3(struct output_table *table, struct target *target, struct err *err)
+{
+    char *columns = NULL;
+    bool ok = ledger_answer_find(table->ledger, KEPT_AS, target->name, &columns, err) &&
+              (columns == NULL ||
+               catalog_define(table, target, columns_to_def(target->name, columns), err));
+
+    free(columns);
+    return ok;
 }
 
 /* ---- new tables and columns of the ledger ---- */

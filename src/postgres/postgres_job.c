@@ -99,6 +99,26 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
     return true;
 }
 
+bool postgres_job_read_old_tables(struct postgres *postgres, const char *job, char **json_out,
+                                  bool *is_of_0_3_out, struct err *err)
+{
+    enum { OLD_TABLES, IS_OF_0_3 };
+    bool has_row;
+
+    if (!postgres_job_run(postgres,
+                          "SELECT offsets -> 0 ->> 'old_tables', offsets -> 0 -> 'began' IS NULL "
+                          "FROM oncesink_job",
+                          job, "", err)) {
+        return false;
+    }
+    has_row = postgres_row_count(postgres) > 0;
+    *is_of_0_3_out = has_row && postgres_is_true(postgres, 0, IS_OF_0_3);
+    *json_out = has_row && postgres_text(postgres, 0, OLD_TABLES)[0] != '\0'
+                    ? mem_text(postgres_text(postgres, 0, OLD_TABLES))
+                    : NULL;
+    return true;
+}
+
 bool postgres_job_make_table(struct postgres *postgres, struct err *err)
 {
     return postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
@@ -131,13 +151,14 @@ bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_memb
     return ok;
 }
 
-/* Names and ids of topics have nothing that needs quoting. The repeats are stored in the first
- * input's item: the job may not be allowed to add a column, and readers expect an input in each
- * item. */
+/* Names and ids of topics have nothing that needs quoting. The repeats and the old tables are
+ * stored in the first input's item: the job may not be allowed to add a column, and readers expect
+ * an input in each item. */
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
                          const struct ledger_inputs *inputs, struct err *err)
 {
     char *sql = NULL;
+    char *old_tables;
     size_t size;
     FILE *out = open_memstream(&sql, &size);
     bool ok;
@@ -147,7 +168,7 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     }
     fprintf(out,
             "UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64 ", '%s', '%s'), "
-            "written = now(), offsets = '[",
+            "written = now(), offsets = jsonb_set('[",
             now->written.ledger, now->written.batch, now->written.stamp, now->incarnation);
     for (size_t i = 0; i < inputs->count; i++) {
         const struct ledger_input *input = &inputs->items[i];
@@ -163,7 +184,9 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
         }
         fputc('}', out);
     }
-    fputs("]'", out);
+    old_tables = postgres_quote_text(now->old_tables != NULL ? now->old_tables : "[]");
+    fprintf(out, "]', '{0,old_tables}', %s)", old_tables);
+    free(old_tables);
     fclose(out);
     ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
     free(sql);

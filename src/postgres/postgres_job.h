@@ -33,6 +33,7 @@ struct postgres_job {
     struct rows_written written;
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
+    const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -47,6 +48,11 @@ MUST_CHECK bool postgres_job_read(struct postgres *postgres, const char *job, bo
 MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                                          struct postgres_job *found,
                                          struct ledger_inputs *inputs_out, struct err *err);
+
+/* The old tables of the last postgres_job_commit; the caller frees them. NULL: release 0.3 or 0.4
+ * has written the row, and *is_of_0_3_out tells which. The row must have a batch. */
+MUST_CHECK bool postgres_job_read_old_tables(struct postgres *postgres, const char *job,
+                                             char **json_out, bool *is_of_0_3_out, struct err *err);
 
 MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *err);
 

@@ -128,7 +128,8 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         writer->slots[i].skips_coercion = column == NULL || !coerce_applies_to(column);
         writer->is_keyed |= is_key;
         has_column |= column != NULL;
-        if (column != NULL && column->source != FROM_FIELD && rows_follow_topic(rows)) {
+        if (column != NULL && column->source != FROM_FIELD && rows_follow_topic(rows) &&
+            (rows->roles == NULL || rows->roles[i] != ROWS_FIELD)) {
             writer->guard.parts[column->source] = column;
         }
         if (rows->roles != NULL && rows->roles[i] == ROWS_VERSION) {

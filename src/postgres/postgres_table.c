@@ -335,7 +335,8 @@ bool postgres_table_check(const struct table_def *def, const struct rows_table *
         }
         key_columns += table_key_has(key, (size_t)(column - def->columns)) ? 1 : 0;
     }
-    if (rows_follow_topic(rows) && (key == NULL || key_columns < key->count)) {
+    if (rows_follow_topic(rows) && !rows->never_deletes &&
+        (key == NULL || key_columns < key->count)) {
         return err_set(err, ERR_SETTINGS, 0,
                        "INSERT INTO db.%s has " ROWS_DELETES ", but no row could be found: %s",
                        rows->name,

@@ -68,7 +68,12 @@ enum rows_flag {
     ROWS_TEXT = 'T',     /* a text follows that looks like a number */
 };
 
-enum rows_role { ROWS_VALUE = '-', ROWS_KEY = 'k', ROWS_VERSION = 'v' };
+enum rows_role {
+    ROWS_VALUE = '-',
+    ROWS_KEY = 'k',
+    ROWS_VERSION = 'v',
+    ROWS_FIELD = 'f', /* a value, though its column is named kafka_deleted (table/compat.h) */
+};
 
 /* The rows of one INSERT, or rows of output.table that have the same columns and the same key. */
 struct rows_table {
@@ -81,6 +86,7 @@ struct rows_table {
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
     bool wins_ties;        /* of a retry: as in struct row (table/row.h) */
+    bool never_deletes;    /* only in the shape of SQL: it gives ROWS_DELETES the constant 0 */
     struct buffer lines;
     size_t count;
 };

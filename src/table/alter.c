@@ -223,8 +223,8 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
         if (column == NULL || column->source != FROM_FIELD ||
             column->generation == GENERATED_STORED ||
             !compat_takes_types(
-                def, column,
-                table_key_has(table_def_primary(def), (size_t)(column - def->columns)))) {
+                def, column, table_key_has(table_def_primary(def), (size_t)(column - def->columns)),
+                alter->settings)) {
             continue;
         }
         type = column->is_list ? field_type_item(type) : type;

@@ -350,7 +350,7 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         warn_of_placeholder(rules->def, column);
         type = NULL;
     }
-    if (!compat_takes_types(rules->def, column, in_key)) {
+    if (!compat_takes_types(rules->def, column, in_key, rules->settings)) {
         type = NULL;
     }
     if (column->kind == COLUMN_BYTES && rules->change->is_debezium) {

@@ -5,6 +5,7 @@
 #ifndef COMPAT_H
 #define COMPAT_H
 
+#include "config/config.h"
 #include "table/table_def.h"
 
 /* Release 0.2 treated every value as the row itself, even a change event. */
@@ -32,18 +33,50 @@ static inline bool compat_keeps_times(const struct table_def *def)
     return def->release != RELEASE_NONE;
 }
 
-/* Releases 0.2 and 0.3 ignored a field's logical type. Where a key column has unconverted values,
- * new keys must stay unconverted too, or they wouldn't find their rows. */
-static inline bool compat_takes_types(const struct table_def *def, const struct column *column,
-                                      bool in_key)
+/* Release 0.3 stored a typed field unconverted in such a column. Other columns refused the value,
+ * or misread it. */
+static inline bool compat_took_raw_values(const struct table_def *def, const struct column *column)
 {
-    if (def->release == RELEASE_0_2) {
+    enum column_kind kind = column->kind;
+
+    if (def->dialect->is_ledger) {
+        return !column->is_strict || (kind != COLUMN_INTEGER && kind != COLUMN_REAL);
+    }
+    return kind == COLUMN_TEXT || kind == COLUMN_JSON || kind == COLUMN_BYTES;
+}
+
+/* Releases 0.2 and 0.3 ignored a field's logical type. A column that has unconverted values gets
+ * more of them, unless the user asks for types. Keys stay unconverted even then, or they wouldn't
+ * find their rows. Release 0.4 converted all but some keys; a table that it has used stays so. */
+static inline bool compat_takes_types(const struct table_def *def, const struct column *column,
+                                      bool in_key, const struct table_settings *settings)
+{
+    if (def->release != RELEASE_0_3) {
+        return def->release == RELEASE_NONE;
+    }
+    if (in_key && (def->dialect->is_ledger || column->kind == COLUMN_TEXT)) {
         return false;
     }
-    if (def->release == RELEASE_NONE || !in_key) {
-        return true;
-    }
-    return !def->dialect->is_ledger && column->kind != COLUMN_TEXT;
+    return !def->has_skipped_0_4 || !compat_took_raw_values(def, column) ||
+           (!in_key && settings->types == TABLE_TYPES_DEBEZIUM);
+}
+
+/* Release 0.3 read a string as a document, if a JSON column was the whole primary key. */
+static inline bool compat_parses_key(const struct table_def *def, const struct column *column)
+{
+    return def->has_skipped_0_4 && column->kind == COLUMN_JSON && !column->is_list;
+}
+
+/* Release 0.3 gave an identity column no field, not even that of a change event. */
+static inline bool compat_fills_identity(const struct table_def *def)
+{
+    return def->release == RELEASE_NONE;
+}
+
+/* Before release 0.4, kafka_deleted was a column like any other. */
+static inline bool compat_has_soft_deletes(const struct table_def *def)
+{
+    return !def->has_skipped_0_4;
 }
 
 /* Earlier releases let two topics fill one table by accident. Such a table gets only a warning. */

@@ -109,6 +109,10 @@ static char role_of(const struct table_def *def, const struct table_key *key,
     if (settings->version != NULL && strcmp(settings->version, def->columns[index].name) == 0) {
         return ROWS_VERSION;
     }
+    if (def->columns[index].source == FROM_FIELD &&
+        strcasecmp(def->columns[index].name, "kafka_deleted") == 0) {
+        return ROWS_FIELD;
+    }
     return ROWS_VALUE;
 }
 

@@ -205,7 +205,7 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     if (json == NULL || yyjson_is_null(json)) {
         return true;
     }
-    return !is_copy && !builder->change->is_debezium;
+    return !is_copy && !(builder->change->is_debezium && compat_fills_identity(builder->def));
 }
 
 /* The cell for a field that is null. The column's default replaces the null, unless the record

@@ -354,7 +354,11 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (field.json == NULL && !is_only) {
         field = row_part_field(def, value, column);
     }
-    if (field.json != NULL) {
+    if (is_only && yyjson_is_str(field.json) && compat_parses_key(def, column)) {
+        fault = cell_fill_text(cell, def, column, true,
+                               (struct bytes){.at = yyjson_get_str(field.json),
+                                              .size = (int64_t)yyjson_get_len(field.json)});
+    } else if (field.json != NULL) {
         fault = cell_fill(cell, &builder->rules, column, true, field);
     } else if (is_only) {
         fault = fill_whole_key(builder, cell, column);

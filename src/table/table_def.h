@@ -151,7 +151,8 @@ struct table_def {
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
 
     enum table_release release;
-    bool has_whole_keys; /* SQLite's: its only key column has keys such as {"id":1} */
+    bool has_skipped_0_4; /* it has a release, and 0.4 hasn't gone on with it */
+    bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
     bool
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
     unsigned warned;         /* for warn_once */

@@ -77,6 +77,9 @@ static void scene_make_table(const struct scene *scene)
         scene_ledger = must_open(&place);
         must_start(scene_ledger, "0000000a");
     }
+    if (scene->upgraded != NULL) {
+        tell(&place, scene->upgraded);
+    }
     free(create);
 }
 

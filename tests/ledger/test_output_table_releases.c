@@ -10,6 +10,9 @@
 #define OLDER .schema = 12 /* 0.2 */
 #define OLD   .schema = 19 /* 0.3 */
 
+/* A table of 0.3 with which 0.4 has gone on. */
+#define THROUGH_0_4 OLD, .upgraded = "DELETE FROM oncesink_old_table"
+
 #define BY_TEXT     "(id TEXT PRIMARY KEY, a)"
 #define WRAPPED_KEY "{'schema':{},'payload':{'id':1}}"
 
@@ -66,11 +69,25 @@ static void what_only_looks_like_an_envelope_is_a_row_with_every_ledger(void **s
         .records = {"- " TYPED(DAY_FIELD("day") "," CENTS_FIELD("price") "," DAY_FIELD("named"),   \
                                "{'day':1,'price':'B88=','named':1}")}
 
-static void a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended(void **state)
+static void a_table_of_0_3_keeps_the_form_of_its_values(void **state)
 {
     (void)state;
-    PLAY(TYPES, OLD, .rows = "'1'|'19.99'|'1970-01-02'");
+    PLAY(TYPES, OLD, .rows = "'1'|'B88='|1");
+    PLAY(TYPES, OLD, .settings.types = TABLE_TYPES_DEBEZIUM, .rows = "'1'|'19.99'|'1970-01-02'");
+    PLAY(TYPES, THROUGH_0_4, .rows = "'1'|'19.99'|'1970-01-02'");
     PLAY(TYPES, .rows = "'1970-01-02'|'19.99'|'1970-01-02'");
+}
+
+#define MARKED                                                                                     \
+    "(id INTEGER PRIMARY KEY, kafka_deleted INTEGER)", .before = "INSERT INTO t VALUES (1, 0)",    \
+                                                       .records = {"1 -", "2 {'kafka_deleted':7}"}
+
+static void kafka_deleted_is_a_plain_column_until_0_4_has_used_the_table(void **state)
+{
+    (void)state;
+    PLAY(MARKED, OLDER, .rows = "2|7");
+    PLAY(MARKED, OLD, .rows = "2|7");
+    PLAY(MARKED, THROUGH_0_4, .rows = "1|1; 2|0", .warnings = {"a part of the record itself"});
 }
 
 #define PRICE_KEY TYPED(CENTS_FIELD("id"), "{'id':'B88='}")
@@ -129,7 +146,8 @@ int main(void)
         cmocka_unit_test(a_table_of_0_2_keeps_sqlites_texts_of_numbers),
         cmocka_unit_test(a_table_of_0_2_takes_an_event_for_a_row),
         cmocka_unit_test(what_only_looks_like_an_envelope_is_a_row_with_every_ledger),
-        cmocka_unit_test(a_table_of_0_3_keeps_times_as_numbers_and_gets_its_decimals_mended),
+        cmocka_unit_test(a_table_of_0_3_keeps_the_form_of_its_values),
+        cmocka_unit_test(kafka_deleted_is_a_plain_column_until_0_4_has_used_the_table),
         cmocka_unit_test(a_table_of_0_3_finds_its_rows_by_the_keys_old_form),
         cmocka_unit_test(a_table_of_0_2_takes_no_types),
         cmocka_unit_test(keys_in_the_forms_of_both_releases_are_warned_of_once),

@@ -11,6 +11,9 @@
  * Rows that the database has refused are marked in the same way. They never come back from an error
  * topic, which has only a text for people: their records there name those that the ledger has.
  *
+ * Release 0.3 advised to send the record of a refused row again. So its rows are retried only one
+ * by one, by their offsets.
+ *
  * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
  * offsets). Such records are left out, unless a person says that their rows are missing. */
 #include "recover/shared_database.h"
@@ -44,7 +47,7 @@ struct retrying {
     struct survey *survey;
     int64_t records; /* that the ledger has */
     int64_t rows;    /* the same, of refused rows; also those that an error topic names */
-    int64_t unfit;   /* rows that it has, and that can't be retried */
+    struct ledger_left_out of_0_3;
     int64_t reasons;
     int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
     int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
@@ -52,6 +55,7 @@ struct retrying {
     bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */
 
     /* What the error topics have: */
+    bool is_named;      /* the last of these has an offset */
     int64_t found;      /* at the last of these */
     int64_t wanted;     /* go through the SQL; ERRORS_MAX at most */
     bool is_full;       /* there are more */
@@ -97,20 +101,26 @@ static void take_count(void *arg, const char *reason, int64_t count)
     *(int64_t *)arg += count;
 }
 
+static int64_t count_told(const struct retrying *it)
+{
+    return it->records + it->rows + it->of_0_3.unfit + it->of_0_3.unnamed;
+}
+
 /* `which`: NULL = all. */
 static bool count_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
-    int64_t before = it->records + it->rows + it->unfit;
+    int64_t before = count_told(it);
+    struct ledger_left_out all_of_0_3 = {0};
     int64_t all = 0;
 
     if (!ledger_retry_reasons(ledger, which, it->unsure_until, take_records, it, err) ||
-        !ledger_refused_reasons(ledger, which, it->unsure_until, take_rows, it, &it->unfit, err) ||
+        !ledger_refused_reasons(ledger, which, it->unsure_until, take_rows, it, &it->of_0_3, err) ||
         !ledger_retry_reasons(ledger, which, 0, take_count, &all, err) ||
-        !ledger_refused_reasons(ledger, which, 0, take_count, &all, &all, err)) {
+        !ledger_refused_reasons(ledger, which, 0, take_count, &all, &all_of_0_3, err)) {
         return false;
     }
-    it->unsure += all - (it->records + it->rows + it->unfit - before);
+    it->unsure += all + all_of_0_3.unfit + all_of_0_3.unnamed - (count_told(it) - before);
     return true;
 }
 
@@ -156,12 +166,12 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
     for (size_t i = 0; i < survey->line.offset_count; i++) {
         const struct command_line_offset *given = &survey->line.offsets[i];
         const struct ledger_record which = record_of(given);
-        int64_t before = it->records + it->rows + it->unfit + it->unsure;
+        int64_t before = count_told(it) + it->unsure;
 
         if (!count_kept(it, &which, err)) {
             return false;
         }
-        it->in_errors[i] = it->records + it->rows + it->unfit + it->unsure == before;
+        it->in_errors[i] = count_told(it) + it->unsure == before;
         if (it->in_errors[i] && config_inputs_has(survey->config, given->topic)) {
             return refuse_offset(survey->config, given, err);
         }
@@ -248,8 +258,10 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
         .value = {.at = message->payload, .size = (int64_t)message->len},
     };
     enum ledger_aside aside;
+    bool is_of_0_3;
 
-    if (!ledger_refused_find(it->survey->ledger, &from, &aside, err)) {
+    if (!ledger_refused_find(it->survey->ledger, &from, &aside, err) ||
+        !ledger_refused_is_of_0_3(it->survey->ledger, &from, &is_of_0_3, err)) {
         return false;
     }
     if (aside == LEDGER_ASIDE_TRIED) {
@@ -260,6 +272,8 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
         it->unsure++;
     } else if (aside == LEDGER_ASIDE_GONE) {
         it->rows_gone++;
+    } else if (is_of_0_3 && !it->is_named) {
+        it->of_0_3.unnamed++;
     } else {
         it->rows++;
         return !it->wants || ledger_refused_want_one(it->survey->ledger, &from, err);
@@ -351,6 +365,7 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
         ok = choose_records(wanted, &outputs->items[i], err);
     }
     it->found = 0;
+    it->is_named = wanted->offset >= 0;
     return ok &&
            survey_read(survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_error_record, it, err) &&
            (wanted->offset < 0 || it->found > 0 ||
@@ -414,8 +429,13 @@ static void tell_errors(const struct retrying *it)
                       "the SQL without --record"},
         {it->rows_gone, "left out, as they are refused rows that the ledger no longer has whole. "
                         "Insert them yourself: their error records have the values"},
-        {it->unfit, "left out, as an earlier version has refused these rows, and the job has read "
-                    "their records again since, or they had bytes that are no text"},
+        {it->of_0_3.unnamed,
+         "left out, as release 0.3 has refused these rows, and somebody may have sent their "
+         "records again. Look in the table. If a row is missing, name its record, or its place in "
+         "the dead-letter topic: --record 'TOPIC[PARTITION]:OFFSET'"},
+        {it->of_0_3.unfit,
+         "left out, as an earlier version has refused these rows, and the job has read "
+         "their records again since, or they had bytes that are no text"},
         {it->others, "left out, as this job hasn't set them aside"},
     };
     char number[NUMBER_SIZE];
@@ -452,9 +472,10 @@ static void tell_retry(const struct retrying *it)
     }
     survey->nothing = records + it->rows == 0;
     if (survey->nothing) {
-        answer_add(&survey->answer, survey->line.offset_count == 0 && it->unfit + it->unsure == 0
-                                        ? "The ledger has no record that was set aside."
-                                        : "No record is left that could go through the SQL again.");
+        answer_add(&survey->answer,
+                   survey->line.offset_count == 0 && count_told(it) + it->unsure == 0
+                       ? "The ledger has no record that was set aside."
+                       : "No record is left that could go through the SQL again.");
     }
 }
 

@@ -46,6 +46,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     }
     database_admin_free(survey.database_admin);
     shared_offsets_deinit(&survey.shared.offsets);
+    free(survey.old_tables);
     free(survey.read_tables);
     output_reader_free(survey.reader);
     survey_forget_topics(&survey);

@@ -17,6 +17,7 @@
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
+#include "ledger/ledger_origin.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
 
@@ -292,15 +293,20 @@ static bool database_commit(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
     struct postgres_job now = {.written.batch = job->active.plan.number};
+    char *old_tables = NULL;
+    bool ok = ledger_origin_export(job->runtime.ledger, &old_tables, err);
 
+    now.old_tables = old_tables;
     memcpy(now.written.ledger, job->runtime.identity->uuid, UUID_SIZE);
     memcpy(now.written.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
     memcpy(now.incarnation, job->runtime.incarnation, INCARNATION_SIZE);
-    return ledger_database_repeats(job->runtime.ledger, &now.repeats, err) &&
-           failpoint("database-before-commit", err) &&
-           postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
-                               &job->topics.inputs, err) &&
-           failpoint("database-after-commit", err);
+    ok = ok && ledger_database_repeats(job->runtime.ledger, &now.repeats, err) &&
+         failpoint("database-before-commit", err) &&
+         postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
+                             &job->topics.inputs, err) &&
+         failpoint("database-after-commit", err);
+    free(old_tables);
+    return ok;
 }
 
 int database_read_next(void *job)

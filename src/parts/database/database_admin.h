@@ -30,6 +30,10 @@ MUST_CHECK bool database_admin_read_inputs(struct database_admin *admin,
                                            struct database_progress *progress,
                                            struct ledger_inputs *inputs_out, struct err *err);
 
+/* As postgres_job_read_old_tables. */
+MUST_CHECK bool database_admin_read_old_tables(struct database_admin *admin, char **json_out,
+                                               bool *is_of_0_3_out, struct err *err);
+
 /* The job starts over: deletes its row in oncesink_job, if there is one. */
 MUST_CHECK bool database_admin_forget_job(struct database_admin *admin, struct err *err);
 

@@ -5,6 +5,7 @@ import pytest
 from recover import recover
 from release_ledgers import CASES, FIRST, SECOND, WITH_TABLES, Left
 from release_tables import TABLE_CASES, left_table_job
+from release_values import COLUMNS, ValuesJob, changes_on_purpose
 
 
 @pytest.fixture(scope="module")
@@ -12,11 +13,11 @@ def left_by(peer, tmp_path_factory):
     """What a release has left, with its Kafka, which runs until another one is asked for."""
     made = []
 
-    def one(release):
-        if not made or made[-1].release != release:
+    def one(release, name="left"):
+        if not made or (made[-1].release, made[-1].name) != (release, name):
             for earlier in made:
                 earlier.close()
-            made[:] = [Left(release, tmp_path_factory.mktemp(release), peer)]
+            made[:] = [Left(release, tmp_path_factory.mktemp(release), peer, name)]
         return made[-1]
     yield one
     for last in made:
@@ -56,3 +57,21 @@ def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgre
     job.service.close_ledger()
     answer = recover("verify", job.service.ledger)
     assert answer.code == 0, answer
+
+
+@pytest.mark.parametrize("release, place", [(release, place) for release in WITH_TABLES for place in COLUMNS])
+def test_each_type_of_field_goes_on_in_the_form_that_the_release_has_stored(left_by, postgres, release, place):
+    left = left_by(release, "values")
+    job = ValuesJob(place, left.folder / "jobs", left.at["here"], postgres)
+    before = job.stored()
+    assert len(before) > 5 * len(job.tables)
+    job.fill(2, [(table, field) for (table, _), (field, _, _) in before.items()])
+    after, changed = job.stored(), {}
+    for (table, key), (field, _, value) in before.items():
+        if after[table, key][1:] != (2, value):
+            now = [row[2] for (its_table, _), row in after.items() if its_table == table and row[:2] == (field, 2)]
+            changed.setdefault((field, job.tables[table][1]), []).append(f"{table}: {value} is now {now or 'refused'}")
+    on_purpose = changes_on_purpose(release, place)
+    unlisted = [f"{pair[0]}: {how}" for pair, how in changed.items() if pair not in on_purpose]
+    assert not unlisted, "\n".join(unlisted)
+    assert not on_purpose - changed.keys(), "tests/releases/changes lists what hasn't changed"

@@ -1,0 +1,113 @@
+"""Tables of PostgreSQL that release 0.3 has filled keep its rules (table/compat.h), also when the ledger is lost."""
+
+import contextlib
+import json
+import pathlib
+import sqlite3
+import subprocess
+import uuid
+
+import pytest
+
+from recover import do, recover
+from release_values import DATE, DECIMAL, struct
+from service import program
+
+STEPS_OF_0_3 = sorted((pathlib.Path(__file__).resolve().parents[3] / "schema").glob("0*.sql"))[:19]
+
+
+def case_of_0_3(new_case, database, table, columns='"id" TEXT', **settings):
+    """A job with a ledger as that release leaves it. `columns`: what the release has kept of the table."""
+    database.run(table)
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.create.topics": "true",
+                                  "recovery.settle.ms": 200, **settings})
+    with contextlib.closing(sqlite3.connect(case.service.ledger, isolation_level=None)) as ledger:
+        ledger.executescript("PRAGMA synchronous = OFF;" + "".join(step.read_text() for step in STEPS_OF_0_3))
+        ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)", [uuid.uuid4().hex, case.name])
+        ledger.execute("INSERT INTO oncesink_schema VALUES ('postgresql', 't', ?, 1)", [columns])
+        ledger.executescript("PRAGMA application_id = 0x4f4e4345; PRAGMA user_version = 19")
+    return case
+
+
+def test_an_identity_column_goes_on_numbering(new_case, database):
+    case = case_of_0_3(new_case, database, "CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY UNIQUE, v text)")
+    case.feed(*(({"id": 70}, {"op": "u", "before": None, "after": {"id": 70, "v": v}}) for v in "ab"))
+    case.until_end()
+    assert database.rows("SELECT * FROM t ORDER BY id") == [(1, "a"), (2, "b")]
+
+
+def test_kafka_deleted_stays_a_column_like_any_other(new_case, database):
+    case = case_of_0_3(new_case, database, "CREATE TABLE t (id int PRIMARY KEY, kafka_deleted int); INSERT INTO t VALUES (1, 0)")
+    case.feed(("1", None), ("2", {"kafka_deleted": 7}))
+    case.until_end()
+    assert database.rows("SELECT * FROM t") == [(2, 7)]
+    assert "For soft deletes, fill a new table" in case.service.log()
+
+
+@pytest.mark.parametrize("writer, lacks", [("today", "{}"), ("0.4", "{old_tables}"), ("0.3", "{old_tables,began,retried,reread}")])
+def test_a_rebuilt_ledger_knows_the_old_tables_or_says_that_it_does_not(new_case, database, writer, lacks):
+    """`writer` has written the job's row last."""
+    case = case_of_0_3(new_case, database, "CREATE TABLE t (day text, price bytea, v text, PRIMARY KEY (day, price))")
+    key = {"schema": struct(day=DATE, price=DECIMAL), "payload": {"day": 20811, "price": "B88="}}
+    case.feed((key, {"v": "before"}))
+    case.until_end()
+    database.run(f"UPDATE oncesink_job SET offsets = jsonb_build_array((offsets -> 0) - '{lacks}'::text[])")
+    case.service.close_ledger()
+    for file in case.service.folder.glob("ledger.db*"):
+        file.unlink()
+    answer = do("rebuild", case.service.ledger, case.service.file)
+    assert ("no longer find their rows" in answer.complaint) == (writer == "0.4"), answer
+    if writer != "0.4":
+        case.feed((key, {"v": "after"}))
+        case.until_end()
+        assert database.rows("SELECT * FROM t") == [("20811", r"\x07cf", "after")]
+
+
+def test_a_refused_row_is_retried_only_by_its_offset(new_case, database):
+    """The manual of 0.3 advised to send the record again, so the row may be there."""
+    case = case_of_0_3(new_case, database, "CREATE TABLE t (id int CONSTRAINT small CHECK (id < 10))", **{"on.bad.record": "set-aside"})
+    case.feed(*((None, {"id": number}) for number in (10, 11, 12)))
+    case.until_end()
+    case.service.close_ledger()
+    with contextlib.closing(sqlite3.connect(case.service.ledger, isolation_level=None)) as ledger:
+        ledger.execute("UPDATE oncesink_refused_row SET error_position = NULL")      # as after the upgrade
+    database.run("ALTER TABLE t DROP CONSTRAINT small")
+    for names in [], ["--record", f"{case.name}-in[0]"], ["--record", f"{case.name}-error"]:
+        answer = recover("retry", case.service.file, *names, "--yes")
+        assert "3: left out, as release 0.3 has refused these rows" in answer.text, answer
+    do("retry", case.service.ledger, case.service.file, "--record", f"{case.name}-in[0]:0", "--record", f"{case.name}-error[0]:2")
+    case.until_end()
+    assert database.rows("SELECT id FROM t ORDER BY id") == [(10,), (12,)]
+
+
+def test_try_answers_without_the_database(new_case, database):
+    case = case_of_0_3(new_case, database, "SELECT 1", '"id" TEXT, "a ""b" TEXT DEFAULT NULL, "doc" ANY, PRIMARY KEY ("id")')
+    settings = {**case.service.settings, "ledger.path": case.service.ledger, "output.database": f"postgresql:///none?host={case.service.folder}"}
+    file = case.service.folder / "try.conf"
+    file.write_text("".join(f"{name} = {value}\n" for name, value in settings.items()))
+    lines = [{"key": "1", "payload": json.dumps({'a "b': 1.5, "doc": "x"})}, {"key": "2", "payload": None}]
+    ran = subprocess.run([program(), "--try", file], input="".join(json.dumps(line) + "\n" for line in lines),
+                         capture_output=True, text=True, timeout=120, check=False)
+    assert ran.returncode == 0 and "that release 0.3 has kept" in ran.stderr, ran.stderr
+    written, deleted = map(json.loads, ran.stdout.splitlines())
+    assert written["is"] == {"id": "1", 'a "b': "1.5", "doc": '"x"'}
+    assert deleted["was"]["id"] == "2"
+
+
+def test_sql_that_never_deletes_needs_no_primary_key(new_case, database):
+    """The manual of 0.3 advised oncesink_deletes for the columns' defaults."""
+    database.run("CREATE TABLE t (n serial PRIMARY KEY, v text DEFAULT 'none')")
+    insert = "INSERT INTO db.t (v, oncesink_deletes) "
+    case = new_case({"in": 1}, sql=insert, **{"output.database": database.address, "output.create.topics": "true"})
+    case.feed(("1", {"v": "a"}), ("2", {}))
+    pipeline = case.service.folder / "pipeline.sql"
+    for rows in ("SELECT value, value IS NULL FROM batch", "SELECT value, 0 + 1 FROM batch", "VALUES ('a', 0), ('b', 1)",
+                 "SELECT value, 0 FROM batch UNION SELECT value, 1 FROM batch", "SELECT * FROM (SELECT value, 1 FROM batch) LIMIT 1, 0",
+                 "SELECT value, ifnull(key, 0) FROM batch"):
+        pipeline.write_text(f"{insert}{rows};")
+        case.until_end(78)
+        assert "no row could be found" in case.service.log(), rows
+    pipeline.write_text(f"{insert}SELECT value ->> 'v', 0 FROM batch; {insert}VALUES ('b', 0), ('c', false);"
+                        f"{insert}WITH one (v) AS (SELECT 'd') SELECT v, 0 AS deletes FROM one UNION ALL SELECT 'e', 0;")
+    case.until_end()
+    assert database.rows("SELECT v FROM t ORDER BY n") == [(v,) for v in ("a", "none", "b", "c", "d", "e")]
