@@ -43,7 +43,13 @@ setup() {
             done
             while IFS= read -r needed; do
                 grep -q "^${needed%% *} " example.conf || echo "$needed" >>example.conf
-            done <job.conf
+            done < <(
+                cat job.conf
+                # These lines are for the job of the Debezium guide.
+                if grep -qE '^(source\.database|output\.alter\.columns) ' example.conf; then
+                    printf 'output.database = postgresql://loader@localhost/copy\noutput.table = t\n'
+                fi
+            )
             oncesinkd --check example.conf >answer 2>complaints || true
             [ ! -s complaints ] || { echo "$page:"; cat example.conf complaints; return 1; }
             checked=$((checked + 1))
