@@ -3,6 +3,8 @@
 #include "base/log.h"
 #include "table/strbuf.h"
 
+#include <assert.h>
+
 enum { TABLE_AGE_MS = 1000, COLUMNS_SHOWN = 400 /* bytes of their names in a message */ };
 
 struct postgres_table {
@@ -292,6 +294,7 @@ bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postg
     if (!postgres_tables_need(tables, postgres, name, def_out, err)) {
         return false;
     }
+    assert(*def_out != NULL);
     quoted = postgres_quote_text(name);
     ok = postgres_run(postgres, mem_print(LOCK_SQL, (*def_out)->name, quoted), err);
     free(quoted);

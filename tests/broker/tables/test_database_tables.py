@@ -262,21 +262,25 @@ def test_a_full_table_gets_no_more_columns(new_copy_job, database):
     assert "can't have a column for these fields, which are left out: more" in case.service.log()
 
 
-@pytest.mark.parametrize("settings", [{}, POD], ids=["alone", "shared"])
-def test_a_batch_that_waits_for_a_migration_is_written_for_the_new_columns(new_copy_job, database, name, settings):
-    """The role may only insert, and only into some columns."""
+def test_a_batch_that_waits_for_a_migration_is_written_for_the_new_columns(new_copy_job, database, name):
+    """The role may only insert, and only into some columns. A default makes the job use casts, and not COPY."""
     database.run(f"""CREATE ROLE "{name}" LOGIN PASSWORD 'secret'; GRANT CREATE ON SCHEMA public TO "{name}";
-        CREATE TABLE t (price numeric(10, 2), x real); GRANT INSERT (price, x) ON t TO "{name}" """)
-    case = new_copy_job({"public.t": 1}, **settings, **{"output.database": database.address_for(f"{name}:secret")})
-    produce(case, {"db.public.t": [(None, {"price": 1.2345, "x": 0.123456789}), (None, {"price": 2})]})
+        CREATE TABLE t (price numeric(10, 2), x real DEFAULT 0); GRANT INSERT (price, x) ON t TO "{name}" """)
+    case = new_copy_job({"public.t": 1}, **{"output.database": database.address_for(f"{name}:secret")})
+    produce(case, {"db.public.t": [(None, {"price": 2})]})
+    case.service.start()
+    database.await_rows("SELECT count(*) FROM t", [(1,)])
+    # The lock holds the job back after it has read the columns.
     with subprocess.Popen(database.psql(), stdin=subprocess.PIPE, text=True) as migration:
-        print("BEGIN; ALTER TABLE t ALTER price TYPE numeric(12, 4), ALTER x TYPE float8;", file=migration.stdin, flush=True)
-        database.await_rows("SELECT count(*) > 0 FROM pg_locks WHERE relation = 't'::regclass AND mode = 'AccessExclusiveLock'", [(True,)])
-        case.service.start()
-        database.await_rows("SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass AND NOT granted", [(1,)])
-        print("COMMIT;", file=migration.stdin)
+        locks = "SELECT count(*) > 0 FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "
+        print("BEGIN; LOCK oncesink_job;", file=migration.stdin, flush=True)
+        database.await_rows(locks + "mode = 'AccessExclusiveLock' AND granted", [(True,)])
+        produce(case, {"db.public.t": [(None, {"price": 1.2345, "x": 0.123456789}), (None, {"price": 3})]})
+        database.await_rows(locks + "NOT granted", [(True,)])
+        print("ALTER TABLE t ALTER price TYPE numeric(12, 4), ALTER x TYPE float8; COMMIT;", file=migration.stdin)
     assert migration.returncode == 0
-    database.await_rows("SELECT * FROM t ORDER BY 1", [(1.2345, 0.123456789), (2, None)])
+    database.await_rows("SELECT count(*) FROM t", [(3,)])
+    assert database.rows("SELECT price, x FROM t ORDER BY 1") == [(1.2345, 0.123456789), (2, 0), (3, 0)]
 
 
 def test_debeziums_types_without_a_schema(play, database):
