@@ -251,7 +251,9 @@ static void table_run_follow_deletes(struct table_run *table_run, struct topic_t
         repeats_note_delete(&topic->repeats, change, position);
         return;
     }
-    row->delete_follows = repeats_has(&topic->repeats, change, position);
+    /* One source may lag behind another, so the positions of two tell nothing. */
+    row->delete_follows =
+        !topic->drift.source.has_several_sources && repeats_has(&topic->repeats, change, position);
     if (row->delete_follows && change_old_key(change->record).size >= 0) {
         warn_of_repeated_key_change(table_run, topic->target->def);
     }

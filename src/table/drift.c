@@ -113,9 +113,10 @@ static const char *valid_or_empty(const char *text)
     return text != NULL && text_valid(text, strlen(text)) == strlen(text) ? text : "";
 }
 
-static bool name_is(const char *name, yyjson_val *json)
+static bool name_differs(const char *name, yyjson_val *json)
 {
-    return yyjson_equals_str(json, name) || strcmp(name, valid_or_empty(yyjson_get_str(json))) == 0;
+    return !yyjson_equals_str(json, name) &&
+           source_names_differ(name, valid_or_empty(yyjson_get_str(json)));
 }
 
 static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintptr_t schema)
@@ -409,9 +410,27 @@ static bool drift_is_of_other_table(const struct drift *drift, const struct orig
 {
     const struct source_table *source = &drift->source;
 
-    return drift_is_known(drift) && source->table[0] != '\0' && origin->table != NULL &&
-           !(name_is(source->table, origin->table) && name_is(source->schema, origin->schema) &&
-             name_is(source->db, origin->db));
+    return drift_is_known(drift) &&
+           (name_differs(source->table, origin->table) ||
+            name_differs(source->schema, origin->schema) || name_differs(source->db, origin->db));
+}
+
+/* A source that was renamed looks like a second one. Behind ByLogicalTableRouter it is expected. */
+static void drift_note_other_table(struct drift *drift)
+{
+    struct source_table *source = &drift->source;
+
+    if (source->has_several_sources) {
+        return;
+    }
+    source->has_several_sources = drift->has_changed = true;
+    if (!config_list_has(&source->key, CHANGE_ROUTER_FIELD)) {
+        config_list_add(
+            &drift->signs,
+            mem_text("a second source table appears, or the first has another name now. "
+                     "From now on the job sees no migration there, refuses truncates, and repair "
+                     "leaves the table alone"));
+    }
 }
 
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)
@@ -431,8 +450,7 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     origin = origin_read(change);
     /* Each table in a topic has its own migrations, so only the first one is followed. */
     if (drift_is_of_other_table(drift, &origin)) {
-        drift->has_changed |= !source->has_several_sources;
-        source->has_several_sources = true;
+        drift_note_other_table(drift);
         return;
     }
     if (row == NULL) {

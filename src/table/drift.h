@@ -4,6 +4,7 @@
  *
  *     a new field is required, or has a default        the key has other fields
  *     a field is gone, or has another type             a full snapshot begins again
+ *     a second source table appears in the topic
  *
  * Only an event that is later in the source than the last change of the description can change it
  * again. So events that are late, repeated or retried change nothing. Main thread. */

@@ -62,14 +62,17 @@ const struct source_field *source_table_field(const struct source_table *source,
     return NULL;
 }
 
+bool source_names_differ(const char *a, const char *b)
+{
+    return a[0] != '\0' && b[0] != '\0' && strcmp(a, b) != 0;
+}
+
 void source_table_merge(struct source_table *source, struct source_table *other)
 {
-    bool are_named = source->table[0] != '\0' && other->table[0] != '\0';
-    bool is_same = strcmp(source->db, other->db) == 0 &&
-                   strcmp(source->schema, other->schema) == 0 &&
-                   strcmp(source->table, other->table) == 0;
-    bool has_several =
-        source->has_several_sources || other->has_several_sources || (are_named && !is_same);
+    bool has_several = source->has_several_sources || other->has_several_sources ||
+                       source_names_differ(source->db, other->db) ||
+                       source_names_differ(source->schema, other->schema) ||
+                       source_names_differ(source->table, other->table);
 
     if (source_position_is_after(other->since, source->since)) {
         const struct source_table older = *source;

@@ -60,6 +60,9 @@ static inline bool source_position_is_after(struct source_position a, struct sou
     return a.time_ms != b.time_ms ? a.time_ms > b.time_ms : a.order > b.order;
 }
 
+/* For `db`, `schema` and `table`. An empty name is unknown: a flattened event may lack it. */
+bool source_names_differ(const char *a, const char *b);
+
 /* Adds what another process knows of the same topic: the later key and fields count. Takes what
  * `other` owns. */
 void source_table_merge(struct source_table *source, struct source_table *other);

@@ -123,6 +123,28 @@ static void a_truncate_of_one_of_several_source_tables_is_refused(void **state)
          .records = {"1 " OF("north", "c", "{}"), "- " OF("north", "t", "null")}, .rows = "");
 }
 
+#define FROM(db, ms, op, old, row)                                                                 \
+    "{'op':'" op "','before':" old ",'after':" row ",'source':{'connector':'postgresql','db':'" db \
+    "','table':'t','ts_ms':" #ms ",'lsn':1}}"
+
+static void a_later_delete_of_another_source_makes_no_update_a_repeat(void **state)
+{
+    (void)state;
+    PLAY(DOCS,
+         .records = {"2 " FROM("north", 8, "c", "null", "{'n':1,'body':'a'}"),
+                     "2 " FROM("north", 9, "d", "{}", "null"),
+                     "1 " FROM("south", 5, "u", "null", "{'n':2,'body':" LARGE "}")},
+         .rows = "", .refused = "no old row");
+}
+
+static void a_part_of_the_sources_name_that_comes_later_is_no_second_source(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY)",
+         .records = {"1 " OF("t", "c", "{}"), "- " FROM("north", 9, "t", "null", "null")},
+         .rows = "");
+}
+
 /* ---- changes of a key ---- */
 
 static void only_the_insert_with_its_new_key_lets_a_delete_move_its_row(void **state)
@@ -193,6 +215,8 @@ int main(void)
         cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_warned_of),
         cmocka_unit_test(an_update_after_the_key_has_lost_a_column_is_refused),
         cmocka_unit_test(a_truncate_of_one_of_several_source_tables_is_refused),
+        cmocka_unit_test(a_later_delete_of_another_source_makes_no_update_a_repeat),
+        cmocka_unit_test(a_part_of_the_sources_name_that_comes_later_is_no_second_source),
         cmocka_unit_test(only_the_insert_with_its_new_key_lets_a_delete_move_its_row),
         cmocka_unit_test(the_halves_of_a_routed_table_find_each_other),
         cmocka_unit_test(with_soft_deletes_a_changed_key_keeps_its_own_large_value),

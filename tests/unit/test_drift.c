@@ -121,7 +121,9 @@ static void another_table_in_the_topic_is_noted_and_not_followed(void **state)
     (void)state;
     assert_signs("", .fields = V_INT, .time_ms = 1);
     assert_false(drift.source.has_several_sources);
-    assert_signs("", .fields = V_BIG, .time_ms = 2, .source = "'table':'u'");
+    assert_signs("a second source table appears, or the first has another name now.",
+                 .fields = V_BIG, .time_ms = 2, .source = "'table':'u'");
+    assert_signs("", .fields = V_BIG, .time_ms = 3, .source = "'table':'u'");
     assert_true(drift.source.has_several_sources);
     assert_string_equal(drift.source.table, "t");
 }

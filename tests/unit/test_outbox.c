@@ -181,7 +181,7 @@ static void leader_epoch_0_is_a_known_one(void **state)
     batch_deinit(&batch);
 }
 
-/* Whether an outbox of this one record comes back from its blob, for a batch with so many ranges. */
+/* Does an outbox of this one record come back from its blob, for a batch with so many ranges? */
 static bool comes_back(struct outbox_record record, size_t ranges, struct outbox *outbox_out)
 {
     static const bool WHOLE[3];
