@@ -86,25 +86,6 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
     return row_make(&table_run->row, topic->target->def, &source, change);
 }
 
-/* True: an earlier record of the partition has the same key and the same timestamp. */
-static bool record_follows_its_like(const struct records *records, size_t index)
-{
-    const struct input_record *record = &records->items[index];
-
-    for (size_t i = index; record->key.size > 0 && i-- > 0;) {
-        const struct input_record *earlier = &records->items[i];
-
-        if (earlier->range != record->range || earlier->timestamp_ms != record->timestamp_ms) {
-            break;
-        }
-        if (earlier->key.size == record->key.size &&
-            memcmp(earlier->key.at, record->key.at, (size_t)record->key.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
 {
     change_read(change, target_schemas(table_run_target(table_run, record)), table_run->run->batch,
@@ -274,8 +255,6 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
     if (table_run->row.op == ROW_SKIP) {
         return true;
     }
-    table_run->row.wins_ties = run->is_retry && target->def->parts[FROM_TIMESTAMP] != NULL &&
-                               record_follows_its_like(run->records, record);
     if (target->def->dialect->is_ledger) {
         return sqlite_table_write(table_run->sqlite, target, input, &table_run->row,
                                   is_one_partition, err);

@@ -302,7 +302,8 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
     writer->nulls_are_defaults = rows->roles == NULL && rows_follow_topic(rows);
     writer->guard.is_retry = rows->is_retry;
-    writer->guard.wins_ties = rows->wins_ties;
+    /* age() counts from this transaction, whose savepoints have later ids. */
+    writer->guard.is_own_row = writer->def->shows_xmin ? "age(t.xmin) <= 0" : NULL;
     writer->guard.is_one_partition = rows->is_one_partition;
     writer->only_writes = true;
     if (!writer_find_columns(writer, err)) {

@@ -81,7 +81,7 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
     strbuf_list(&lists->values, ", ", "%s", value);
     if (column->generation != GENERATED_ALWAYS) { /* it can't be updated */
         strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
-        strbuf_list(&lists->from_copy, ", ", "%s = n.%s", name, name);
+        strbuf_list(&lists->from_copy, ", ", "%s = s.%s", name, name);
         if (slot->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
@@ -282,12 +282,13 @@ static void add_copy_of_row(struct buffer *text, const struct postgres_writer *w
                deleted);
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
     strbuf_add(text,
-               "), oncesink_updated AS (UPDATE %s o SET %s FROM oncesink_copy n WHERE %s AND o.%s "
-               "= n.%s) ",
-               table, lists->from_copy.at, lists->has_new_key.at, deleted, deleted);
+               "), oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_copy s WHERE %s AND t.%s "
+               "= s.%s",
+               table, lists->from_copy.at, lists->same_key.at, deleted, deleted);
+    add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
     strbuf_add(text,
-               "INSERT INTO %s (%s)%s SELECT * FROM oncesink_copy n WHERE NOT EXISTS (SELECT FROM "
-               "%s o WHERE %s)",
+               ") INSERT INTO %s (%s)%s SELECT * FROM oncesink_copy n WHERE NOT EXISTS (SELECT "
+               "FROM %s o WHERE %s)",
                table, lists->names.at, lists->overrides ? " OVERRIDING SYSTEM VALUE" : "", table,
                lists->has_new_key.at);
 }

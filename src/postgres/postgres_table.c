@@ -133,6 +133,7 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
     " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
     " 'judges', " ROW_CHECKS_SQL ","                                                               \
     " 'heirs', relkind = 'r' AND relhassubclass,"                                                  \
+    " 'xmin', relkind IN ('r', 'p') AND has_table_privilege(c.oid, 'SELECT'),"                     \
     " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
     " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \

@@ -85,7 +85,6 @@ struct rows_table {
     char *roles;
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
-    bool wins_ties;        /* of a retry: as in struct row (table/row.h) */
     bool never_deletes;    /* only in the shape of SQL: it gives ROWS_DELETES the constant 0 */
     struct buffer lines;
     size_t count;

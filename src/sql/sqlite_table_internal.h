@@ -17,10 +17,9 @@ enum table_statement {
 
 /* One table's statements. Each is prepared when it is first needed. */
 struct sqlite_table {
-    /* Their text depends on these four. */
+    /* Their text depends on these three. */
     const struct table_key *key;
     bool is_retry;
-    bool wins_ties;
     bool is_one_partition;
 
     sqlite3_stmt *statements[TABLE_STATEMENTS];
@@ -32,6 +31,7 @@ struct sqlite_tables {
     const struct targets *targets;
     struct sqlite_table *items; /* by target index; grown on demand */
     size_t count;
+    void *written; /* a tree of tsearch: names of the rows that this run of a retry has written */
 };
 
 /* True: the user's SQL has a CREATE TABLE for that table. */

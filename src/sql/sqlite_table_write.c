@@ -4,12 +4,15 @@
  *
  *     ?1 … ?N         the cells
  *     ?N+1            a letter for each cell: v a value or NULL, d the default, k unchanged
- *     ?N+2 … ?2N+1    the new key of a row that moves */
+ *     ?N+2 … ?2N+1    the new key of a row that moves
+ *     ?2N+2, ?2N+3    in a retry: has this run written the row with the key? With the new key? */
 #include "sql/sqlite_table_internal.h"
 
 #include "table/version_guard.h"
 #include "table/compat.h"
 #include "table/strbuf.h"
+
+#include <search.h>
 
 enum { LOOKUPS_MAX = 100 }; /* in a run */
 
@@ -18,6 +21,7 @@ struct sqlite_writer {
     const struct table_settings *settings;
     struct table_def *def;
     struct sqlite_table *table;
+    void **written;
 };
 
 void sqlite_table_forget(struct sqlite_tables *tables, const struct target *target)
@@ -32,8 +36,7 @@ void sqlite_table_forget(struct sqlite_tables *tables, const struct target *targ
 }
 
 static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const struct target *target,
-                                         const struct table_key *key, bool is_one_partition,
-                                         bool wins_ties)
+                                         const struct table_key *key, bool is_one_partition)
 {
     struct user_sql *sql = tables->sql;
     bool is_retry = sql->run != NULL && sql->run->is_retry;
@@ -47,18 +50,17 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
     }
     table = &tables->items[target->index];
     is_one_partition &= is_retry; /* only a retry's version guard uses it */
-    if (table->key != key || table->is_retry != is_retry || table->wins_ties != wins_ties ||
+    if (table->key != key || table->is_retry != is_retry ||
         table->is_one_partition != is_one_partition) {
         sqlite_table_forget(tables, target);
-        *table = (struct sqlite_table){.key = key,
-                                       .is_retry = is_retry,
-                                       .wins_ties = wins_ties,
-                                       .is_one_partition = is_one_partition};
+        *table = (struct sqlite_table){
+            .key = key, .is_retry = is_retry, .is_one_partition = is_one_partition};
     }
     return (struct sqlite_writer){.sql = sql,
                                   .settings = &tables->targets->config->table,
                                   .def = target->def,
-                                  .table = table};
+                                  .table = table,
+                                  .written = &tables->written};
 }
 
 /* ---- the statements ---- */
@@ -202,14 +204,22 @@ static void statement_move(struct buffer *text, const struct table_def *def,
             text, "UPDATE %s AS t SET %s WHERE %s AND NOT EXISTS (SELECT 1 FROM %s WHERE %s)",
             def->name, lists->new_key.at, lists->same_key.at, def->name, lists->has_new_key.at);
     } else {
-        strbuf_add(text, "INSERT INTO %s (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT 1",
+        strbuf_add(text, "INSERT INTO %s AS t (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT 1",
                    def->name, lists->names.at, lists->copied.at, def->name, lists->same_key.at,
                    deleted->sql_name);
     }
     statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
     if (deleted != NULL) {
-        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS 1", lists->keys.at,
-                   lists->excluded.at, deleted->sql_name);
+        char *is_own_row = mem_print("?%zu", 2 * def->count + 3);
+        struct version_guard of_new_key = *guard;
+        char *condition;
+
+        of_new_key.is_own_row = is_own_row;
+        condition = version_guard_for_delete(&of_new_key, "excluded");
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS 1 AND %s", lists->keys.at,
+                   lists->excluded.at, deleted->sql_name, condition != NULL ? condition : "true");
+        free(condition);
+        free(is_own_row);
     }
 }
 
@@ -217,8 +227,9 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
 {
     const struct table_def *def = writer->def;
     const char *version = writer->settings->version;
+    char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
     struct version_guard guard = {.is_retry = writer->table->is_retry,
-                                  .wins_ties = writer->table->wins_ties,
+                                  .is_own_row = is_own_row,
                                   .is_one_partition = writer->table->is_one_partition};
     struct buffer text = {0};
     struct lists lists;
@@ -249,6 +260,7 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
         break;
     }
     lists_deinit(&lists);
+    free(is_own_row);
     return strbuf_take(&text);
 }
 
@@ -280,7 +292,7 @@ bool sqlite_table_prepare(struct sqlite_tables *tables, const struct target *tar
                           struct err *err)
 {
     const struct table_key *key = row_usual_key(target->def, &tables->targets->config->table);
-    struct sqlite_writer writer = writer_begin(tables, target, key, false, false);
+    struct sqlite_writer writer = writer_begin(tables, target, key, false);
 
     return writer_statement(&writer, TABLE_WRITE, err) != NULL &&
            (key == NULL || writer_statement(&writer, TABLE_DELETE, err) != NULL);
@@ -350,6 +362,54 @@ static void writer_bind(const struct sqlite_writer *writer, sqlite3_stmt *statem
     }
 }
 
+/* The row's name in the tree `written`. NULL: nobody needs it. `cells` may be NULL. */
+static char *writer_row_name(const struct sqlite_writer *writer, const struct cell *cells)
+{
+    struct buffer name = {0};
+
+    if (!writer->table->is_retry || writer->table->key == NULL || cells == NULL) {
+        return NULL;
+    }
+    strbuf_add(&name, "%s", writer->def->name);
+    for (size_t i = 0; i < writer->def->count; i++) {
+        if (table_key_has(writer->table->key, i) && cells[i].kind >= CELL_TEXT) {
+            strbuf_add(&name, " %zu:", i);
+            for (int64_t at = 0; at < cells[i].text.size; at++) {
+                strbuf_add(&name, "%02x", (unsigned char)cells[i].text.at[at]);
+            }
+        }
+    }
+    return strbuf_take(&name);
+}
+
+static int name_compare(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+/* Binds whether this run has written the row, if the statement asks. */
+static void writer_bind_written(const struct sqlite_writer *writer, sqlite3_stmt *statement, int at,
+                                const struct cell *cells)
+{
+    if (at <= sqlite3_bind_parameter_count(statement)) {
+        char *name = writer_row_name(writer, cells);
+
+        sqlite3_bind_int(statement, at,
+                         name != NULL && tfind(name, writer->written, name_compare) != NULL);
+        free(name);
+    }
+}
+
+static void writer_note_written(const struct sqlite_writer *writer, const struct cell *cells)
+{
+    char *name = writer_row_name(writer, cells);
+    char **found = name == NULL ? NULL : (char **)tsearch(name, writer->written, name_compare);
+
+    if (found == NULL || *found != name) {
+        free(name);
+    }
+}
+
 static bool writer_run(const struct sqlite_writer *writer, enum table_statement which,
                        const struct cell *cells, const struct cell *others, struct err *err)
 {
@@ -360,7 +420,15 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
         return false;
     }
     writer_bind(writer, statement.prepared, cells, others);
-    return user_sql_step(writer->sql, &statement, err);
+    writer_bind_written(writer, statement.prepared, 2 * (int)writer->def->count + 2, cells);
+    writer_bind_written(writer, statement.prepared, 2 * (int)writer->def->count + 3, others);
+    if (!user_sql_step(writer->sql, &statement, err)) {
+        return false;
+    }
+    if (sqlite3_changes64(writer->sql->ledger->db) > 0) {
+        writer_note_written(writer, others != NULL ? others : cells);
+    }
+    return true;
 }
 
 /* Looks up the row with the cells' key. Warns if a missing field or a doubtful null would overwrite
@@ -451,6 +519,8 @@ void sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run
 
 void sqlite_tables_end_run(struct sqlite_tables *tables)
 {
+    tdestroy(tables->written, free);
+    tables->written = NULL;
     user_sql_leave_run(tables->sql);
 }
 
@@ -458,8 +528,7 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
                         struct input_record *input, struct row *row, bool is_one_partition,
                         struct err *err)
 {
-    struct sqlite_writer writer =
-        writer_begin(tables, target, row->key, is_one_partition, row->wins_ties);
+    struct sqlite_writer writer = writer_begin(tables, target, row->key, is_one_partition);
 
     tables->sql->last = input; /* if a trigger fails, this record is the cause */
     switch (row->op) {

@@ -165,8 +165,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
         }
     }
     roles[target->def->count] = '\0';
-    if (open_is_current(fk_order, open) && open_takes(open, row, roles) &&
-        fk_order->rows->tables[open->index - 1].wins_ties == row->wins_ties) {
+    if (open_is_current(fk_order, open) && open_takes(open, row, roles)) {
         return &fk_order->rows->tables[open->index - 1];
     }
     free(open->roles);
@@ -242,7 +241,6 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     fk_order->deepest = target->rank > fk_order->deepest ? target->rank : fk_order->deepest;
     rows = fk_order_open(fk_order, target, row, is_late);
     rows->is_retry = fk_order->is_retry;
-    rows->wins_ties = row->wins_ties;
     rows->is_one_partition = is_one_partition;
     roles = is_late ? table->late.roles : table->early.roles;
     if (has_others) {

@@ -562,7 +562,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->fault[0] = '\0';
     row->culprit = NULL;
-    row->lacks_values = row->delete_follows = row->wins_ties = false;
+    row->lacks_values = row->delete_follows = false;
     for (size_t i = 0; i < def->count; i++) {
         row->cells[i].is_doubtful = false;
     }

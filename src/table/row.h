@@ -55,9 +55,6 @@ struct row {
     struct cell *cells, *others; /* one for each of the table's columns */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
-    /* It is retried after a record of the same key and millisecond, and so replaces a row of that
-     * millisecond. The caller sets this, too. */
-    bool wins_ties;
 
     /* The names of the record's fields that have no column. */
     struct yyjson_val **extras;

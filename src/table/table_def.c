@@ -112,6 +112,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->takes_copy = member_is_true(root, "copy");
     def->has_row_checks = member_is_true(root, "judges");
     def->has_heirs = member_is_true(root, "heirs");
+    def->shows_xmin = member_is_true(root, "xmin");
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
     def->primary_name = member_text(root, "primary");

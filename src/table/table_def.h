@@ -141,6 +141,7 @@ struct table_def {
      * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;
     bool has_heirs;       /* other tables inherit from it, and aren't its partitions */
+    bool shows_xmin;      /* it has this system column, and the job may read it */
     bool is_utc;          /* the session's time zone is UTC */
     bool hides_rows;      /* row security may keep a row from the job's delete */
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */

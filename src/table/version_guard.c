@@ -57,9 +57,10 @@ static char *version_guard_for_retry(const struct version_guard *guard, const ch
     if (timestamp == NULL) {
         return NULL;
     }
-    /* A row of the same millisecond may be the newer one. */
-    return mem_print("(%s.%s %s t.%s) IS NOT FALSE", values, timestamp->sql_name,
-                     guard->wins_ties ? ">=" : ">", timestamp->sql_name);
+    /* A row of the same millisecond may be the newer one, unless this batch has written it. */
+    return mem_print("(%s.%s > t.%s OR (%s.%s = t.%s AND %s)) IS NOT FALSE", values,
+                     timestamp->sql_name, timestamp->sql_name, values, timestamp->sql_name,
+                     timestamp->sql_name, guard->is_own_row != NULL ? guard->is_own_row : "false");
 }
 
 bool version_guard_knows_age(struct column *const *parts, bool is_one_partition)

@@ -10,8 +10,9 @@ struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_retry;                              /* the record was set aside earlier */
-    bool wins_ties;                             /* as in struct row */
     bool is_one_partition;                      /* only one partition fills the table */
+    /* True in SQL if this batch has written the row `t`; NULL = nothing tells that. */
+    const char *is_own_row;
 };
 
 /* The condition for a write. In it, `t` is the table's row, and `values` is the alias of the new

@@ -129,6 +129,7 @@ static const char *scene_run(const struct scene *scene, bool is_one_by_one, char
     for (; count < SCENE_RECORDS_MAX && scene->records[count] != NULL; count++) {
         lines[count] = replace_all(mem_text(scene->records[count]), '\'', '"');
         inputs[count] = input_read(lines[count], &headers[count]);
+        inputs[count].after_ms = scene->is_one_millisecond ? -(int64_t)count : 0;
     }
     dup2(file, STDERR_FILENO);
     answer = run_table_job(scene_ledger, &job, inputs, count);

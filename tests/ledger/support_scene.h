@@ -17,6 +17,7 @@ struct scene {
     const char *upgraded; /* more SQL, after that ledger's upgrade */
     struct table_settings settings;
     bool is_retry;
+    bool is_one_millisecond;          /* all records have the timestamp SQL_TIME_MS */
     bool is_one_batch, is_one_by_one; /* it is played only so */
     bool has_partitions;              /* several fill the table; else only one does */
 

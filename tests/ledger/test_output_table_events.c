@@ -205,6 +205,50 @@ static void a_retried_version_revives_no_row_that_was_deleted_later(void **state
          .rows = "1|1|1|20; 2|2|0|11; 3|2|0|12; 4|2|0|20");
 }
 
+#define TIMED "(id INT PRIMARY KEY, body, kafka_deleted INT, kafka_timestamp INT)"
+
+/* `rows`: the table's, with the milliseconds by which they are newer than the records. */
+static void retry_in_one_millisecond(const char *rows, struct scene scene)
+{
+    char *before = mem_print("INSERT INTO t VALUES %s; UPDATE t SET kafka_timestamp = "
+                             "kafka_timestamp + %lld",
+                             rows, (long long)SQL_TIME_MS);
+
+    scene.table = TIMED;
+    scene.before = before;
+    scene.query = "SELECT id, body, kafka_deleted FROM t";
+    scene.is_retry = scene.is_one_batch = scene.is_one_millisecond = true;
+    scene_play(&scene, __FILE__, __LINE__);
+    free(before);
+}
+
+static void a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(void **state)
+{
+    (void)state;
+    retry_in_one_millisecond(
+        "(1, 'v3', 0, 0), (2, 'v0', 0, -1)",
+        (struct scene){.records = {"1 {'body':'v1'}", "2 {'body':'v1'}", "3 {'body':'v1'}",
+                                   "1 {'body':'v2'}", "2 {'body':'v2'}", "3 -", "1 -"},
+                       .rows = "1|'v3'|0; 2|'v2'|0; 3|'v1'|1"});
+}
+
+static void a_retried_change_of_a_key_leaves_the_new_row_alive(void **state)
+{
+    (void)state;
+    retry_in_one_millisecond(
+        "(1, 'one', 0, -1)",
+        (struct scene){.records = {GOES(1, 2), COMES(1, 2)}, .rows = "1|'one'|1; 2|'one'|0"});
+}
+
+static void a_retried_change_of_a_key_spares_a_row_that_was_deleted_later(void **state)
+{
+    (void)state;
+    retry_in_one_millisecond(
+        "(1, 'one', 0, -1), (2, 'later', 1, 1), (3, 'three', 0, -1), (4, 'later', 1, 0)",
+        (struct scene){.records = {GOES(1, 2), COMES(1, 2), GOES(3, 4), COMES(3, 4)},
+                       .rows = "1|'one'|1; 2|'later'|1; 3|'three'|1; 4|'later'|1"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +266,9 @@ int main(void)
         cmocka_unit_test(with_soft_deletes_a_changed_key_keeps_its_own_large_value),
         cmocka_unit_test(a_retried_delete_that_cannot_spare_newer_rows_is_refused),
         cmocka_unit_test(a_retried_version_revives_no_row_that_was_deleted_later),
+        cmocka_unit_test(a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it),
+        cmocka_unit_test(a_retried_change_of_a_key_leaves_the_new_row_alive),
+        cmocka_unit_test(a_retried_change_of_a_key_spares_a_row_that_was_deleted_later),
     };
 
     return cmocka_run_group_tests(tests, scene_setup, scene_teardown);

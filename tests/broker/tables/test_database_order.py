@@ -151,14 +151,3 @@ def test_events_find_their_rows_and_large_values(new_case, database):
     assert database.rows(f'SELECT id, body FROM "{case.name}-soft" WHERE NOT kafka_deleted ORDER BY id') == moved
     assert database.rows(f'TABLE "{case.name}-days"') == [(2, 8, "two")]
     assert sorted(re.findall(r"erases a large value in the column (\w+)", case.service.log())) == ["moved", "new", "old"]
-
-
-def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new_case, database):
-    database.run("CREATE TABLE t (id int PRIMARY KEY, a int CONSTRAINT small CHECK (a < 10), kafka_timestamp bigint)")
-    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", **SET_ASIDE})
-    send(case, "in", [(key, {"a": a}) for key, a in [(1, 10), (1, 1), (2, 20), (2, 21)]])
-    case.until_end()
-    database.run("ALTER TABLE t DROP CONSTRAINT small")
-    do("retry", case.service.ledger, case.service.file)
-    case.until_end()
-    assert database.rows("SELECT id, a FROM t ORDER BY id") == [(1, 1), (2, 21)]

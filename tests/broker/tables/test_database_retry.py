@@ -1,11 +1,14 @@
 """Rows that PostgreSQL refuses can be skipped and retried: each is written once, whatever dies meanwhile."""
 
 import json
+import time
 
 import pytest
 
+from changes import UNAVAILABLE
 from job import MODES
 from recover import do, follow, recover, refused
+from sql_case import encoded
 
 SET_ASIDE = {"on.bad.record": "set-aside"}
 SMALL = "a int CONSTRAINT small CHECK (a < 10)"     # without a key, a row that is written twice is there twice
@@ -170,3 +173,46 @@ def test_a_restored_database_gets_each_retried_row_once(new_story, database):
     assert "No record is left" in recover("retry", story.service.file, "--record", f"{story.case.name}-error").text
     story.run()
     assert (story.table(), story.aside()) == ([10, 11], [])
+
+
+def send_in_one_millisecond(story, *records):
+    """RECORDS: (ID, VALUE), or with a dict of headers."""
+    now = int(time.time() * 1000)
+    story.case.topics("produce", records=[
+        {"topic": f"{story.case.name}-in", "partition": 0, "timestamp": now, "key": encoded({"id": key}), "value": encoded(value),
+         "headers": [[name, encoded(text)] for each in headers for name, text in each.items()]}
+        for key, value, *headers in records])
+
+
+@pytest.mark.parametrize("as_rows,more", [
+    (False, ""), (True, ""), (False, "PARTITION BY RANGE (id); CREATE TABLE t_all PARTITION OF t DEFAULT")],
+    ids=["records", "rows", "partitioned"])
+def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new_story, database, as_rows, more):
+    story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_timestamp bigint) {more}", **SET_ASIDE)
+    send_in_one_millisecond(story, *((key, {"a": a}) for key, a in [(1, 10), (1, 11), (1, 1), (2, 20), (2, 21)]))
+    if as_rows:
+        story.die("stage-after-commit")
+        story.lose_input(5)
+    story.run()
+    database.run(MEND)
+    story.do("retry")
+    story.run()
+    assert (story.table(), story.aside()) == ([1, 21], [])
+
+
+def test_a_retried_change_of_a_key_revives_only_its_own_copy(new_story, database):
+    def change(old, new):
+        return [(old, {"op": "d", "before": {"id": old}, "after": None}, {"__debezium.newkey": {"id": new}}),
+                (new, {"op": "c", "before": None, "after": {"id": new, "body": UNAVAILABLE}}, {"__debezium.oldkey": {"id": old}})]
+
+    story = new_story([], table="(id int PRIMARY KEY, body text, kafka_deleted boolean, kafka_timestamp bigint)", **SET_ASIDE)
+    database.run("""INSERT INTO t VALUES (1, 'one', false, 0), (3, 'three', false, 0), (4, 'later', true, 9e15);
+                    ALTER TABLE t ADD CONSTRAINT small CHECK (kafka_timestamp IN (0, 9e15))""")
+    send_in_one_millisecond(story, *change(1, 2), *change(3, 4))
+    story.run()
+    assert story.case.rows("SELECT count(*) FROM set_aside_records") == [(4,)]
+    database.run(MEND)
+    story.do("retry")
+    story.run()
+    assert database.rows("SELECT id, body, kafka_deleted::int FROM t ORDER BY id") == [
+        (1, "one", 1), (2, "one", 0), (3, "three", 1), (4, "later", 1)]
