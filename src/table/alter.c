@@ -256,6 +256,9 @@ static void alter_check_label(struct alter *alter, const struct column *column, 
     size_t size = yyjson_get_len(json);
     struct buffer statement = {0};
 
+    if (text == NULL) {
+        return;
+    }
     for (yyjson_val *label; (label = yyjson_arr_iter_next(&labels)) != NULL;) {
         if (yyjson_equals_strn(label, text, size)) {
             return;

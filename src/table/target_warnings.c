@@ -78,7 +78,7 @@ static void warnings_extras(struct target *target, const struct change *change,
     }
     warnings->left_out_hash = hash;
     for (size_t i = 0; i < row->extra_count && warnings->left_out.count < LEFT_OUT_MAX; i++) {
-        const char *name = yyjson_get_str(row->extras[i]);
+        const char *name = change_json_name(row->extras[i]);
 
         if (config_list_has(&warnings->left_out, name)) {
             continue;
