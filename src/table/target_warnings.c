@@ -84,6 +84,11 @@ static void warnings_extras(struct target *target, const struct change *change,
             continue;
         }
         if (!ddl_may_add(target->def, row->extras[i])) {
+            const struct column *alike = table_def_column_alike(target->def, name);
+
+            if (alike != NULL && !alike->has_field) {
+                continue; /* warnings_columns tells of that column, and of the capitals */
+            }
             list_add(&impossible, name[0] != '\0' ? name : "\"\"");
         } else if (!ddl_add_field(&ddl, target->def, change, row->extras[i])) {
             continue;
