@@ -1,7 +1,7 @@
 /* The rules of earlier releases, for the tables that these releases have filled. Such a table keeps
  * its old rules: otherwise an update wouldn't find its row, or a column would have values in two
- * forms. A table that is filled from scratch gets today's rules. See oncesinkd(8), Upgrade. Any
- * thread. */
+ * forms. A table that is filled from scratch gets today's rules. See "Tables of earlier
+ * releases" in CHANGELOG.md. Any thread. */
 #ifndef COMPAT_H
 #define COMPAT_H
 

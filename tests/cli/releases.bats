@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What a release has promised holds today, too. tests/releases has a folder for each release, made by make_surface. What is
 # another thing today needs a line in tests/releases/changes, with the reason. Its lines about `results` are for people: they
-# list the records that give something else today, which oncesinkd(8) tells under "Upgrade". Those about `values` are
+# list the records that give something else today, which CHANGELOG.md tells. Those about `values` are
 # for test_releases.py.
 
 setup_file() {

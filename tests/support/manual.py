@@ -1,4 +1,4 @@
-"""What the manuals in src/man tell people to type.
+"""What the manuals in src/man and CHANGELOG.md tell people to type.
 
     steps, password, *_ = blocks("oncesinkd.8", "RUNNING A JOB AS A SERVICE")
 """
@@ -6,11 +6,11 @@
 import pathlib
 import re
 
-FOLDER = pathlib.Path(__file__).resolve().parents[2] / "src/man"
+TOP = pathlib.Path(__file__).resolve().parents[2]
 
 
 def text(page):
-    return (FOLDER / f"{page}.md").read_text()
+    return ((TOP if page == "CHANGELOG" else TOP / "src/man") / f"{page}.md").read_text()
 
 
 def blocks(page, heading):

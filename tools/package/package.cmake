@@ -5,7 +5,7 @@
 file(GLOB schema_files CONFIGURE_DEPENDS schema/*.sql schema/*.md)
 install(FILES ${schema_files} DESTINATION share/doc/oncesink/schema)
 install(DIRECTORY src/man/examples tools/grafana tools/kubernetes DESTINATION share/doc/oncesink)
-install(FILES LICENSE tools/package/copyright DESTINATION share/doc/oncesink)
+install(FILES CHANGELOG.md LICENSE tools/package/copyright DESTINATION share/doc/oncesink)
 install(FILES ${rdkafka_root}/share/licenses/librdkafka/LICENSES.txt DESTINATION share/doc/oncesink
         RENAME LICENSES-librdkafka.txt OPTIONAL)
 foreach(program oncesinkd oncesink-recover oncesink-simulate)
