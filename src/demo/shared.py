@@ -22,15 +22,15 @@ ON_THEIR_WAY_S = 0.1    # what a process has committed before its end may be rea
 began = time.monotonic()
 
 
-def tell(text):
+def tell(text: str) -> None:
     print(f"  {time.monotonic() - began:5.1f} s  {text}", flush=True)
 
 
-def who_has_what(shares):
+def who_has_what(shares: dict[int, list[int]]) -> str:
     return ", ".join(f"{NAMES[number]} has {' '.join(map(str, partitions))}" for number, partitions in shares.items())
 
 
-def run(members):
+def run(members: Members) -> dict[str, int]:
     """The checker's findings."""
     members.feed_on(RECORDS_PER_S)
     members.start()
@@ -45,12 +45,12 @@ def run(members):
 
     members.start(0)
     tell(f"A is back, and gets its part: {who_has_what(members.await_shares({0, 1, 2}))}")
-    found = members.finish()
+    found: dict[str, int] = members.finish()
     tell("all records are through, and the processes are stopped")
     return found
 
 
-def main():
+def main() -> None:
     print(f"\n  Oncesink: three processes share one job, through a kill -9 of one\n"
           f"  (on a Kafka {VERSION}, which ends with the demo)\n", flush=True)
     jvm_options.append(SHORT_LIVED)

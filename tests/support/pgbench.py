@@ -58,15 +58,20 @@ def initialize(database, steps):
     database.run(NOTES)
 
 
-@contextlib.contextmanager
 def load(source, folder, accounts, seed, more=()):
     """Changes the accounts from 1 to `accounts`, and all other tables. more: further scripts."""
-    scripts = {f"load-{number}.sql": text for number, text in enumerate([TRANSFER, NOTE, *more])}
+    return running(source, folder, [TRANSFER, NOTE, *more], f"--random-seed={seed}", f"--define=accounts={accounts}")
+
+
+@contextlib.contextmanager
+def running(source, folder, texts, *options):
+    """Each transaction is one of these scripts."""
+    scripts = {f"load-{number}.sql": text for number, text in enumerate(texts)}
     for name, text in scripts.items():
         (folder / name).write_text(text)
     pgbench = subprocess.Popen(
         [postgres_program("pgbench"), "--no-vacuum", f"--rate={TRANSACTIONS_PER_S}", f"--time={LOAD_S_MAX}",
-         f"--random-seed={seed}", f"--define=accounts={accounts}", *(f"--file={name}" for name in scripts), source.address],
+         *options, *(f"--file={name}" for name in scripts), source.address],
         cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent)
     try:
         yield

@@ -116,10 +116,15 @@ class Postgres:
         self.settings = {"listen_addresses": "127.0.0.1", "port": self.port, "unix_socket_directories": "", **settings}
 
     def __enter__(self):
-        if AS_USER:
-            shutil.chown(self.dir, AS_USER["user"])
-        if self.primary:
-            return self._follow()
+        try:
+            if AS_USER:
+                shutil.chown(self.dir, AS_USER["user"])
+            return self._follow() if self.primary else self._create()
+        except BaseException:
+            self.__exit__()
+            raise
+
+    def _create(self):
         self._run("initdb", "--no-sync", "--no-locale", "--encoding=UTF8", "-U", OWNER, self.data)
         (self.data / "pg_hba.conf").write_text(f"host all,replication {OWNER} 127.0.0.1/32 trust\n"
                                                "host all all 127.0.0.1/32 scram-sha-256\n")
@@ -146,7 +151,7 @@ class Postgres:
         self.admin.await_rows("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'", [(True,)])
 
     def __exit__(self, *exception):
-        if self.process.poll() is None:
+        if self.process and self.process.poll() is None:
             self.stop(signal.SIGQUIT)
         shutil.rmtree(self.dir)
 
