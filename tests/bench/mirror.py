@@ -32,6 +32,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 os.environ.setdefault("ONCESINK_PRESET", "release")
 
 from kafka import Kafka, classpath, die_with_parent     # noqa: E402
+from known_settings import CONSUMER, PRODUCER, assert_known     # noqa: E402
 from measured import cpu_s, status_kib                  # noqa: E402
 from peer import Peer                                   # noqa: E402
 from service import program                             # noqa: E402
@@ -76,6 +77,14 @@ ONCE_TUNED = {
     "FROM->TO.transaction.boundary.interval.ms": 1000,
     "TO.producer.transaction.timeout.ms": 10_000,   # after a kill it waits until this is over
 }
+READERS = {"org.apache.kafka.connect.mirror.MirrorSourceConfig": "(FROM->TO.)?",
+           "org.apache.kafka.connect.mirror.MirrorCheckpointConfig": "",
+           "org.apache.kafka.connect.mirror.MirrorHeartbeatConfig": "(TO->FROM.)?",
+           "org.apache.kafka.connect.runtime.SourceConnectorConfig": "(FROM->TO.)?",
+           "org.apache.kafka.connect.runtime.distributed.DistributedConfig": "(TO.)?",
+           "org.apache.kafka.connect.mirror.MirrorMakerConfig": "",
+           "org.apache.kafka.connect.runtime.rest.RestServerConfig": "",
+           CONSUMER: "FROM.consumer.", PRODUCER: "TO.producer."}
 
 
 def product(clusters, folder, name, topic):
@@ -248,6 +257,8 @@ def main():
     parser.add_argument("--size", type=int, default=100)
     parser.add_argument("--json", type=pathlib.Path)
     asked = parser.parse_args()
+    if asked.who != ["product"]:
+        assert_known({**ONE_BROKER, **TUNED, **ONCE, **ONCE_TUNED}, classpath("connect-mirror", "bench"), READERS)
     peer = Peer().start()
     with (Kafka() as source, Kafka(cluster_id="QmVybGluQmVybGluQmVybA") as target,
           tempfile.TemporaryDirectory() as folder):
