@@ -1,20 +1,26 @@
 #!/usr/bin/python3
 """Debezium's JSON events into PostgreSQL, beside Debezium's own JDBC sink.
 
-    tests/bench/debezium.py [--rows N] [--rounds N]
+    tests/bench/debezium.py [ROW …] [--events N] [--rounds N]
 
-A real Debezium with its defaults writes the snapshot of one table to one partition. An event has some 3 KB, most of
-which is its schema. Then both sinks fill an empty table, by turns, and each table must equal the source afterwards.
+one         the product fills one table
+jdbc        the JDBC sink does the same
+many-far    the product fills 100 tables with the same events, and a round trip to PostgreSQL takes 2 ms more
+many        100 tables, and PostgreSQL is nearby; only if it is named
+one-far     one table, and PostgreSQL is 2 ms away; only if it is named
+
+A real Debezium with its defaults writes the snapshot of each table to one partition. An event has some 3 KB, most of
+which is its schema. Then the rows take turns. Each fills empty tables, which must equal their source afterwards.
 The product runs as it comes. The JDBC sink is tuned, and has a new worker each time, with the JVM's usual compiler.
 Four runs before the others aren't counted, as the broker compiles its code then.
 
-Rate and CPU time count from the first row in the table to the last one. The CPU time of PostgreSQL and of the broker
-shows who holds the rate. Memory is the sink's peak. Exit 1 when a goal is missed. Needs `tools/setup bench`.
+Rate and CPU time count from the first row in a table to the last one. The CPU times show who holds the rate; that of
+the bench is for its proxy and its looks at the tables. Memory is the sink's peak. Exit 1 when a goal is missed.
+The row `jdbc` needs `tools/setup bench`.
 """
 
 import argparse
 import contextlib
-import itertools
 import os
 import pathlib
 import statistics
@@ -28,36 +34,61 @@ from typing import NamedTuple
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 os.environ.setdefault("ONCESINK_PRESET", "release")
 
-from debezium import LOGICAL, Capture, Connect      # noqa: E402
-from figures import ratio_of_pairs                  # noqa: E402
-from kafka import Kafka                             # noqa: E402
+from debezium import LOGICAL, MARK, Capture, Connect, jars  # noqa: E402
+from distance import Distance                               # noqa: E402
+from figures import ratio_of_pairs                          # noqa: E402
+from kafka import Kafka, classpath                          # noqa: E402
+from known_settings import CONSUMER, assert_known           # noqa: E402
 from measured import LOOK_S, RUN_S_MAX, cpu_s, status_kib   # noqa: E402
-from peer import At, Peer                           # noqa: E402
-from postgres import OWNER, Database, Postgres      # noqa: E402
-from service import Service                         # noqa: E402
+from peer import At, Peer                                   # noqa: E402
+from postgres import OWNER, Database, Postgres              # noqa: E402
+from service import Service                                 # noqa: E402
 
-RATIO_GOAL, MEMORY_GOAL_MIB = 8, 64
+RATIO_GOALS = {("one", "jdbc"): 6, ("many-far", "one"): 0.4}
+MEMORY_GOAL_MIB = 64
+MANY = 100
+ROUND_TRIP_S = 0.002
 HEALTH_LOOK_S = 5
 WARM_UPS = 4
-TOPIC = "shop.public.orders"
 
 # Only types that both sinks get right.
-DDL = """CREATE TABLE orders (id bigint PRIMARY KEY, shop text NOT NULL, cents integer, paid boolean, token uuid,
-                              ordered timestamptz, note text);"""
-FILL = """INSERT INTO orders
+DDL = """CREATE TABLE {table} (id bigint PRIMARY KEY, shop text NOT NULL, cents integer, paid boolean, token uuid,
+                               ordered timestamptz, note text);"""
+FILL = """INSERT INTO {table}
           SELECT i, 'shop ' || i % 97, i % 10007, i % 3 = 0, md5(i::text)::uuid,
-                 timestamptz '2026-01-01Z' + i * interval '1.001 s', md5((-i)::text) FROM generate_series(1, {rows}) i;"""
-DIGEST = "SELECT count(*), sum(hashtextextended(orders::text, 0)) FROM orders"
+                 timestamptz '2026-01-01Z' + i * interval '1.001 s', md5((-i)::text)
+          FROM generate_series({before} + 1, {last}) i;"""
+DIGEST = "SELECT count(*), sum(hashtextextended({table}::text, 0)) FROM {table};"
+# A topic is in the order of the ids, so the highest id tells how many rows a table has.
+COUNT = "(SELECT coalesce(max(id) - {before}, 0) FROM {table})"
 
 JDBC_SINK = {
-    "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": TOPIC,
+    "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
     "connection.username": OWNER, "connection.password": "unused", "connection.pool.min_size": 1,
-    "collection.name.format": "orders", "quote.identifiers": "true", "schema.evolution": "basic",
+    "collection.name.format": "${source.table}", "quote.identifiers": "true",
     "insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true",
     # The tuning.
     "batch.size": 5000, "consumer.override.max.poll.records": 5000,
     "consumer.override.max.partition.fetch.bytes": 16_777_216, "use.reduction.buffer": "true",
     "dialect.postgres.unnest.insert.enabled": "true"}
+JDBC_READERS = {"io.debezium.connector.jdbc.JdbcSinkConnectorConfig": "", "io.debezium.sink.SinkConnectorConfig": "",
+                "org.apache.kafka.connect.runtime.SinkConnectorConfig": "", CONSUMER: r"consumer\.override\."}
+
+
+class Source:
+    """The events, spread evenly over some tables."""
+
+    def __init__(self, tables: int, events: int):
+        self.name, self.events, self.events_each = f"shop{tables}", events, events // tables
+        self.topic_pattern = rf"^{self.name}\.public\.orders_.*"
+        self.tables, self.digest = tables, ""
+
+    def for_each_table(self, sql: str) -> list[str]:
+        return [sql.format(table=f"orders_{i}", before=i * self.events_each, last=(i + 1) * self.events_each)
+                for i in range(self.tables)]
+
+    def run(self, database: Database, sql: str) -> str:
+        return str(database.run("".join(self.for_each_table(sql))))
 
 
 class Sink(NamedTuple):
@@ -66,35 +97,45 @@ class Sink(NamedTuple):
 
 
 class Figures(NamedTuple):
-    rows_per_s: float
+    events_per_s: float
     peak_mib: float
-    sink_us: float      # of CPU time for a row, as the next two
+    sink_us: float      # of CPU time for an event, as the next three
     postgres_us: float
     broker_us: float
-
-
-Starter = Callable[[At, Database], contextlib.AbstractContextManager[Sink]]
+    bench_us: float
 
 
 @contextlib.contextmanager
-def product(topics: At, target: Database) -> Iterator[Sink]:
+def product(topics: At, source: Source, target: Database) -> Iterator[Sink]:
     def assert_healthy() -> None:
         assert service.running(), service.log_tail()
 
     with tempfile.TemporaryDirectory() as folder:
-        service = Service(folder, {"job.name": target.name, "bootstrap.servers": topics.bootstrap, "input.topics": TOPIC,
-                                   "output.database": target.address, "output.table": "orders"})
+        service = Service(folder, {"job.name": target.name, "bootstrap.servers": topics.bootstrap,
+                                   "input.topics": source.topic_pattern, "output.database": target.address,
+                                   "output.table": "{table}"})
         with contextlib.closing(service):
             yield Sink(service.start(ready=False).pid, assert_healthy)
 
 
 @contextlib.contextmanager
-def jdbc_sink(topics: At, target: Database) -> Iterator[Sink]:
-    with Connect(topics, ["jdbc"], java=["java", "-Xmx512m"]) as connect:
-        connect.add(target.name, {**JDBC_SINK,
+def jdbc_sink(topics: At, source: Source, target: Database) -> Iterator[Sink]:
+    with Connect(topics, ["jdbc"], java=["java", "-Xmx1g", "-XX:+UseParallelGC"]) as connect:
+        connect.add(target.name, {**JDBC_SINK, "topics.regex": source.topic_pattern,
                                   "connection.url": f"jdbc:postgresql://127.0.0.1:{target.server.port}/{target.name}"})
         assert connect.process
         yield Sink(connect.process.pid, lambda: connect.assert_healthy(target.name))
+
+
+class Row(NamedTuple):
+    sink: Callable[[At, Source, Database], contextlib.AbstractContextManager[Sink]]
+    tables: int
+    is_far: bool
+
+
+ROWS = {"one": Row(product, 1, False), "jdbc": Row(jdbc_sink, 1, False), "many-far": Row(product, MANY, True),
+        "many": Row(product, MANY, False), "one-far": Row(product, 1, True)}
+USUAL_ROWS = ["one", "jdbc", "many-far"]
 
 
 def postgres_cpu_s(server: Postgres) -> float:
@@ -108,74 +149,108 @@ def postgres_cpu_s(server: Postgres) -> float:
     return seconds
 
 
-def row_counts(target: Database, sink: Sink) -> Iterator[int]:
-    """How many rows the table has, again and again. The topic is in the order of the ids, so the highest id tells."""
-    deadline = time.monotonic() + RUN_S_MAX
-    with subprocess.Popen(target.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
-        assert psql.stdin and psql.stdout
-        for look in itertools.count(1):
-            print("SELECT coalesce(max(id), 0) FROM orders;", file=psql.stdin, flush=True)
-            yield int(psql.stdout.readline())
-            if look % round(HEALTH_LOOK_S / LOOK_S) == 0:
-                sink.assert_healthy()
-                assert time.monotonic() < deadline, "the sink takes too long"
-            time.sleep(LOOK_S)
-
-
-def watch(sink: Sink, kafka: Kafka, target: Database, rows: int) -> Figures:
+def watch(sink: Sink, kafka: Kafka, source: Source, target: Database) -> Figures:
     def clocks() -> list[float]:
         assert kafka.process
-        return [time.monotonic(), cpu_s(sink.pid), postgres_cpu_s(target.server), cpu_s(kafka.process.pid)]
+        return [time.monotonic(), cpu_s(sink.pid), postgres_cpu_s(target.server), cpu_s(kafka.process.pid),
+                time.process_time()]
 
-    counts = row_counts(target, sink)
-    first = next(count for count in counts if count > 0)
-    assert first < rows, "all rows came in one batch: raise --rows"
-    began = clocks()
-    next(count for count in counts if count >= rows)
-    wall_us, *cpu_us = [(end - start) / (rows - first) * 1e6 for start, end in zip(began, clocks())]
+    def await_count(query: str, least: int) -> int:
+        assert psql.stdin and psql.stdout
+        for look in range(1, round(RUN_S_MAX / LOOK_S)):
+            print(f"{query};", file=psql.stdin, flush=True)
+            if (count := int(psql.stdout.readline())) >= least:
+                return count
+            if look % round(HEALTH_LOOK_S / LOOK_S) == 0:
+                sink.assert_healthy()
+            time.sleep(LOOK_S)
+        raise RuntimeError("the sink takes too long")
+
+    counts = source.for_each_table(COUNT)
+    with subprocess.Popen(target.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+        print(f"PREPARE all_rows AS SELECT {' + '.join(counts)};", file=psql.stdin)
+        first = await_count("EXECUTE all_rows", 1)
+        assert first < source.events, "all events came in one batch: raise --events"
+        began = clocks()
+        for count in counts:        # one at a time: a look at all tables would take CPU time from the sink
+            await_count(f"SELECT {count}", source.events_each)
+        wall_us, *cpu_us = [(end - start) / (source.events - first) * 1e6 for start, end in zip(began, clocks())]
     return Figures(1e6 / wall_us, status_kib(sink.pid, "VmHWM") / 1024, *cpu_us)
 
 
-def fill_topic(topics: At, rows: int) -> str:
-    """Returns the source's digest."""
+def fill_topics(topics: At, sources: list[Source]) -> None:
+    def have_arrived() -> bool:
+        for capture in captures:
+            connect.assert_healthy(capture.prefix)
+        arrived = sum(sum(ends.values()) for capture in captures for topic, ends in capture.ends().items()
+                      if not topic.endswith(MARK))
+        return bool(arrived >= sum(source.events for source in sources))
+
     with Postgres(**LOGICAL) as server, Connect(topics, ["postgres"]) as connect:
-        source = server.create("shop")
-        source.run(DDL + FILL.format(rows=rows))
-        Capture(connect, "shop", source).catch_up()
-        return str(source.run(DIGEST))
+        captures = []
+        for source in sources:
+            database = server.create(source.name)
+            source.run(database, DDL + FILL)
+            source.digest = source.run(database, DIGEST)
+            captures.append(Capture(connect, source.name, database))
+        connect.await_true(have_arrived, "the end of its snapshots")
+
+
+def run_row(row: Row, kafka: Kafka, topics: At, source: Source, target: Database) -> Figures:
+    source.run(target, DDL)
+    target.run("CHECKPOINT")
+    with (Distance(target.server.port, ROUND_TRIP_S) as far,
+          row.sink(topics, source, Database(far, target.name) if row.is_far else target) as sink):
+        figures = watch(sink, kafka, source, target)
+    assert source.run(target, DIGEST) == source.digest, f"{target.name}: the tables differ from their source"
+    target.server.admin.run(f'DROP DATABASE "{target.name}" WITH (FORCE)')      # or its vacuum slows the next run
+    return figures
+
+
+def report(runs: dict[str, list[Figures]]) -> bool:
+    """Are all goals met that these rows can tell?"""
+    print(f"{'':9} {'events/s':>9} {'peak MiB':>9}   CPU µs an event: {'sink':>6} {'PostgreSQL':>10} broker  bench")
+    peaks_mib = {name: max(each.peak_mib for each in figures) for name, figures in runs.items()}
+    for name, figures in runs.items():
+        median = Figures(*map(statistics.median, zip(*figures)))
+        print(f"{name:9} {median.events_per_s:9,.0f} {peaks_mib[name]:9.0f}   {'':16} "
+              f"{median.sink_us:6.1f} {median.postgres_us:10.1f} {median.broker_us:6.1f} {median.bench_us:6.1f}")
+    peak_mib = max((peak for name, peak in peaks_mib.items() if ROWS[name].sink is product), default=0)
+    print(f"the product's peak: {peak_mib:.0f} MiB; goal {MEMORY_GOAL_MIB}")
+    is_met = peak_mib <= MEMORY_GOAL_MIB
+    for pair, goal in RATIO_GOALS.items():
+        if set(pair) <= set(runs):
+            ratio = ratio_of_pairs(*([each.events_per_s for each in runs[name]] for name in pair))
+            print(f"{' ÷ '.join(pair)}: {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}); goal {goal}")
+            is_met &= ratio["median"] >= goal
+    return is_met
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
-    parser.add_argument("--rows", type=int, default=150_000)
+    parser.add_argument("rows", nargs="*", choices=[*ROWS, []], default=[])
+    parser.add_argument("--events", type=int, default=150_000)
     parser.add_argument("--rounds", type=int, default=3)
     asked = parser.parse_args()
-    starters: dict[str, Starter] = {"product": product, "jdbc-tuned": jdbc_sink}
-    runs: dict[str, list[Figures]] = {name: [] for name in starters}
+    if asked.events % MANY != 0:
+        parser.error(f"--events must be a multiple of {MANY}")
+    runs: dict[str, list[Figures]] = {name: [] for name in asked.rows or USUAL_ROWS}
+    if "jdbc" in runs:
+        assert_known(JDBC_SINK, f"{classpath()}:{jars('worker')}/*:{jars('jdbc')}/*", JDBC_READERS)
+    sources = {ROWS[name].tables: Source(ROWS[name].tables, asked.events) for name in runs}
     peer = Peer().start()
     with Kafka() as kafka, Postgres() as server:
         topics = peer.at(kafka.bootstrap)
-        digest = fill_topic(topics, asked.rows)
-        turns = ["product"] * WARM_UPS + list(starters) * asked.rounds
-        for number, name in enumerate(turns):
-            target = server.create(f"{name}-{number}")
-            target.run(f"{DDL} CHECKPOINT")
-            with starters[name](topics, target) as sink:
-                runs[name].append(watch(sink, kafka, target, asked.rows))
-            assert target.run(DIGEST) == digest, f"{name}: the table differs from its source"
+        fill_topics(topics, list(sources.values()))
+        fewest = sources[min(sources)]
+        for turn in range(WARM_UPS):
+            run_row(Row(product, fewest.tables, False), kafka, topics, fewest, server.create(f"warm-up-{turn}"))
+        for turn in range(asked.rounds):
+            for name, figures in runs.items():
+                row = ROWS[name]
+                figures.append(run_row(row, kafka, topics, sources[row.tables], server.create(f"{name}-{turn}")))
     peer.close()
-    del runs["product"][:WARM_UPS]
-
-    print(f"{'':10} {'rows/s':>9} {'peak MiB':>9}   CPU µs a row: {'sink':>6} {'PostgreSQL':>10} {'broker':>6}")
-    for name, figures in runs.items():
-        median = Figures(*map(statistics.median, zip(*figures)))
-        print(f"{name:10} {median.rows_per_s:9,.0f} {max(each.peak_mib for each in figures):9.0f}   {'':13} "
-              f"{median.sink_us:6.1f} {median.postgres_us:10.1f} {median.broker_us:6.1f}")
-    ratio = ratio_of_pairs(*([each.rows_per_s for each in figures] for figures in runs.values()))
-    peak_mib = max(each.peak_mib for each in runs["product"])
-    print(f"{ratio['median']:.1f} times the rate ({ratio['least']:.1f} to {ratio['most']:.1f}) in {peak_mib:.0f} MiB; "
-          f"goal {RATIO_GOAL} times in {MEMORY_GOAL_MIB} MiB")
-    return int(ratio["median"] < RATIO_GOAL or peak_mib > MEMORY_GOAL_MIB)
+    return int(not report(runs))
 
 
 if __name__ == "__main__":

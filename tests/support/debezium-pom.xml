@@ -82,7 +82,7 @@
         <dependency>
           <groupId>io.debezium</groupId>
           <artifactId>debezium-connector-jdbc</artifactId>
-          <version>3.3.1.Final</version>
+          <version>3.5.0.Final</version>
           <exclusions>
             <exclusion>
               <groupId>io.debezium</groupId>
