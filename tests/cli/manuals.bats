@@ -37,7 +37,10 @@ setup() {
                 case $file in
                 *.crt) cp certificate "$file" ;;
                 *.key) cp key "$file" ;;
-                *.sql) echo 'INSERT INTO output (value) SELECT value FROM batch' >"$file" ;;
+                *.sql)
+                    grep -q '^output\.database ' example.conf && table=db.t || table=output
+                    echo "INSERT INTO $table (value) SELECT value FROM batch" >"$file"
+                    ;;
                 *) echo secret >"$file" ;;
                 esac
             done

@@ -7,6 +7,7 @@ For PostgreSQL's tables, oncesink-recover compare must agree with the tests' own
 
 import contextlib
 import pathlib
+import re
 import subprocess
 
 import mysql_tables
@@ -18,6 +19,7 @@ from manual import blocks
 from mysql import MariaDB
 from postgres_tables import LONG
 from recover import recover
+from service import Service
 from source_tables import literal, script
 from verdicts import Rows, compare, repair
 
@@ -122,6 +124,50 @@ def test_the_recipes_of_the_guide_set_the_sequences(source, database):
     subprocess.run(["bash", "-ec", recipe.replace("sudo -u postgres psql -At shop", f"psql -At {source.address}")
                     .replace("postgresql://loader@localhost/copy", database.address)], check=True, timeout=120)
     assert database.rows(sequences) == [("empty_id_seq", None), ("it's_Id_seq", 1), ("orders_id_seq", 7)]
+
+
+def run_recipe(recipe_sql, recipe_settings, folder, topics, name, database):
+    """Runs the job of one of the guide's recipes to the end of the topics NAME.…, with a new ledger."""
+    settings = dict(re.findall(r"(\S+) += (\S+)", recipe_settings))
+    job = Service(folder, {**settings, "job.name": f"{name}-{folder.name}", "bootstrap.servers": topics.bootstrap,
+                           "input.topics": re.sub(r"^\^(shop\\\.)?", rf"^{name}\\.", settings["input.topics"]),
+                           "output.database": database.address, "pipeline.sql": folder.with_suffix(".sql")})
+    folder.with_suffix(".sql").write_text(recipe_sql)
+    with contextlib.closing(job):
+        assert job.run("--until-end") == 0, job.log_tail()
+
+
+def test_the_recipes_of_the_guide_fill_a_history_and_an_inbox(source, new_capture, database, topics, tmp_path, name):
+    history_table, *history_job = blocks(GUIDE, "A history table")
+    outbox_table, router, inbox_table, *inbox_job = blocks(GUIDE, "An inbox for the outbox router")
+    source.run(f"{outbox_table} CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"
+               "INSERT INTO orders VALUES (1, 12.50, '2026-03-01')")
+    database.run(history_table + inbox_table)
+    capture = new_capture(source, settings={
+        **guide_connector(name, source), **dict(re.findall(r"(\S+) += (\S+)", router.replace("shop", name))),
+        "transforms.outbox.route.topic.replacement": name + ".outbox.event.${routedByValue}"})
+    capture.catch_up()
+    message = "0b7e3f0e-5c1a-4d0b-9a55-3f6a1d2c9e10"
+    source.run(f"""UPDATE orders SET total = 19.99; INSERT INTO orders (id) VALUES (2); DELETE FROM orders WHERE id = 1;
+                   TRUNCATE orders; INSERT INTO outbox VALUES ('{message}', 'order', '1', 'paid', '{{"cents": 1999}}');
+                   DELETE FROM outbox""")
+    capture.catch_up()
+
+    run_recipe(*history_job, tmp_path / "history", topics, name, database)
+    assert database.rows("SELECT op, key, after, changed > now() - interval '1 day' FROM history "
+                         "WHERE topic LIKE '%.orders' ORDER BY kafka_offset") == [
+        ("r", {"id": 1}, {"id": 1, "total": 12.5, "day": "2026-03-01"}, True),
+        ("u", {"id": 1}, {"id": 1, "total": 19.99, "day": "2026-03-01"}, True),
+        ("c", {"id": 2}, {"id": 2, "total": None, "day": None}, True),
+        ("d", {"id": 1}, None, True), ("t", None, None, True)]
+
+    inbox = "SELECT id, aggregateid, type, payload, handled IS NOT NULL FROM inbox"
+    run_recipe(*inbox_job, tmp_path / "inbox", topics, name, database)
+    assert database.rows(inbox) == [(message, "1", "paid", {"cents": 1999}, False)]
+    # Another job reads the message again, as if Debezium had repeated it.
+    database.run("UPDATE inbox SET handled = now()")
+    run_recipe(*inbox_job, tmp_path / "again", topics, name, database)
+    assert database.rows(inbox) == [(message, "1", "paid", {"cents": 1999}, True)]
 
 
 NAMES = {table.name for table in postgres_tables.TABLES}
