@@ -42,20 +42,20 @@ def await_table(case, database, query, expected):
 def test_the_first_table_of_the_manual_with_its_permissions(postgres, topics, tmp_path, name):
     table, settings, _ = blocks("oncesink-postgres.7", "The first table")
     permissions, = blocks("oncesink-postgres.7", "Permissions")
-    shop = postgres.create("shop")
-    shop.run(f"REVOKE ALL ON DATABASE shop FROM PUBLIC; CREATE ROLE loader LOGIN PASSWORD 'p'; {table}")
+    reports = postgres.create("reports")
+    reports.run(f"REVOKE ALL ON DATABASE reports FROM PUBLIC; CREATE ROLE loader LOGIN PASSWORD 'p'; {table}")
     case = Case(topics, tmp_path, name, {"in": 1})
     case.service.settings = {"ledger.path": case.service.ledger, **dict(re.findall(r"(\S+) += (\S+)", settings)),
                              "bootstrap.servers": topics.bootstrap, "input.topics": f"{name}-in",
-                             "output.database": shop.address_for("loader:p")}
-    shop.run("GRANT CONNECT ON DATABASE shop TO loader")
+                             "output.database": reports.address_for("loader:p")}
+    reports.run("GRANT CONNECT ON DATABASE reports TO loader")
     code, said = call(case, "--check=brokers")
     assert code != 0 and "oncesink-postgres(7), Permissions" in said, said
-    shop.run(permissions)
+    reports.run(permissions)
     assert call(case, "--check=brokers")[0] == 0, case.service.log()
     case.feed(("7", {"shop": "Oslo", "cents": 1250}), ("8", {"shop": "Bern"}), ("8", None))
     case.until_end()
-    assert shop.rows("SELECT id, shop, cents, ordered IS NOT NULL FROM orders") == [(7, "Oslo", 1250, True)]
+    assert reports.rows("SELECT id, shop, cents, ordered IS NOT NULL FROM purchases") == [(7, "Oslo", 1250, True)]
 
 
 def test_fields_become_what_their_columns_are(new_table, database):
