@@ -56,7 +56,7 @@ static void plan_ahead(void *arg)
 
 static int read_next(void *arg)
 {
-    return stage_read_next(arg);
+    return stage_step_next(arg);
 }
 
 static bool read_gaps(void *arg, struct err *err)

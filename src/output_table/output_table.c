@@ -5,7 +5,10 @@
  *                                              └ its table or a column is missing: the run fails,
  *                                                after noting the columns that all records need
  *
- * So it does for a column that is too narrow (table/alter.h). */
+ * So it does for a column that is too narrow (table/alter.h).
+ *
+ * A run for PostgreSQL may begin before its batch has its turn, and go in steps. It changes only
+ * what is in memory, so to drop it is like a rollback. */
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"
@@ -16,7 +19,10 @@
 
 #include <yyjson.h>
 
-enum { VALUE_SHOWN = 200 }; /* bytes of it in a message */
+enum {
+    VALUE_SHOWN = 200,  /* bytes of it in a message */
+    STEP_RECORDS = 128, /* about a millisecond at most, for which PostgreSQL has work queued */
+};
 
 struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
@@ -24,10 +30,12 @@ struct table_run {
     struct targets *targets;
     struct topic_target **inputs; /* of each input topic */
     struct row row;
+    struct rows rows; /* the outbox gets them at the run's end */
     struct fk_order fk_order;
     struct tombstones tombstones;
     uint32_t *order;
     size_t count;
+    size_t taken;          /* of `order` */
     bool *new_key_follows; /* as change_order_join_keys gives it */
     bool needs_ddl;        /* a table or a column is missing, or too narrow */
 
@@ -373,33 +381,6 @@ static void table_run_sort(struct table_run *table_run)
     table_run->new_key_follows = change_order_join_keys(run, table_run->order, table_run->count);
 }
 
-static bool table_run_take_all(struct table_run *table_run, struct err *err)
-{
-    struct batch_run *run = table_run->run;
-    bool ok = table_run_prefilter(table_run, err);
-
-    table_run_sort(table_run);
-    for (size_t at = 0; ok && at < table_run->count; at++) {
-        struct change change;
-
-        table_run_read(table_run, &change, table_run->order[at]);
-        ok = table_run_take(table_run, &change, at, err);
-        change_deinit(&change);
-    }
-    if (ok && table_run->rekeyed != NULL) {
-        table_run_rekey(table_run);
-    }
-    /* The dead-letter topics get the records in the order of their offsets. */
-    if (run->aside_count > run->forced) {
-        qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
-              aside_compare);
-    }
-    if (ok && table_run->needs_ddl) {
-        return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
-    }
-    return ok;
-}
-
 /* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
  * loaded PostgreSQL's before the run. */
 static bool table_run_init(struct table_run *table_run, struct output_table *table,
@@ -423,43 +404,177 @@ static bool table_run_init(struct table_run *table_run, struct output_table *tab
     return ok;
 }
 
-bool output_table_run(struct output_table *table, struct batch_run *run, struct err *err)
+static void table_run_deinit(struct table_run *table_run)
+{
+    fk_order_finish(&table_run->fk_order);
+    rows_deinit(&table_run->rows);
+    row_deinit(&table_run->row);
+    free(table_run->tombstones.slots);
+    free(table_run->new_key_follows);
+    free(table_run->order);
+    free(table_run->inputs);
+    free(table_run->ends);
+}
+
+/* All that comes before the first record is taken. */
+static bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err)
 {
     struct targets *targets = table->targets;
-    struct table_run table_run;
-    bool ok;
+    struct table_run *table_run = mem_zero(sizeof(*table_run));
+    bool ok = table_run_init(table_run, table, run, err) && output_table_load_sources(table, err);
 
-    batch_run_begin(run, &(struct rows){0});
-    ok = table_run_init(&table_run, table, run, err) && output_table_load_sources(table, err);
+    table->run = table_run;
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
     }
     targets_rank(targets);
-    if (ok && table->sqlite != NULL) {
-        sqlite_tables_begin_run(table->sqlite, run);
-        ok = table_run_take_all(&table_run, err);
-        sqlite_tables_end_run(table->sqlite);
-    } else if (ok) {
-        fk_order_init(&table_run.fk_order, &run->outbox->rows, targets, run->is_retry);
-        ok = table_run_take_all(&table_run, err);
-        fk_order_finish(&table_run.fk_order);
+    fk_order_init(&table_run->fk_order, &table_run->rows, targets, run->is_retry);
+    if (!ok || !table_run_prefilter(table_run, err)) {
+        return false;
     }
-    for (size_t i = 0; ok && i < targets->count; i++) {
+    table_run_sort(table_run);
+    return true;
+}
+
+static bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
+{
+    bool ok = true;
+
+    for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
+        struct change change;
+
+        table_run_read(table_run, &change, table_run->order[table_run->taken]);
+        ok = table_run_take(table_run, &change, table_run->taken++, err);
+        change_deinit(&change);
+    }
+    return ok;
+}
+
+/* All that comes after the last one. */
+static bool table_run_end(struct table_run *table_run, struct batch_run *run, struct err *err)
+{
+    const struct targets *targets = table_run->targets;
+
+    if (table_run->rekeyed != NULL) {
+        table_run_rekey(table_run);
+    }
+    /* The dead-letter topics get the records in the order of their offsets. */
+    if (run->aside_count > run->forced) {
+        qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
+              aside_compare);
+    }
+    if (table_run->needs_ddl) {
+        return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
+    }
+    fk_order_finish(&table_run->fk_order);
+    run->outbox->rows = table_run->rows;
+    table_run->rows = (struct rows){0};
+    for (size_t i = 0; i < targets->count; i++) {
         alter_warn(&targets->items[i]->alter, targets->items[i]->def, false);
     }
+    return true;
+}
+
+static void output_table_free_run(struct output_table *table)
+{
+    table_run_deinit(table->run);
+    free(table->run);
+    table->run = NULL;
+}
+
+bool output_table_run(struct output_table *table, struct batch_run *run, struct err *err)
+{
+    bool ok;
+
+    assert(table->run == NULL || table->run->run == NULL); /* output_table_finish was called */
+    if (table->run != NULL && table->run->taken != run->limit) {
+        output_table_drop(table); /* the batch has more records by now */
+    }
+    batch_run_begin(run, &(struct rows){0});
+    ok = table->run != NULL || table_run_begin(table, run, err);
+    if (ok && table->sqlite != NULL) {
+        sqlite_tables_begin_run(table->sqlite, run);
+        ok = table_run_take_some(table->run, SIZE_MAX, err);
+        sqlite_tables_end_run(table->sqlite);
+    } else if (ok) {
+        ok = table_run_take_some(table->run, SIZE_MAX, err);
+    }
+    ok = ok && table_run_end(table->run, run, err);
     free(table->ends);
-    table->ends = table_run.ends;
-    row_deinit(&table_run.row);
-    free(table_run.tombstones.slots);
-    free(table_run.new_key_follows);
-    free(table_run.order);
-    free(table_run.inputs);
+    table->ends = table->run->ends;
+    table->run->ends = NULL;
+    output_table_free_run(table);
     return ok;
 }
 
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
     return table == NULL ? NULL : table->ends;
+}
+
+/* ---- a run before its batch's turn ---- */
+
+/* The caller loads and checks a batch's definitions only in its turn. */
+static bool output_table_knows_tables(const struct output_table *table, const struct batch *batch)
+{
+    struct err met_again;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        struct target *target =
+            targets_find(table->targets, batch->definition.inputs[batch->ranges[i].input].topic);
+
+        if (target->def == NULL || !target_check(table->targets, target, &met_again)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void output_table_begin(struct output_table *table, struct batch_run *run)
+{
+    struct err met_again;
+
+    assert(table->run == NULL && table->sqlite == NULL);
+    if (run->limit > 0 && run->records->faults == 0 &&
+        output_table_knows_tables(table, run->batch) && !table_run_begin(table, run, &met_again)) {
+        output_table_drop(table);
+    }
+}
+
+bool output_table_step(struct output_table *table)
+{
+    struct table_run *table_run = table->run;
+    struct err met_again;
+
+    if (table_run == NULL) {
+        return false;
+    }
+    if (!table_run_take_some(table_run, STEP_RECORDS, &met_again) || table_run->needs_ddl ||
+        table_run->rekeyed != NULL || table_run->run->aside_count > 0) {
+        output_table_drop(table);
+        return false;
+    }
+    return table_run->taken < table_run->count;
+}
+
+void output_table_finish(struct output_table *table)
+{
+    while (output_table_step(table)) {
+    }
+    if (table->run != NULL) {
+        table->run->run = NULL;
+    }
+}
+
+void output_table_drop(struct output_table *table)
+{
+    if (table == NULL || table->run == NULL) {
+        return;
+    }
+    output_table_free_run(table);
+    for (size_t i = 0; i < table->targets->count; i++) {
+        target_begin_run(table->targets->items[i]);
+    }
 }
 
 /* ---- for messages ---- */
@@ -502,7 +617,6 @@ char *output_table_explain(struct output_table *table, struct batch_run *run,
         cause = table_run_explain(&table_run, &change, aside->record, aside->reason);
         change_deinit(&change);
     }
-    row_deinit(&table_run.row);
-    free(table_run.inputs);
+    table_run_deinit(&table_run);
     return cause != NULL ? cause : mem_text("");
 }

@@ -33,6 +33,9 @@ void output_table_close(struct output_table *table);
 /* The tables that it fills. Returns NULL if `table` is NULL. */
 struct targets *output_table_targets(const struct output_table *table);
 
+/* Some table has a column that would get Connect's schema in each row, such as kafka_value. */
+bool output_table_stores_schemas(const struct output_table *table);
+
 /* Gives the target PostgreSQL's definition of its table (table_def.h); NULL = the table is missing.
  * The ledger stores the JSON, in a transaction of its own. */
 MUST_CHECK bool output_table_define(struct output_table *table, struct target *target,
@@ -56,6 +59,22 @@ MUST_CHECK bool output_table_print_sql(struct output_table *table, char **text_o
  * user_sql_run. After a failure, roll back and ask output_table_needs_ddl. */
 MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
                                  struct err *err);
+
+/* The rows for PostgreSQL can be made in steps, before their batch has its turn:
+ *
+ *     output_table_begin → output_table_step… → output_table_finish → output_table_run
+ *              └───────────────────┴─────────────────────┴─► dropped: that call makes them again
+ *
+ * Anything unusual drops them: a record that doesn't fit, a missing or changed table or column, an
+ * error. So none of these calls fails, and each does nothing for rows that were dropped.
+ *
+ * output_table_begin may read the ledger, after output_table_committed for the batch before. None
+ * writes it. `run` needs no outbox, and is borrowed until output_table_finish; its asides are the
+ * caller's to drop. The next output_table_run must get the same records, or more. */
+void output_table_begin(struct output_table *table, struct batch_run *run);
+bool output_table_step(struct output_table *table); /* true: records are left */
+void output_table_finish(struct output_table *table);
+void output_table_drop(struct output_table *table); /* accepts NULL */
 
 /* After a run that has failed: the batch must end earlier, as a table's key changes. For each range
  * the index of the first record to leave out; SIZE_MAX = none. NULL = the run had another reason.

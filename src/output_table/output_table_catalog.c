@@ -36,6 +36,9 @@ static bool catalog_define(struct output_table *table, struct target *target, st
         [ORIGIN_TODAY] = RELEASE_NONE, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
     enum ledger_origin origin = ORIGIN_TODAY;
 
+    if (def != NULL || target->def != NULL) {
+        output_table_drop(table);
+    }
     if (def != NULL) {
         if (!ledger_origin_of_table(table->ledger, target->name, !def->dialect->is_ledger, &origin,
                                     err) ||
@@ -99,6 +102,19 @@ bool output_table_define(struct output_table *table, struct target *target, cons
     }
     return ledger_finish(ledger, ok, err) &&
            catalog_define(table, target, table_def_new(json), err);
+}
+
+bool output_table_stores_schemas(const struct output_table *table)
+{
+    for (size_t i = 0; i < table->targets->count; i++) {
+        const struct table_def *def = table->targets->items[i]->def;
+
+        if (def != NULL && (def->parts[FROM_VALUE] != NULL ||
+                            table_def_column(def, "schema", strlen("schema"), 0) != NULL)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- the columns as release 0.3 has kept them ---- */

@@ -9,6 +9,7 @@ struct output_table {
     struct ledger *ledger;
     struct targets *targets;
     struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
+    struct table_run *run;        /* between two calls: one of output_table_begin, or NULL */
     size_t *ends;                 /* for output_table_batch_ends */
 };
 

@@ -152,6 +152,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
     source.keeps_old_forms = false; /* the ledger knows that by itself */
     json = source_table_write(&source);
     if (stored == NULL || strcmp(stored, json) != 0) {
+        output_table_drop(table);
         topic->is_loaded = false;
         ok = ledger_begin(table->ledger, err) &&
              ledger_finish(

@@ -21,6 +21,8 @@ void records_deinit(struct records *records)
     free(records->items);
     free(records->raw);
     free(records->texts);
+    free(records->schemas);
+    free(records->last_schemas);
     avro_choices_deinit(&records->choices);
     arena_free(&records->bytes);
     *records = (struct records){0};
@@ -62,8 +64,86 @@ void records_add(struct records *records, const struct input_record *record)
         .key_is_text = false,
         .value_is_text = false,
         .raw = 0,
+        .schema = 0,
     };
 }
+
+/* ---- Connect's schemas ---- */
+
+/* The beginning of the value that the next ones may repeat; its size is 0 if there is none. Any
+ * beginning would be right, since the value is put together again before it is read. */
+static struct bytes value_schema(struct bytes value)
+{
+    static const char BEGIN[] = "{\"schema\":{";
+    static const char END[] = ",\"payload\":";
+    const char *end = NULL;
+
+    if (value.size > (int64_t)strlen(BEGIN) && memcmp(value.at, BEGIN, strlen(BEGIN)) == 0) {
+        end = memmem(value.at, (size_t)value.size, END, strlen(END));
+    }
+    return (struct bytes){.at = value.at, .size = end == NULL ? 0 : end - value.at};
+}
+
+static uint32_t *records_last_schema(struct records *records, size_t range)
+{
+    while (records->last_schema_count <= range) {
+        records->last_schemas =
+            mem_grow(records->last_schemas, records->last_schema_count + 1, sizeof(uint32_t));
+        records->last_schemas[records->last_schema_count++] = 0;
+    }
+    return &records->last_schemas[range];
+}
+
+void records_add_short(struct records *records, const struct input_record *record)
+{
+    uint32_t *schema = records_last_schema(records, record->range);
+    struct input_record rest = *record;
+    struct bytes begin = *schema == 0 ? (struct bytes){0} : records->schemas[*schema - 1];
+
+    if (begin.size == 0 || begin.size >= record->value.size ||
+        memcmp(begin.at, record->value.at, (size_t)begin.size) != 0) {
+        begin = value_schema(record->value);
+        if (begin.size == 0) {
+            records_add(records, record);
+            return;
+        }
+        records->schemas = mem_grow(records->schemas, records->schema_count + 1, sizeof(begin));
+        records->schemas[records->schema_count++] = copy(records, &begin);
+        *schema = (uint32_t)records->schema_count;
+    }
+    rest.value.at += begin.size;
+    rest.value.size -= begin.size;
+    records_add(records, &rest);
+    records->items[records->count - 1].schema = *schema;
+    records->left_out += (size_t)begin.size;
+}
+
+struct bytes records_whole_value(const struct records *records, const struct input_record *record)
+{
+    const struct bytes *begin = &records->schemas[record->schema - 1];
+    int64_t size = begin->size + record->value.size;
+    char *whole = mem_grow(NULL, (size_t)size + 1, 1);
+
+    memcpy(mempcpy(whole, begin->at, (size_t)begin->size), record->value.at,
+           (size_t)record->value.size + 1);
+    return (struct bytes){.at = whole, .size = size};
+}
+
+const struct input_record *records_make_whole(struct records *records, size_t index)
+{
+    struct input_record *record = &records->items[index];
+
+    if (record->schema != 0) {
+        struct bytes whole = records_whole_value(records, record);
+
+        record->value = copy(records, &whole);
+        record->schema = 0;
+        free((void *)(uintptr_t)whole.at);
+    }
+    return record;
+}
+
+/* ---- other formats ---- */
 
 static bool is_end(const struct bytes *part, const struct bytes *whole)
 {
@@ -77,7 +157,7 @@ void records_translate(struct records *records, size_t index, struct translated 
     struct input_record *record = &records->items[index];
     struct raw_bytes *raw;
 
-    assert(index < records->count && record->raw == 0);
+    assert(index < records->count && record->raw == 0 && record->schema == 0);
     if (records->raw_count == records->raw_room) {
         records->raw_room = records->raw_room == 0 ? ROOM_FIRST : 2 * records->raw_room;
         records->raw = mem_grow(records->raw, records->raw_room, sizeof(*records->raw));
@@ -106,10 +186,28 @@ struct raw_bytes records_raw(const struct records *records, const struct input_r
                             : records->raw[record->raw - 1];
 }
 
+/* ---- all records ---- */
+
+static bool records_are_sorted(const struct records *records)
+{
+    for (size_t i = 1; i < records->count; i++) {
+        if (records->items[i - 1].range > records->items[i].range) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void records_sort(struct records *records, size_t ranges)
 {
-    size_t *next = mem_array(ranges + 1, sizeof(*next)); /* where the range's next record goes */
-    struct input_record *sorted = mem_grow(NULL, records->count, sizeof(*sorted));
+    size_t *next; /* where the range's next record goes */
+    struct input_record *sorted;
+
+    if (records_are_sorted(records)) {
+        return;
+    }
+    next = mem_array(ranges + 1, sizeof(*next));
+    sorted = mem_grow(NULL, records->count, sizeof(*sorted));
 
     for (size_t i = 0; i < records->count; i++) {
         assert(records->items[i].range < ranges);
@@ -264,7 +362,10 @@ void records_scan_close(struct records_scan *scan)
 
 size_t records_size(const struct records *records)
 {
-    return records->bytes.taken + records->count * sizeof(*records->items) +
-           records->raw_count * sizeof(*records->raw) +
-           records->choices.room * sizeof(*records->choices.slots);
+    size_t size = records->bytes.taken + records->count * sizeof(*records->items) +
+                  records->raw_count * sizeof(*records->raw) +
+                  records->choices.room * sizeof(*records->choices.slots);
+    size_t quarter = (size + records->left_out) / 4;
+
+    return size > quarter ? size : quarter;
 }

@@ -50,6 +50,8 @@ struct input_record {
     /* 0 = key and value are the record's raw bytes; else records_raw has these, and SQL sees what
      * was made of them */
     uint32_t raw;
+    /* 0 = `value` is whole. Else it lacks its beginning, Connect's schema: see records_add_short */
+    uint32_t schema;
 };
 
 /* What the serde has made of a key or a value. */
@@ -85,7 +87,12 @@ struct records {
     size_t room;
     struct raw_bytes *raw; /* of the items that have some */
     size_t raw_count, raw_room;
-    size_t faults;               /* so many can't be read */
+    size_t faults;         /* so many can't be read */
+    struct bytes *schemas; /* the beginnings of values */
+    size_t schema_count;
+    uint32_t *last_schemas; /* of each range, as in a record */
+    size_t last_schema_count;
+    size_t left_out;             /* bytes that the values lack */
     struct arena bytes;          /* of the items */
     struct avro_choices choices; /* of their unions */
     struct records_text *texts;  /* a hash table for records_find_text; NULL until that is called */
@@ -101,13 +108,23 @@ void records_reserve(struct records *records, size_t count);
 /* Adds a record behind those of its range, and copies its bytes. */
 void records_add(struct records *records, const struct input_record *record);
 
+/* The same, but each schema of Kafka Connect is held once. JsonConverter begins each value with the
+ * same few kilobytes, up to "payload". The record's `value` is only the rest. */
+void records_add_short(struct records *records, const struct input_record *record);
+
+/* The whole value of such a record; the caller frees its bytes. */
+struct bytes records_whole_value(const struct records *records, const struct input_record *record);
+
+/* Gives the record its whole value, which lasts as long as the records. Returns the record. */
+const struct input_record *records_make_whole(struct records *records, size_t index);
+
 /* SQL sees `key` and `value` in place of the record's raw bytes, which stay beside them. Copies
  * them, unless they are the end of those bytes. `fault`: why SQL can't see the record; NULL = it
  * can. Once for each record, before records_sort. */
 void records_translate(struct records *records, size_t index, struct translated key,
                        struct translated value, const char *fault);
 
-/* What the record has in Kafka. */
+/* What the record has in Kafka, if its value is whole. */
 struct raw_bytes records_raw(const struct records *records, const struct input_record *record);
 
 /* Puts the ranges one behind the other. `ranges`: how many there are. */
@@ -139,7 +156,8 @@ static inline bool bytes_are_equal(const struct bytes *a, const struct bytes *b)
 /* How many are of that range. They must be sorted. */
 size_t records_count_range(const struct records *records, size_t range);
 
-/* How much memory they take. */
+/* How much memory they take. Each record may become a dead letter, and is made whole then. So this
+ * is at least a quarter of their whole size. */
 size_t records_size(const struct records *records);
 
 #endif

@@ -349,12 +349,15 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
                               .before = NULL_PART,
                               .new_key = NULL_PART,
                               .record = record,
+                              .value = record->schema == 0 ? record->value
+                                                           : records_whole_value(records, record),
+                              .owns_value = record->schema != 0,
                               .topic = batch->definition.inputs[range->input].topic,
                               .partition = range->partition};
     change->key = part_read(change, schemas, record->key, raw.key_type, true);
     change->key.is_string |= raw.key_is_unquoted;
     change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;
-    change->row = part_read(change, schemas, record->value, raw.value_type, false);
+    change->row = part_read(change, schemas, change->value, raw.value_type, false);
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;
     }
@@ -374,6 +377,10 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
 
 void change_deinit(struct change *change)
 {
+    if (change->owns_value) {
+        free((void *)(uintptr_t)change->value.at);
+        change->owns_value = false;
+    }
     while (change->doc_count > 0) {
         yyjson_doc_free(change->docs[--change->doc_count]);
     }
@@ -392,7 +399,7 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
         return member;
     }
     if (change->whole == NULL) {
-        change->whole = part_of_text(change, change->record->value).json;
+        change->whole = part_of_text(change, change->value).json;
     }
     return yyjson_obj_get(change->whole, name);
 }

@@ -51,12 +51,14 @@ struct change {
     uintptr_t key_schema, value_schema;
 
     const struct input_record *record;
+    struct bytes value; /* the record's whole value, which record->value may not be */
     const char *topic;
     int32_t partition;
 
     /* Private to change.c. */
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
     size_t doc_count;
+    bool owns_value;
     struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
     struct field_type types[2];
 };

@@ -288,7 +288,7 @@ void fk_order_finish(struct fk_order *fk_order)
 {
     struct rows *rows = fk_order->rows;
 
-    if (rows->table_count > 1) {
+    if (rows != NULL && rows->table_count > 1) {
         struct rows_table *sorted = mem_array(rows->table_count, sizeof(*sorted));
 
         qsort(fk_order->slots, rows->table_count, sizeof(*fk_order->slots), fk_order_slot_compare);
@@ -307,6 +307,7 @@ void fk_order_finish(struct fk_order *fk_order)
     free(fk_order->slots);
     buffer_deinit(&fk_order->roles);
     buffer_deinit(&fk_order->others.lines);
+    *fk_order = (struct fk_order){0};
 }
 
 void fk_order_add_shape(struct rows *rows, const struct target *target,

@@ -44,7 +44,8 @@ void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct ta
 void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,
                   const struct rows_origin *origin, bool is_one_partition);
 
-/* Sorts rows->tables into the order in which they are written, and frees the private members. */
+/* Sorts rows->tables into the order in which they are written, and frees the private members.
+ * Accepts zero, and leaves it. */
 void fk_order_finish(struct fk_order *fk_order);
 
 /* Adds a rows_table without rows, with the columns and the key that most rows would have. */

@@ -132,7 +132,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
 {
     const struct change *change = builder->change;
     const char *name = column->name + strlen("kafka_");
-    struct bytes text = column->source == FROM_KEY ? change->record->key : change->record->value;
+    struct bytes text = column->source == FROM_KEY ? change->record->key : change->value;
     const char *fault;
 
     switch (column->source) {

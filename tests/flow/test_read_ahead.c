@@ -45,7 +45,8 @@ static void begin(struct mock *mock, struct reading *reading, int64_t until, siz
     }
     *reading = (struct reading){0};
     assert_true(source_new(&mock->config, CLIENT_INPUT, PARTITIONS, &reading->source, &err));
-    read_ahead_begin(&reading->ahead, reading->source, NULL, &BATCH, bytes_max);
+    read_ahead_begin(&reading->ahead, reading->source, &BATCH,
+                     (struct batch_loader){.bytes_max = bytes_max});
     assert_false(read_ahead_is_enough(&reading->ahead));
 }
 

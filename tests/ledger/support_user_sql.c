@@ -146,6 +146,19 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
     return true;
 }
 
+static void run_ahead(struct output_table *table, struct batch_run run, const char *later_def)
+{
+    struct err err;
+
+    run.outbox = NULL;
+    output_table_begin(table, &run);
+    output_table_finish(table);
+    batch_run_drop_asides(&run);
+    if (later_def != NULL) {
+        must(output_table_define(table, output_table_targets(table)->items[0], later_def, 0, &err));
+    }
+}
+
 static const char *run_all(struct ledger *ledger, const struct config *config,
                            const struct user_sql_text *source, const struct table_job *job,
                            const struct sql_input *inputs, size_t count, int64_t time_ms)
@@ -185,6 +198,9 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
         };
 
         fill(&records, inputs, first, first + step);
+        if (job->is_ahead) {
+            run_ahead(pipeline->table, run, job->later_def);
+        }
         ok = run_batch(ledger, pipeline, &run, answer);
         batch_run_drop_asides(&run);
         outbox_deinit(&outbox);

@@ -42,6 +42,8 @@ struct table_job {
     bool is_one_partition; /* of `orders`, which is the only input */
     /* With output.database: each table as its catalog tells it, by the order of the inputs. */
     const char *defs[2];
+    bool is_ahead;         /* its rows are made before the batch's turn (output_table_begin) */
+    const char *later_def; /* of the first table, which the catalog tells in that turn */
 };
 
 /* As run_sql. What tables lack is created. A row for a database is a line of rows_json. */

@@ -65,10 +65,18 @@ static const char *def_of(const char *name, const char *columns)
     return text;
 }
 
+/* Rows that are made before their batch's turn must be the same. */
 static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
 {
-    return run_table_job(ledger, &(struct table_job){.defs = {def_of("t", columns)}}, inputs,
-                         count);
+    struct table_job job = {.defs = {def_of("t", columns)}, .is_ahead = true};
+    char *ahead = mem_text(run_table_job(ledger, &job, inputs, count));
+    const char *answer;
+
+    job.is_ahead = false;
+    answer = run_table_job(ledger, &job, inputs, count);
+    assert_string_equal(ahead, answer);
+    free(ahead);
+    return answer;
 }
 
 /* ---- beside a table of the ledger ---- */
@@ -242,6 +250,16 @@ static void a_table_of_0_3_keeps_the_form_of_a_key_only_in_a_column_of_text(void
     assert_says(follow("*id:date", &INPUT, 1), "{\"id\":\"1970-01-02\"}");
 }
 
+static void rows_that_were_made_ahead_are_made_again_for_a_changed_table(void **state)
+{
+    static const struct sql_input INPUT = {.value = "{\"a\":\"1\",\"b\":\"2\"}"};
+    const struct table_job job = {
+        .defs = {def_of("t", "a")}, .is_ahead = true, .later_def = def_of("t", "a b")};
+
+    (void)state;
+    assert_says(run_table_job(ledger, &job, &INPUT, 1), "{\"a\":\"1\",\"b\":\"2\"}");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -253,6 +271,7 @@ int main(void)
         TEST(each_topic_has_its_table_and_the_rows_are_in_the_order_of_time),
         TEST(a_record_that_is_set_aside_makes_no_other_one_newer),
         TEST(a_table_of_0_3_keeps_the_form_of_a_key_only_in_a_column_of_text),
+        TEST(rows_that_were_made_ahead_are_made_again_for_a_changed_table),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

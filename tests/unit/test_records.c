@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <setjmp.h>
 #include <cmocka.h>
+#include <stdlib.h>
 #include <string.h>
 
 static struct bytes text(const char *value)
@@ -188,6 +189,53 @@ static void records_that_share_a_key_or_a_value_are_told_apart(void **state)
     records_deinit(&records);
 }
 
+static void short_values_are_whole_again_byte_for_byte(void **state)
+{
+    static const char *const VALUES[] = {
+        "{\"schema\":{\"a\":1},\"payload\":1}",
+        "{\"schema\":{\"a\":1},\"payload\":2}",
+        "{\"schema\":{\"a\":2},\"payload\":3}",
+        "{\"schema\":{\"a\":2}",
+        "{\"schema\":{\"a\":2} or anything",
+        "{\"schema\":{",
+        "{\"schema\":{,\"payload\":",
+        "",
+        NULL,
+    };
+    enum { COUNT = sizeof(VALUES) / sizeof(VALUES[0]) };
+    struct records records = {0};
+
+    (void)state;
+    for (size_t i = 0; i < 2 * (size_t)COUNT; i++) {
+        records_add_short(&records, &(struct input_record){.key.size = -1,
+                                                           .value = text(VALUES[i / 2]),
+                                                           .headers.size = -1,
+                                                           .range = 3 * (i % 2)});
+    }
+    assert_text(records.items[3].value, ",\"payload\":2}");
+    assert_int_equal(records.schema_count, 6); /* three in each range */
+    for (size_t i = 0; i < 2 * (size_t)COUNT; i++) {
+        assert_text(records_make_whole(&records, i)->value, VALUES[i / 2]);
+    }
+    records_deinit(&records);
+}
+
+static void short_values_count_with_a_quarter_of_their_whole_size(void **state)
+{
+    enum { COUNT = 100, SCHEMA_BYTES = 4000 };
+    char *value = mem_print("{\"schema\":{%*s},\"payload\":1}", SCHEMA_BYTES, "");
+    struct records records = {0};
+
+    (void)state;
+    for (int i = 0; i < COUNT; i++) {
+        records_add_short(&records, &(struct input_record){
+                                        .key.size = -1, .value = text(value), .headers.size = -1});
+    }
+    assert_in_range(records_size(&records), COUNT * SCHEMA_BYTES / 4, COUNT * SCHEMA_BYTES / 3);
+    records_deinit(&records);
+    free(value);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +244,8 @@ int main(void)
         cmocka_unit_test(a_record_is_found_by_its_range_and_offset),
         cmocka_unit_test(a_text_finds_its_raw_bytes_unless_other_bytes_have_given_it_too),
         cmocka_unit_test(only_a_second_cursor_mixes_records),
+        cmocka_unit_test(short_values_are_whole_again_byte_for_byte),
+        cmocka_unit_test(short_values_count_with_a_quarter_of_their_whole_size),
         cmocka_unit_test(the_beginning_of_the_raw_bytes_gets_a_copy_with_its_own_end),
         cmocka_unit_test(records_that_share_a_key_or_a_value_are_told_apart),
     };

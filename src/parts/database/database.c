@@ -67,6 +67,13 @@ static bool database_check_progress(const struct database *database,
     struct database_progress progress = {
         .found = *found, .fills_only_database = pipeline_is_for_database(database->job->pipeline)};
 
+    /* Reading the ledger now would wait for its fsync. The usual verdict needs no new reading. */
+    if (database->job->delivery.unsynced && !found->is_shared &&
+        rows_judge(&found->written, &database->written, "") == ROWS_LEVEL) {
+        *is_there_out = false;
+        return true;
+    }
+
     if (!database_progress_judge(&progress, runtime->ledger, err)) {
         return false;
     }
@@ -215,9 +222,13 @@ static bool database_load_columns(struct database *database, void *arg, struct e
 bool database_prepare(struct database *database, struct err *err)
 {
     struct patience patience = stage_patience(database->job);
+    char staged[STAMP_SIZE];
 
     postgres_wait_with(database->postgres, patience, NULL, NULL);
-    return database_keep_trying(database, database_load_columns, NULL, &patience, err);
+    database->is_altered_for_staged = true; /* this process stages the batches from now on */
+    return database_keep_trying(database, database_load_columns, NULL, &patience, err) &&
+           (database->is_shared ||
+            ledger_database_load(database->job->runtime.ledger, &database->written, staged, err));
 }
 
 static bool database_create(struct database *database, void *arg, struct err *err)
@@ -266,7 +277,8 @@ static bool database_write_tables(struct database *database, struct database_ref
     const struct rows *rows = &database->job->active.outbox.rows;
     size_t count = rows_count(rows);
     bool *left_out = mem_array(count, sizeof(*left_out));
-    bool ok = database->is_shared ||
+    /* A batch that is still being synced has just been staged, so none of its rows is left out. */
+    bool ok = database->is_shared || database->job->delivery.unsynced ||
               ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
 
     for (size_t i = 0; ok && i < rows->table_count; i++) {
@@ -311,7 +323,7 @@ static bool database_commit(struct database *database, struct err *err)
 
 int database_read_next(void *job)
 {
-    return stage_read_next(job);
+    return stage_step_next(job);
 }
 
 /* Deferred constraints are checked after the last row. If one is broken, the error doesn't tell by
@@ -350,7 +362,7 @@ static bool database_alter_for_staged(struct database *database, struct err *err
 
 /* Writes the rows and the stamp in one transaction, unless the database has the stamp already.
  * Commits once the staged batch is on the ledger's disk (delivery_await_disk). The next batch is
- * read while PostgreSQL is at work. */
+ * begun while PostgreSQL is at work. */
 static bool database_write(struct database *database, void *arg, struct err *err)
 {
     struct job *job = database->job;

@@ -23,6 +23,7 @@ struct database {
     struct postgres *postgres;
     struct postgres_tables tables;
     struct postgres_xact_start begun; /* of the last transaction for a batch */
+    struct rows_written written;      /* as the ledger had it before the batch was staged */
     bool is_shared;
     bool is_altered_for_staged;
 
@@ -61,7 +62,7 @@ MUST_CHECK bool database_try(struct database *database, database_attempt *attemp
 MUST_CHECK bool database_write_rows(struct database *database, struct database_refused *refused,
                                     struct err *err);
 
-/* For postgres_wait_with: reads the next batch while PostgreSQL is at work. */
+/* For postgres_wait_with: begins the next batch while PostgreSQL is at work. */
 int database_read_next(void *job);
 
 /* ---- database_source.c ---- */

@@ -312,7 +312,7 @@ static int64_t refused_range(const struct database_refused *refused,
 
 /* The rows borrow their records' bytes. */
 void database_refused_attach_records(struct database_refused *refused, const struct batch *batch,
-                                     const struct records *records)
+                                     struct records *records)
 {
     for (size_t i = 0; i < refused->count; i++) {
         struct ledger_refused_row *row = &refused->rows[i];
@@ -320,7 +320,8 @@ void database_refused_attach_records(struct database_refused *refused, const str
         int64_t at = range < 0 ? -1 : records_find(records, (size_t)range, row->origin.offset);
 
         if (at >= 0) {
-            row->record = stage_ledger_record(batch, records, &records->items[at]);
+            row->record =
+                stage_ledger_record(batch, records, records_make_whole(records, (size_t)at));
         }
     }
 }
@@ -359,7 +360,7 @@ struct reloaded {
 static bool refused_find_records(struct database_refused *refused, struct reloaded *reloaded,
                                  struct err *err)
 {
-    const struct active_batch *active = &refused->job->active;
+    struct active_batch *active = &refused->job->active;
 
     if (refused->is_retry) {
         if (!stage_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {

@@ -49,7 +49,7 @@ MUST_CHECK bool database_refused_store(struct database_refused *refused, struct 
 
 /* Gives each row of output.table its record. `batch` has the ranges of `records`. */
 void database_refused_attach_records(struct database_refused *refused, const struct batch *batch,
-                                     const struct records *records);
+                                     struct records *records);
 
 /* Topic, partition and offset under which a member keeps the row: those of the record that the SQL
  * had read last, or else of another one of the batch. */

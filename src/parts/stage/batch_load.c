@@ -21,7 +21,8 @@ static struct bytes bytes_of(const void *at, size_t size)
     return (struct bytes){.at = at, .size = at == NULL ? -1 : (int64_t)size};
 }
 
-static void add_message(struct records *records, size_t range, const rd_kafka_message_t *message)
+static void add_message(const struct batch_loader *loader, size_t range,
+                        const rd_kafka_message_t *message)
 {
     size_t headers_size = 0;
     void *headers = record_headers_pack(message, &headers_size);
@@ -36,14 +37,18 @@ static void add_message(struct records *records, size_t range, const rd_kafka_me
         .leader_epoch = rd_kafka_message_leader_epoch(message),
     };
 
-    records_add(records, &record);
+    if (loader->is_short) {
+        records_add_short(loader->records, &record);
+    } else {
+        records_add(loader->records, &record);
+    }
     mem_free_rare(headers);
 }
 
 bool batch_load_message(const struct batch_loader *loader, size_t range,
                         const rd_kafka_message_t *message, struct err *err)
 {
-    add_message(loader->records, range, message);
+    add_message(loader, range, message);
     return serde_read(loader->serde, loader->records, loader->records->count - 1,
                       rd_kafka_topic_name(message->rkt), loader->patience, err);
 }

@@ -12,6 +12,7 @@ struct batch_loader {
     size_t bytes_max;                /* of `records`: then they are full; 0 = never */
     struct serde *serde;             /* decodes to JSON; NULL = records stay as they are */
     const struct patience *patience; /* as for serde_read */
+    bool is_short;                   /* records_add_short; only without a serde */
 };
 
 /* Reads each range of the batch under way from from[range] on, until all is read or the records are

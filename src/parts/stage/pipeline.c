@@ -202,7 +202,7 @@ static void add_error_records(const struct batch_run *run)
     const struct batch *batch = run->batch;
 
     for (size_t i = 0; i < run->aside_count; i++) {
-        const struct input_record *input = &run->records->items[run->asides[i].record];
+        const struct input_record *input = records_make_whole(run->records, run->asides[i].record);
         const struct range *range = &batch->ranges[input->range];
         const struct definition_input *from = &batch->definition.inputs[range->input];
         const struct raw_bytes raw = records_raw(run->records, input);

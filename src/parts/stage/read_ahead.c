@@ -4,7 +4,6 @@
 #include "parts/stage/read_ahead.h"
 
 #include "base/mem.h"
-#include "parts/stage/batch_load.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,18 +15,18 @@ void read_ahead_drop(struct read_ahead *ahead)
     *ahead = (struct read_ahead){0};
 }
 
-void read_ahead_begin(struct read_ahead *ahead, struct source *source, struct serde *serde,
-                      const struct batch *batch, size_t bytes_max)
+void read_ahead_begin(struct read_ahead *ahead, struct source *source, const struct batch *batch,
+                      struct batch_loader loader)
 {
     struct read_ahead before = *ahead;
     struct err met_again;
 
     *ahead = (struct read_ahead){
-        .serde = serde,
-        .bytes_max = bytes_max,
+        .loader = loader,
         .readings = mem_array(batch->range_count, sizeof(*ahead->readings)),
         .count = batch->range_count,
     };
+    ahead->loader.records = &ahead->records;
     for (size_t i = 0; i < ahead->count; i++) {
         ahead->readings[i].range = batch->ranges[i];
         ahead->done += batch->ranges[i].from >= batch->ranges[i].until ? 1 : 0;
@@ -42,11 +41,6 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source, struct se
 static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
 {
     struct source_reading *reading = &ahead->readings[range];
-    const struct batch_loader loader = {
-        .records = &ahead->records,
-        .bytes_max = ahead->bytes_max,
-        .serde = ahead->serde,
-    };
     int32_t epoch = reading->epoch;
     rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     struct source_taken taken;
@@ -56,7 +50,7 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
         return false;
     }
     ahead->needs_schema =
-        !batch_load_add(&loader, range, reading, messages, taken.count, &met_again);
+        !batch_load_add(&ahead->loader, range, reading, messages, taken.count, &met_again);
     *count_out = taken.count;
     ahead->done += reading->done ? 1 : 0;
     if (taken.empty_from >= 0) {
@@ -68,7 +62,7 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
 
 static bool is_full(const struct read_ahead *ahead)
 {
-    return records_size(&ahead->records) >= ahead->bytes_max;
+    return records_size(&ahead->records) >= ahead->loader.bytes_max;
 }
 
 bool read_ahead_is_enough(const struct read_ahead *ahead)

@@ -7,15 +7,12 @@
 #define READ_AHEAD_H
 
 #include "core/source.h"
-#include "parts/serde/serde.h"
-#include "protocol/batch.h"
-#include "protocol/records.h"
+#include "parts/stage/batch_load.h"
 
 /* Zero at first. */
 struct read_ahead {
-    struct source *source; /* NULL = it doesn't read */
-    struct serde *serde;   /* NULL = records stay as they are */
-    size_t bytes_max;
+    struct source *source;      /* NULL = it doesn't read */
+    struct batch_loader loader; /* fills `records` */
     bool needs_schema; /* of a record: drop all of this, as only a batch in its turn can wait */
     struct source_reading *readings; /* of the batch's ranges */
     size_t count;
@@ -24,9 +21,9 @@ struct read_ahead {
     struct records records; /* not sorted */
 };
 
-/* The source is free. At most bytes_max are read. */
-void read_ahead_begin(struct read_ahead *ahead, struct source *source, struct serde *serde,
-                      const struct batch *batch, size_t bytes_max);
+/* The source is free. `loader` has no patience, and its records don't count. */
+void read_ahead_begin(struct read_ahead *ahead, struct source *source, const struct batch *batch,
+                      struct batch_loader loader);
 
 /* Takes some records that are there, without waiting. False: there are none now, or enough. */
 bool read_ahead_step(struct read_ahead *ahead);

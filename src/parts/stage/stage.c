@@ -16,7 +16,7 @@
  * A member of a shared job stores nothing in that transaction (G10, the batch in memory). Its batch
  * counts only when Kafka or the database commits it, and the ledger hears of it afterwards.
  *
- * With a backlog the next batch's input is read while one is delivered (stage_next.c). */
+ * With a backlog the next batch is begun while one is delivered (stage_next.c). */
 #include "parts/stage/stage_internal.h"
 
 #include "base/failpoint.h"
@@ -69,6 +69,17 @@ bool stage_open(struct job *job, struct err *err)
 }
 
 /* ---- the input ---- */
+
+/* SQL reads a value where it lies. Rows that have the schemas would outgrow the batch. */
+struct batch_loader stage_loader(const struct job *job)
+{
+    return (struct batch_loader){
+        .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
+        .serde = job->serde,
+        .is_short = job->pipeline->sql == NULL && job->serde == NULL &&
+                    !output_table_stores_schemas(job->pipeline->table),
+    };
+}
 
 /* A batch that is larger than batch.max.bytes ends where it was read to. Ranges of which nothing
  * was read wait for the next one. */
@@ -168,13 +179,11 @@ static bool load(struct staging *staging, struct err *err)
     int64_t *from = mem_array(batch->range_count, sizeof(*from));
     int64_t *until = mem_array(batch->range_count, sizeof(*until));
     struct patience patience = stage_patience(job);
-    const struct batch_loader loader = {
-        .records = &job->active.records,
-        .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
-        .serde = job->serde,
-        .patience = &patience,
-    };
+    struct batch_loader loader = stage_loader(job);
     bool ok;
+
+    loader.records = &job->active.records;
+    loader.patience = &patience;
 
     staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
     if (staging->is_read_ahead) {
@@ -204,6 +213,7 @@ struct ledger_record stage_ledger_record(const struct batch *batch, const struct
     const struct range *range = &batch->ranges[input->range];
     const struct raw_bytes raw = records_raw(records, input);
 
+    assert(input->schema == 0);
     return (struct ledger_record){
         .topic = batch->definition.inputs[range->input].topic,
         .partition = range->partition,
@@ -300,20 +310,17 @@ static bool staging_store(struct staging *staging, struct err *err)
     return failpoint("stage-before-commit", err);
 }
 
-static void staging_count_partitions(struct staging *staging)
+int32_t *stage_count_partitions(const struct job *job, const struct definition *definition)
 {
-    const struct definition *definition = &staging->run.batch->definition;
-    const struct topic_sides *metadata = &staging->job->topics.metadata;
+    int32_t *partitions = mem_array(definition->input_count, sizeof(*partitions));
 
-    staging->partitions =
-        mem_grow(staging->partitions, definition->input_count + 1, sizeof(*staging->partitions));
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct topic_info *info =
-            topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
+            topic_sides_find(&job->topics.metadata, SIDE_INPUTS, definition->inputs[i].topic);
 
-        staging->partitions[i] = info == NULL ? 0 : info->partitions;
+        partitions[i] = info == NULL ? 0 : info->partitions;
     }
-    staging->run.partitions = staging->partitions;
+    return partitions;
 }
 
 /* Runs the pipeline over the records, and finds the outputs. */
@@ -329,7 +336,9 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
     staging->run.is_retry = staging->retry != NULL;
-    staging_count_partitions(staging);
+    free(staging->partitions);
+    staging->partitions = stage_count_partitions(job, &staging->run.batch->definition);
+    staging->run.partitions = staging->partitions;
     staging->runs_pipeline = staging->is_idle || staging->run.limit > 0;
     if (staging->runs_pipeline && !pipeline_run(job->runtime.config, job->runtime.ledger,
                                                 job->pipeline, &staging->run, err)) {
@@ -557,9 +566,9 @@ void stage_give_up(struct job *job)
 
 void stage_close(struct job *job)
 {
-    staging_free(job->staging);
-    job->staging = NULL;
+    if (job->pipeline != NULL) {
+        stage_give_up(job);
+    }
     serde_close(job->serde);
     job->serde = NULL;
-    batch_deinit(&job->next.plan);
 }

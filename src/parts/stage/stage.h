@@ -3,7 +3,7 @@
  *
  *     stage_open → (plan → stage_batch → delivered: OUTBOX_SUPPLY → settled)… → stage_close
  *
- * With a backlog the next batch is read while one is delivered: stage_plan_next … stage_begin_next.
+ * With a backlog the next batch is begun meanwhile: stage_plan_next … stage_begin_next.
  *
  * A member of a shared job stages a batch only in memory (G10, the batch in memory):
  *
@@ -35,7 +35,8 @@ MUST_CHECK bool stage_batch(struct job *job, stage_table_creator *create, struct
 /* For waits before a batch is staged. Nothing of it is kept yet, so any stop ends them. */
 struct patience stage_patience(struct job *job);
 
-/* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. */
+/* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. Its
+ * value must be whole (records_make_whole). */
 struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,
                                          const struct input_record *input);
 
@@ -95,6 +96,8 @@ struct next_batch {
     struct tick tick_before;     /* the plan took the tick */
     uint64_t assignment_changes; /* when it was made: it is for the partitions of that time */
     int read_ms;                 /* so long after a reading that found nothing comes the next one */
+    struct batch_run run;        /* in which its rows are made; without records = not yet */
+    int32_t *partitions;         /* for that run */
 };
 
 /* Phase STAGED: with a backlog, plans the next batch and begins to read it. Cheap otherwise. An
@@ -102,8 +105,9 @@ struct next_batch {
  * way unsettled, and its input might be gone by the next start (S3, references to the input). */
 void stage_plan_next(struct job *job);
 
-/* Reads some of its records. Returns how many ms later there may be more; 0 = there are. */
-int stage_read_next(struct job *job);
+/* Reads some of its records, or makes some of its rows for PostgreSQL. Returns how many ms later
+ * there may be more to do; 0 = there is. */
+int stage_step_next(struct job *job);
 
 /* The batch before is settled: the next one, if there is one, is under way. Phase PLANNED. */
 void stage_begin_next(struct job *job);

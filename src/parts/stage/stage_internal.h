@@ -36,6 +36,12 @@ struct staging *staging_new(struct job *job);
  * set only its ranges and its limit. Its staging needn't read anything. */
 void staging_plan(struct job *job, struct batch *batch);
 
+/* How the job's batches are read. It has no records and no patience yet. */
+struct batch_loader stage_loader(const struct job *job);
+
+/* How many partitions each input has; the caller frees the array. */
+int32_t *stage_count_partitions(const struct job *job, const struct definition *definition);
+
 /* ---- stage_retry.c ---- */
 
 /* The ranges that its records came from. */

@@ -1,16 +1,20 @@
-/* The input of a pipeline's next batch is read while one batch is delivered.
+/* A pipeline's next batch is begun while one batch is delivered.
  *
- *     a staged batch ─► there is a backlog: the next plan ─► its input is read ─► the batch before
- *     is settled ─► the next one is the batch under way, and stage.c reads the rest of it
+ *     a staged batch ─► there is a backlog: the next plan ─► its input is read ─► output.table
+ *     makes its rows for PostgreSQL ─► the batch before is settled ─► the next one is the batch
+ *     under way, and stage.c does the rest
  *          └ a stop, or a record's schema isn't known: nothing of the next batch is left
  *
  * The ledger learns nothing of the next batch here. A failure comes again when the batch has its
  * turn, and counts only then. */
 #include "parts/stage/stage_internal.h"
 
+#include <stdlib.h>
+
 enum {
     PLAN_WAIT_MS = 200,
     READ_MS = 2, /* so soon there may be more records; later if there are none then */
+    SYNC_MS = 1,
     REST_MS = 20,
 };
 
@@ -19,8 +23,18 @@ static bool next_is_planned(const struct job *job)
     return job->next.plan.range_count > 0;
 }
 
+static void next_forget_run(struct next_batch *next)
+{
+    batch_run_drop_asides(&next->run);
+    free(next->partitions);
+    next->partitions = NULL;
+    next->run = (struct batch_run){0};
+}
+
 void stage_drop_next(struct job *job)
 {
+    output_table_drop(job->pipeline->table);
+    next_forget_run(&job->next);
     if (next_is_planned(job)) {
         job->planner.tick = job->next.tick_before;
         batch_deinit(&job->next.plan);
@@ -67,8 +81,7 @@ void stage_plan_next(struct job *job)
     if (job->staging != NULL) {
         next_take_epochs(job);
     }
-    read_ahead_begin(&job->ahead, job->reader.source, job->serde, &next->plan,
-                     (size_t)job->runtime.config->batch_max_bytes);
+    read_ahead_begin(&job->ahead, job->reader.source, &next->plan, stage_loader(job));
     records_reserve(&job->ahead.records, job->active.records.count + SOURCE_TAKE_MAX);
 }
 
@@ -81,7 +94,36 @@ static int next_wait_longer(struct next_batch *next)
     return wait_ms;
 }
 
-int stage_read_next(struct job *job)
+/* All its input is read. Returns as stage_step_next. */
+static int next_make_rows(struct job *job)
+{
+    struct next_batch *next = &job->next;
+    struct records *records = &job->ahead.records;
+    struct err met_again;
+    bool is_synced;
+
+    if (job->pipeline->sql != NULL) {
+        return REST_MS; /* SQL runs in the batch's transaction */
+    }
+    if (next->run.records == NULL) {
+        /* While the ledger is synced, reading it would wait, and PostgreSQL would get no rows. */
+        if (!ledger_synced(job->runtime.ledger, false, &is_synced, &met_again) || !is_synced) {
+            return SYNC_MS;
+        }
+        records_sort(records, next->plan.range_count);
+        next->partitions = stage_count_partitions(job, &next->plan.definition);
+        next->run = (struct batch_run){.batch = &next->plan,
+                                       .records = records,
+                                       .limit = records->count,
+                                       .partitions = next->partitions,
+                                       .two_clusters = job->runtime.config->two_clusters,
+                                       .memory_max = job->runtime.config->memory_max_bytes};
+        output_table_begin(job->pipeline->table, &next->run);
+    }
+    return output_table_step(job->pipeline->table) ? 0 : REST_MS;
+}
+
+int stage_step_next(struct job *job)
 {
     if (!next_is_planned(job) || stop_requested(&job->runtime.loop.stop)) {
         return REST_MS;
@@ -94,7 +136,7 @@ int stage_read_next(struct job *job)
         stage_drop_next(job);
         return REST_MS;
     }
-    return read_ahead_is_enough(&job->ahead) ? REST_MS : next_wait_longer(&job->next);
+    return read_ahead_is_enough(&job->ahead) ? next_make_rows(job) : next_wait_longer(&job->next);
 }
 
 void stage_begin_next(struct job *job)
@@ -112,6 +154,10 @@ void stage_begin_next(struct job *job)
         job->next.assignment_changes != job->topics.assignment.changes) {
         stage_drop_next(job); /* a rebalance comes first */
         return;
+    }
+    if (job->next.run.records != NULL) {
+        output_table_finish(job->pipeline->table);
+        next_forget_run(&job->next);
     }
     plan->number = job->runtime.identity->batch + 1;  /* a member's ledger has counted on since */
     plan->started_ms = job->delivery.acknowledged_ms; /* with the end of the batch before */
