@@ -29,7 +29,7 @@ from service import Service, program                            # noqa: E402
 
 STEP_S_MAX = 300    # of a busy machine
 PAUSE_S = 2         # lets the load make a difference
-WAIT = "--wait", "3"    # for Debezium, which lags far less here than the default allows
+WAIT = "--wait", "3"    # seconds for Debezium to catch up, which hardly lags here; the default is 30
 ENDING_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 
 TABLES = "customers", "orders", "visits"
@@ -105,15 +105,15 @@ class Demo:
         show(f"$ {typed}\n{answer.text}")
 
     def start(self) -> None:
-        tell("oncesinkd shop.conf: README's eight lines with these ports, and one more for compare")
+        tell("oncesinkd runs shop.conf: README's 8 lines, and one more for compare")
         show("\n".join(f"{name:21} = {value}" for name, value in self.job.settings.items()))
         self.job.start()
         self.wait_for("the tables", lambda: {f"public.{table}" for table in TABLES} <= self.copy.types().keys())
-        tell("the job has created the three tables in copy")
+        tell("the job has created the tables in copy")
 
     def kill(self) -> None:
         with self.load():
-            tell(f"a load begins in shop: {pgbench.TRANSACTIONS_PER_S} transactions a second insert, update and delete")
+            tell(f"a load inserts, updates and deletes: {pgbench.TRANSACTIONS_PER_S} transactions a second")
             time.sleep(PAUSE_S)
             self.job.kill()
             tell("kill -9 of the job")
@@ -122,15 +122,16 @@ class Demo:
             tell("the job is started again")
             time.sleep(PAUSE_S)
         self.wait_for_equal_tables()
-        tell("the load pauses. Nothing is missing or doubled, not even in visits, which has no key")
+        tell("the load pauses. No row is lost or doubled, though visits has no key")
         self.recover("compare", code=0)
 
     def migrate(self) -> None:
         with self.load():
             self.shop.run(MIGRATION)
-            tell(f"the load goes on, and shop gets a migration: {MIGRATION}")
+            tell("the load goes on, and shop gets a migration")
+            show(MIGRATION)
             self.wait_for("the new column", lambda: "is_gift" in self.copy.types()["public.orders"])
-            tell("the job has added the column. But Debezium sends no event for the older rows")
+            tell("the job has added the column, but no event tells of the older rows")
             self.recover("compare", "--table", "public.orders", *WAIT, code=2)
             tell("repair writes these rows, while load and job run")
             self.recover("repair", "--table", "public.orders", *WAIT, "--yes", code=0)
@@ -140,7 +141,7 @@ class Demo:
         print("  The copy equals its source, after a kill and a migration.\n", flush=True)
 
     def keep(self) -> None:
-        print("  All keeps running, on 127.0.0.1 and without passwords. Try this in another terminal:", flush=True)
+        print("  All keeps running, on 127.0.0.1 and without passwords. In another terminal:", flush=True)
         show(f"psql {self.shop.address} -c \"UPDATE customers SET name = 'Ada' WHERE id = 1\"\n"
              f"psql {self.copy.address} -c 'SELECT * FROM customers WHERE id = 1'\n"
              f"cd {shlex.quote(str(self.folder))}\n"
@@ -170,11 +171,11 @@ def run(keep: bool) -> None:
         server = started.enter_context(Postgres(**LOGICAL))
         shop, copy = server.create("shop"), server.create("copy")
         shop.run(SHOP)
-        tell("PostgreSQL runs. The database shop has three tables, and the database copy is empty")
+        tell("PostgreSQL runs, with two databases: shop has 3 tables, copy is empty")
         kafka = started.enter_context(Kafka())
         tell(f"Kafka {VERSION} runs")
         capture(started.enter_context(Connect(kafka, ["postgres"])), shop)
-        tell("Debezium runs in Kafka Connect, and writes a topic for each table of shop")
+        tell("Debezium runs in Kafka Connect, and writes a topic for each table")
 
         demo = Demo(folder, kafka, shop, copy)
         started.callback(demo.job.close)
