@@ -114,6 +114,7 @@ class Demo:
     def kill(self) -> None:
         with self.load():
             tell(f"a load inserts, updates and deletes: {pgbench.TRANSACTIONS_PER_S} transactions a second")
+            self.wait_for("the load's first rows", lambda: self.copy.rows("SELECT 1 FROM customers WHERE spent > 0") != [])
             time.sleep(PAUSE_S)
             self.job.kill()
             tell("kill -9 of the job")
