@@ -1,7 +1,7 @@
 /* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
  * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
  * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once.
- * The same holds for the topic's latest deletes (table/repeats.h).
+ * The same holds for the topic's latest events (table/repeats.h).
  *
  * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses stays
  * staged, and isn't run again when the job starts with output.alter.columns. */
@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "config/config_list.h"
+#include "table/compat.h"
 
 /* Their names in the ledger's table of schema registry answers. */
 #define KEPT_AS         "source"
@@ -149,7 +150,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
     } else if (theirs != NULL) {
         source_table_merge(&source, theirs);
     }
-    source.keeps_old_forms = false; /* the ledger knows that by itself */
+    source.keeps_old_forms = source.lacks_soft_deletes = false; /* the ledger knows that itself */
     json = source_table_write(&source);
     if (stored == NULL || strcmp(stored, json) != 0) {
         output_table_drop(table);
@@ -160,6 +161,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
                  ledger_answer_put(table->ledger, KEPT_AS, topic->topic, json, wall_ms, err), err);
     }
     source.keeps_old_forms = def != NULL && def->release != RELEASE_NONE;
+    source.lacks_soft_deletes = def != NULL && !compat_has_soft_deletes(def);
     *json_out = ok ? source_table_write(&source) : NULL;
     source_table_deinit(&source);
     free(stored);

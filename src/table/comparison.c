@@ -247,7 +247,8 @@ static void comparison_add(struct comparison *comparison, const struct column *s
             strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->name,
                        source->sql_name, source->type);
         }
-    } else if (why == NULL && pair.copy->source != FROM_FIELD) {
+    } else if (why == NULL && pair.copy->source != FROM_FIELD &&
+               (pair.copy->source != FROM_DELETED || pair.copy == comparison->deleted)) {
         why = "the job fills it from the record";
     }
     if (why != NULL) {
@@ -415,11 +416,12 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
     const struct table_def *copy = facts->defs[IN_COPY];
     const struct table_def *source = facts->defs[IN_SOURCE];
     const size_t flag_size = strlen(CHANGE_DELETED_FIELD);
+    bool has_soft_deletes = facts->note == NULL || !facts->note->lacks_soft_deletes;
 
     *comparison = (struct comparison){
         .facts = *facts,
         .columns = mem_array(source->count, sizeof(*comparison->columns)),
-        .deleted = copy->parts[FROM_DELETED],
+        .deleted = has_soft_deletes ? copy->parts[FROM_DELETED] : NULL,
     };
     if (comparison->deleted == NULL &&
         table_def_column(source, CHANGE_DELETED_FIELD, flag_size, 0) == NULL) {

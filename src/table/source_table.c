@@ -150,6 +150,7 @@ char *source_table_write(const struct source_table *source)
     object_add_flag(doc, root, "has_schema", source->has_schema);
     object_add_flag(doc, root, "several_sources", source->has_several_sources);
     object_add_flag(doc, root, "old_forms", source->keeps_old_forms);
+    object_add_flag(doc, root, "no_soft_deletes", source->lacks_soft_deletes);
     object_add_position(doc, root, "since", source->since);
     object_add_position(doc, root, "snapshot", source->snapshot);
     list = yyjson_mut_obj_add_arr(doc, root, "key");
@@ -226,6 +227,7 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .has_schema = yyjson_is_true(yyjson_obj_get(root, "has_schema")),
         .has_several_sources = yyjson_is_true(yyjson_obj_get(root, "several_sources")),
         .keeps_old_forms = yyjson_is_true(yyjson_obj_get(root, "old_forms")),
+        .lacks_soft_deletes = yyjson_is_true(yyjson_obj_get(root, "no_soft_deletes")),
         .since = json_read_position(yyjson_obj_get(root, "since")),
         .snapshot = json_read_position(yyjson_obj_get(root, "snapshot")),
         .fields = mem_array(fields.max, sizeof(*source_out->fields)),

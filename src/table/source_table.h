@@ -37,12 +37,20 @@ struct source_position {
     int64_t order; /* among the events of one millisecond */
 };
 
+/* Where an event is in the source's log. PostgreSQL's transactions overlap there, and come in the
+ * order of their commits. MySQL's positions begin again in each file. */
+struct log_position {
+    struct source_position at;
+    int64_t part; /* grows with each transaction, or with each file; 0 = the event doesn't tell */
+};
+
 /* Zero is empty. The names are owned. */
 struct source_table {
     char *connector, *db, *schema, *table; /* as the events' `source` has them */
     bool has_schema;                       /* without one, the fields are those that were seen */
     bool has_several_sources;              /* events of other tables came in this topic, too */
     bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
+    bool lacks_soft_deletes;               /* … among them, that kafka_deleted gets its field */
     struct config_list key;                /* the names of the key's fields; none = it has no key */
     struct source_field *fields;
     size_t count;

@@ -359,6 +359,9 @@ bool diff_describe(struct database_diff *diff, struct diff_table *table, struct 
     table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
     if (table->comparison.count == 0) {
         table->not_compared = "none of its columns can be compared";
+    } else if (table->note == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&
+               table->defs[IN_SOURCE]->parts[FROM_DELETED] != NULL) { /* table/compat.h */
+        table->not_compared = "only oncesink_source can tell what its kafka_deleted means";
     } else if (diff->options.needs_key && table->comparison.key_count == 0) {
         table->not_compared = "it has no key";
         table->refusal = NULL;

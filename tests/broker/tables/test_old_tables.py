@@ -16,16 +16,20 @@ from service import program
 STEPS_OF_0_3 = sorted((pathlib.Path(__file__).resolve().parents[3] / "schema").glob("0*.sql"))[:19]
 
 
+def make_ledger_of_0_3(service, job, columns):
+    with contextlib.closing(sqlite3.connect(service.ledger, isolation_level=None)) as ledger:
+        ledger.executescript("PRAGMA synchronous = OFF;" + "".join(step.read_text() for step in STEPS_OF_0_3))
+        ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)", [uuid.uuid4().hex, job])
+        ledger.execute("INSERT INTO oncesink_schema VALUES ('postgresql', 't', ?, 1)", [columns])
+        ledger.executescript("PRAGMA application_id = 0x4f4e4345; PRAGMA user_version = 19")
+
+
 def case_of_0_3(new_case, database, table, columns='"id" TEXT', **settings):
     """A job with a ledger as that release leaves it. `columns`: what the release has kept of the table."""
     database.run(table)
     case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.create.topics": "true",
                                   "recovery.settle.ms": 200, **settings})
-    with contextlib.closing(sqlite3.connect(case.service.ledger, isolation_level=None)) as ledger:
-        ledger.executescript("PRAGMA synchronous = OFF;" + "".join(step.read_text() for step in STEPS_OF_0_3))
-        ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)", [uuid.uuid4().hex, case.name])
-        ledger.execute("INSERT INTO oncesink_schema VALUES ('postgresql', 't', ?, 1)", [columns])
-        ledger.executescript("PRAGMA application_id = 0x4f4e4345; PRAGMA user_version = 19")
+    make_ledger_of_0_3(case.service, case.name, columns)
     return case
 
 
@@ -42,6 +46,16 @@ def test_kafka_deleted_stays_a_column_like_any_other(new_case, database):
     case.until_end()
     assert database.rows("SELECT * FROM t") == [(2, 7)]
     assert "For soft deletes, fill a new table" in case.service.log()
+
+
+def test_compare_takes_that_column_for_no_soft_delete(drift):
+    make_ledger_of_0_3(drift.service, drift.name, '"id" TEXT')
+    drift.create("t", "id int PRIMARY KEY, kafka_deleted int", "(1, 1), (2, 0)")
+    drift.run_job()
+    assert drift.recover("compare").text.endswith(" 2  equal\n")
+    drift.copy.run("DELETE FROM oncesink_source")
+    drift.set(input__topics=f"{drift.name}.public.t")
+    assert "what its kafka_deleted means" in drift.recover("compare").text
 
 
 @pytest.mark.parametrize("writer, lacks", [("today", "{}"), ("0.4", "{old_tables}"), ("0.3", "{old_tables,began,retried,reread}")])
