@@ -293,19 +293,21 @@ static void add_copy_of_row(struct buffer *text, const struct postgres_writer *w
                lists->has_new_key.at);
 }
 
-/* TRUNCATE needs a permission of its own, and locks readers out. A retry that can't spare newer
- * rows only returns a row: row_make refuses such a record, but a row may be retried as a row. */
-static void add_truncation(struct buffer *text, const struct postgres_writer *writer,
-                           const struct lists *lists)
+/* A delete by the key, or a truncate: TRUNCATE needs a permission of its own, and locks readers
+ * out. If row_make would refuse the record with ROW_NO_AGE, the statement only returns the op's
+ * letter. That is for rows that are retried as rows. */
+static void add_deletion_or_refusal(struct buffer *text, const struct postgres_writer *writer,
+                                    const struct lists *lists, enum rows_op op)
 {
     char *guard = version_guard_for_delete(&writer->guard, "s");
+    bool needs_age = op == ROWS_TRUNCATE || writer->guard.version != NULL;
 
-    if (writer->guard.is_retry && guard == NULL) {
-        strbuf_add(text, "SELECT '%c' FROM ", ROWS_TRUNCATE);
+    if (writer->guard.is_retry && guard == NULL && needs_age) {
+        strbuf_add(text, "SELECT '%c' FROM ", op);
         add_source(text, writer, 1);
-        strbuf_add(text, " s");
+        strbuf_add(text, " s LIMIT 1");
     } else {
-        add_deletion(text, writer, lists, NULL);
+        add_deletion(text, writer, lists, op == ROWS_TRUNCATE ? NULL : lists->same_key.at);
     }
     free(guard);
 }
@@ -329,7 +331,7 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         break;
     case STATEMENT_DELETE:
         if (writer->is_keyed) {
-            add_deletion(&text, writer, &lists, lists.same_key.at);
+            add_deletion_or_refusal(&text, writer, &lists, ROWS_DELETE);
         } else {
             add_deletion_of_equal(&text, writer, &lists);
         }
@@ -348,7 +350,7 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         }
         break;
     case STATEMENT_TRUNCATE:
-        add_truncation(&text, writer, &lists);
+        add_deletion_or_refusal(&text, writer, &lists, ROWS_TRUNCATE);
         break;
     case STATEMENT_OLD_VALUES:
     case STATEMENTS:

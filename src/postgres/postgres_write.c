@@ -233,15 +233,16 @@ static bool chunk_send_rounds(struct chunk *chunk, struct round_row **plan, size
 }
 
 /* A statement has returned a row, so it has failed. A merge returns the flags of the row that it
- * couldn't write. A delete that has found no equal row returns an empty text, and a truncate its
- * letter. */
+ * couldn't write. A delete that has found no equal row returns an empty text, and one that can't
+ * be retried the letter of its op. */
 static bool chunk_refuse_found(const struct postgres_writer *writer, struct err *err)
 {
     const char *flags = postgres_text(writer->postgres, 0, 0);
     const char *needed = strchr(flags, FLAG_NEEDED);
 
-    if (flags[0] == ROWS_TRUNCATE) {
-        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: truncate: " ROW_NO_AGE);
+    if (flags[0] == ROWS_TRUNCATE || flags[0] == ROWS_DELETE) {
+        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_AGE,
+                       flags[0] == ROWS_DELETE ? "delete" : "truncate");
     }
     if (needed == NULL) {
         return err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);

@@ -479,14 +479,11 @@ static void tell_retry(const struct retrying *it)
     }
 }
 
-static bool retry_records(struct survey *survey, struct err *err)
+static bool retry_from_ledger(struct survey *survey, struct err *err)
 {
     struct retrying it = {.survey = survey};
     bool ok;
 
-    if (survey->config->group_share && config_stages_batches(survey->config)) {
-        return shared_retry(survey, err);
-    }
     it.in_errors = mem_array(survey->line.offset_count, sizeof(bool));
     ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
          (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
@@ -495,6 +492,26 @@ static bool retry_records(struct survey *survey, struct err *err)
         tell_retry(&it);
     }
     free(it.in_errors);
+    return ok;
+}
+
+/* A deleted row leaves nothing that a retried record could be compared with. Only a person can know
+ * of it, so the answer says that before --yes. */
+static bool retry_records(struct survey *survey, struct err *err)
+{
+    const struct config *config = survey->config;
+    bool ok = config->group_share && config_stages_batches(config) ? shared_retry(survey, err)
+                                                                   : retry_from_ledger(survey, err);
+
+    if (ok && !survey->nothing && config->output_table != NULL &&
+        config->table.key != TABLE_KEY_NONE) {
+        answer_add(&survey->answer,
+                   "A table with a key may have had later records for these rows. A retried record "
+                   "brings a deleted row back, unless the table has kafka_deleted. Without "
+                   "kafka_offset and kafka_partition it may also replace a newer row, or lose "
+                   "against an older one of its millisecond. If that can happen, choose records "
+                   "with --record; for a copy of a database, repair is the safer command.");
+    }
     return ok;
 }
 

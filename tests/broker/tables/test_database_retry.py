@@ -200,6 +200,20 @@ def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new
     assert (story.table(), story.aside()) == ([1, 21], [])
 
 
+def test_a_delete_that_is_retried_as_a_row_spares_a_newer_version(new_story, database):
+    story = new_story([], table="(id int PRIMARY KEY, a int)", **SET_ASIDE, **{"output.table.version": "a"})
+    database.run("INSERT INTO t VALUES (1, 1); CREATE TABLE child (id int REFERENCES t); INSERT INTO child VALUES (1)")
+    send_in_one_millisecond(story, (1, None), (1, {"a": 2}))
+    story.die("stage-after-commit")
+    story.lose_input(2)
+    story.run()
+    database.run("DROP TABLE child")
+    assert "brings a deleted row back" in story.do("retry")
+    story.run()
+    assert story.table() == [2]
+    assert "delete: it isn't retried" in story.case.rows("SELECT reason FROM set_aside_records")[0][0]
+
+
 def test_a_retried_change_of_a_key_revives_only_its_own_copy(new_story, database):
     def change(old, new):
         return [(old, {"op": "d", "before": {"id": old}, "after": None}, {"__debezium.newkey": {"id": new}}),
