@@ -35,9 +35,9 @@ struct table_run {
     struct tombstones tombstones;
     uint32_t *order;
     size_t count;
-    size_t taken;          /* of `order` */
-    bool *new_key_follows; /* as change_order_join_keys gives it */
-    bool needs_ddl;        /* a table or a column is missing, or too narrow */
+    size_t taken;    /* of `order` */
+    bool *is_paired; /* as change_order_join_keys gives it */
+    bool needs_ddl;  /* a table or a column is missing, or too narrow */
 
     /* From the first event on whose key has gained fields: its table, and its record. */
     struct target *rekeyed;
@@ -88,7 +88,9 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
         .is_one_partition = table_run_has_one_partition(table_run, record),
         .is_retry = table_run->run->is_retry,
         .table = &topic->drift.source,
-        .new_key_follows = table_run->new_key_follows != NULL && table_run->new_key_follows[record],
+        /* Before the sorting, any record may turn out to be. */
+        .is_paired = table_run->order == NULL ||
+                     (table_run->is_paired != NULL && table_run->is_paired[record]),
     };
 
     return row_make(&table_run->row, topic->target->def, &source, change);
@@ -224,20 +226,45 @@ static void warn_of_repeated_key_change(const struct table_run *table_run, struc
     }
 }
 
-/* After row_make: notes a delete, or finds out whether one follows the row (table/repeats.h). */
-static void table_run_follow_deletes(struct table_run *table_run, struct topic_target *topic,
+/* The event has no key, so nothing keeps the table from getting it twice. Without `part`, a
+ * position also goes back when transactions overlap. */
+static void warn_of_duplicates(const struct table_run *table_run, struct topic_target *topic,
+                               const struct change *change, struct log_position position)
+{
+    struct table_def *def = topic->target->def;
+    bool is_repeat = repeats_note_run(&topic->repeats, change, position.at) ||
+                     (position.part != 0 && !topic->drift.source.has_several_sources &&
+                      repeats_has(&topic->repeats, change, position));
+
+    if (is_repeat && warn_once(&def->warned, WARN_OF_DUPLICATES)) {
+        log_warning("%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
+                    "table has no key, so it may have rows twice now, or lack some: "
+                    "oncesink-recover compare %s tells. A primary key in the source and in the "
+                    "copy prevents this",
+                    def->name, config_path(table_run->targets->config));
+    }
+}
+
+/* After row_make: notes the event, or finds out whether its row's delete follows
+ * (table/repeats.h). */
+static void table_run_follow_repeats(struct table_run *table_run, struct topic_target *topic,
                                      const struct change *change)
 {
     bool deletes = change->op == CHANGE_DELETE || change->op == CHANGE_TRUNCATE;
     struct row *row = &table_run->row;
-    struct source_position position;
+    bool lacks_key =
+        row->key == NULL && change_part_is_null(&change->key) && change->op < CHANGE_TOMBSTONE;
+    struct log_position position;
 
-    if (!(deletes || row->lacks_values) || table_run->run->is_retry ||
+    if (!(deletes || lacks_key || row->lacks_values) || table_run->run->is_retry ||
         !drift_position(change, &position)) {
         return;
     }
-    if (deletes) {
-        repeats_note_delete(&topic->repeats, change, position);
+    if (lacks_key) {
+        warn_of_duplicates(table_run, topic, change, position);
+    }
+    if (deletes || lacks_key) {
+        repeats_note(&topic->repeats, change, position);
         return;
     }
     /* One source may lag behind another, so the positions of two tell nothing. */
@@ -302,7 +329,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = table_run_make_row(table_run, change, record);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
-        table_run_follow_deletes(table_run, table_run_topic(table_run, record), change);
+        table_run_follow_repeats(table_run, table_run_topic(table_run, record), change);
     }
     if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
@@ -378,7 +405,7 @@ static void table_run_sort(struct table_run *table_run)
     table_run->order = has_parents
                            ? change_order_by_log(run, &table_run->count)
                            : change_order(run->records, run->first, run->limit, &table_run->count);
-    table_run->new_key_follows = change_order_join_keys(run, table_run->order, table_run->count);
+    table_run->is_paired = change_order_join_keys(run, table_run->order, table_run->count);
 }
 
 /* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
@@ -410,7 +437,7 @@ static void table_run_deinit(struct table_run *table_run)
     rows_deinit(&table_run->rows);
     row_deinit(&table_run->row);
     free(table_run->tombstones.slots);
-    free(table_run->new_key_follows);
+    free(table_run->is_paired);
     free(table_run->order);
     free(table_run->inputs);
     free(table_run->ends);

@@ -290,11 +290,16 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
     return false;
 }
 
-struct bytes change_old_key(const struct input_record *record)
+struct bytes change_header(const struct input_record *record, const char *name)
 {
     struct bytes value;
 
-    return find_header(record->headers, "oldkey", &value) ? value : (struct bytes){.size = -1};
+    return find_header(record->headers, name, &value) ? value : (struct bytes){.size = -1};
+}
+
+struct bytes change_old_key(const struct input_record *record)
+{
+    return change_header(record, "oldkey");
 }
 
 /* ByLogicalTableRouter adds its field to the record's key, but not to the key in a header. */

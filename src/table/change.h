@@ -105,6 +105,9 @@ int64_t change_source_ms(const struct change *change);
  * old key as JSON. Returns null for any other record. */
 struct bytes change_old_key(const struct input_record *record);
 
+/* The value of the header __debezium.NAME; null = the record has none. */
+struct bytes change_header(const struct input_record *record, const char *name);
+
 /* ---- JSON as records have it ---- */
 
 /* Parses whatever SQLite accepts as JSON, so that one invalid string doesn't cost a record its

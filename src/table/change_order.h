@@ -21,8 +21,8 @@ uint32_t *change_order_by_log(const struct batch_run *run, size_t *count_out);
 
 /* Debezium sends a change of a primary key as a delete and an insert, often to two partitions.
  * Rearranges `order` so that the two come together, after all that precedes either one in its
- * partition. Returns a flag for each of the run's records: it is a delete whose insert follows. The
- * caller frees the flags; NULL = no record has one. In change_order_keys.c. */
+ * partition. Returns a flag for each of the run's records: it is a delete whose insert follows, or
+ * that insert. The caller frees the flags; NULL = no record has one. In change_order_keys.c. */
 bool *change_order_join_keys(const struct batch_run *run, uint32_t *order, size_t count);
 
 #endif

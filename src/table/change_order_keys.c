@@ -145,11 +145,12 @@ struct place {
     uint32_t range;
     uint32_t next;    /* in its partition */
     uint32_t partner; /* the other half, if that is in another partition */
+    bool is_insert;   /* which has such a partner */
 };
 
 /* Gives each insert the earliest free delete that isn't later. */
 static void halves_pair(const struct half *halves, size_t count, struct place *places,
-                        bool *is_followed)
+                        bool *is_paired)
 {
     for (size_t i = 0, first = 0; i < count; i++) {
         struct place *delete;
@@ -162,8 +163,10 @@ static void halves_pair(const struct half *halves, size_t count, struct place *p
             continue;
         }
         delete = &places[halves[first].at];
-        is_followed[delete->record] = delete->range != insert->range || delete < insert;
+        is_paired[delete->record] = delete->range != insert->range || delete < insert;
+        is_paired[insert->record] = is_paired[delete->record];
         if (delete->range != insert->range) {
+            insert->is_insert = true;
             delete->partner = halves[i].at;
             insert->partner = halves[first].at;
         }
@@ -174,7 +177,7 @@ static void halves_pair(const struct half *halves, size_t count, struct place *p
 /* The first record that can come now, on the way to the next one of that range. `heads`: each
  * range's next record. Pairs that wait for each other in a circle can't be true: one is parted. */
 static uint32_t places_find_ready(struct place *places, const uint32_t *heads, size_t range_count,
-                                  uint32_t range, bool *is_followed)
+                                  uint32_t range, bool *is_paired)
 {
     for (size_t steps = 0;; steps++) {
         struct place *head = &places[heads[range]];
@@ -184,7 +187,7 @@ static uint32_t places_find_ready(struct place *places, const uint32_t *heads, s
             return heads[range];
         }
         if (steps == range_count) {
-            is_followed[head->record] = is_followed[partner->record] = false;
+            is_paired[head->record] = is_paired[partner->record] = false;
             head->partner = partner->partner = NONE;
             return heads[range];
         }
@@ -199,14 +202,14 @@ bool *change_order_join_keys(const struct batch_run *run, uint32_t *order, size_
     struct half *halves = halves_find(run, order, count, &half_count);
     struct place *places;
     uint32_t *heads;
-    bool *is_followed;
+    bool *is_paired;
 
     if (halves == NULL) {
         return NULL;
     }
     places = mem_array(count, sizeof(*places));
     heads = mem_array(range_count, sizeof(*heads));
-    is_followed = mem_array(run->records->count, sizeof(*is_followed));
+    is_paired = mem_array(run->records->count, sizeof(*is_paired));
     memset(heads, 0xff, range_count * sizeof(*heads)); /* NONE */
     for (uint32_t at = (uint32_t)count; at-- > 0;) {
         uint32_t range = run->records->items[order[at]].range;
@@ -215,13 +218,13 @@ bool *change_order_join_keys(const struct batch_run *run, uint32_t *order, size_
             .record = order[at], .range = range, .next = heads[range], .partner = NONE};
         heads[range] = at;
     }
-    halves_pair(halves, half_count, places, is_followed);
+    halves_pair(halves, half_count, places, is_paired);
     for (size_t at = 0, done = 0; at < count; at++) {
         while (heads[places[at].range] <= at) {
             uint32_t ready =
-                places_find_ready(places, heads, range_count, places[at].range, is_followed);
+                places_find_ready(places, heads, range_count, places[at].range, is_paired);
 
-            if (places[ready].partner != NONE && !is_followed[places[ready].record]) {
+            if (places[ready].partner != NONE && places[ready].is_insert) {
                 ready = places[ready].partner; /* the delete comes first */
             }
             for (int turn = 0; turn < 2 && ready != NONE; turn++, ready = places[ready].partner) {
@@ -233,5 +236,5 @@ bool *change_order_join_keys(const struct batch_run *run, uint32_t *order, size_
     free(halves);
     free(places);
     free(heads);
-    return is_followed;
+    return is_paired;
 }

@@ -34,7 +34,8 @@ void drift_reset(struct drift *drift, const char *json)
 /* Members of the event's `source`; NULL = it lacks that one. */
 struct origin {
     yyjson_val *db, *schema, *table, *snapshot, *time_ms;
-    yyjson_val *log; /* its position in the source's log */
+    yyjson_val *log;             /* its position in the source's log */
+    yyjson_val *sequence, *file; /* PostgreSQL's and MySQL's */
 };
 
 static void origin_take(struct origin *origin, const char *name, yyjson_val *value)
@@ -43,12 +44,16 @@ static void origin_take(struct origin *origin, const char *name, yyjson_val *val
     case 'd':
         origin->db = strcmp(name, "db") == 0 ? value : origin->db;
         break;
+    case 'f':
+        origin->file = strcmp(name, "file") == 0 ? value : origin->file;
+        break;
     case 'l':
     case 'p':
         origin->log = strcmp(name, "lsn") == 0 || strcmp(name, "pos") == 0 ? value : origin->log;
         break;
     case 's':
         origin->schema = strcmp(name, "schema") == 0 ? value : origin->schema;
+        origin->sequence = strcmp(name, "sequence") == 0 ? value : origin->sequence;
         origin->snapshot = strcmp(name, "snapshot") == 0 ? value : origin->snapshot;
         break;
     case 't':
@@ -98,13 +103,31 @@ static struct source_position origin_position(const struct origin *origin,
                                     .order = number_or(origin->log, change->record->offset)};
 }
 
-bool drift_position(const struct change *change, struct source_position *position_out)
+/* `sequence` is a text such as ["24023128","24023184"], whose first number is the end of the
+ * transaction before. In the connector's first transaction that is null. */
+static int64_t origin_part(const struct origin *origin)
+{
+    const char *sequence = yyjson_get_str(origin->sequence);
+    const char *file = yyjson_get_str(origin->file);
+    const char *dot = file == NULL ? NULL : strrchr(file, '.');
+    int64_t part;
+
+    if (sequence == NULL) {
+        return dot == NULL ? 0 : strtoll(dot + 1, NULL, 10);
+    }
+    part = strtoll(sequence + strspn(sequence, "[\""), NULL, 10);
+    return part > 0 ? part : 1;
+}
+
+bool drift_position(const struct change *change, struct log_position *position_out)
 {
     const struct origin origin = change->is_debezium ? origin_read(change) : (struct origin){0};
 
-    *position_out = (struct source_position){.time_ms = number_or(origin.time_ms, 0),
-                                             .order = number_or(origin.log, 0)};
-    return position_out->order > 0;
+    *position_out = (struct log_position){
+        .at = {.time_ms = number_or(origin.time_ms, 0), .order = number_or(origin.log, 0)},
+        .part = origin_part(&origin)};
+    return position_out->at.order > 0 &&
+           (!yyjson_is_str(origin.snapshot) || IS_TEXT(origin.snapshot, "false"));
 }
 
 /* PostgreSQL refuses JSON with other texts. */

@@ -41,8 +41,7 @@ static inline bool drift_is_known(const struct drift *drift)
  * purpose. */
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def);
 
-/* When the change happened in the source. False: the record doesn't tell its position in the
- * source's log. */
-bool drift_position(const struct change *change, struct source_position *position_out);
+/* False: the record doesn't tell its position in the source's log, or is a snapshot's row. */
+bool drift_position(const struct change *change, struct log_position *position_out);
 
 #endif

@@ -6,19 +6,35 @@
  *     the batch has a later tombstone with the update's key
  *
  * The first holds wherever batches end. The second serves a process that hasn't read the earlier
- * events, and one that reads them again. Only events with a position in the source's log count.
- * Main thread. */
+ * events, and one that reads them again.
+ *
+ * A table without a key gets a repeated insert twice. The job can only warn, and has two signs:
+ *
+ *     the partition has brought any event already that is later in the source
+ *     another run of the connector has passed the event's position
+ *
+ * The second sees a repeat of the last event, too, and one in another partition. It needs the
+ * header __debezium.context.runId, which older connectors don't write.
+ *
+ * Only events with a position in the source's log count (drift_position). Main thread. */
 #ifndef REPEATS_H
 #define REPEATS_H
 
 #include "table/change.h"
 #include "table/source_table.h"
 
-/* The latest delete or truncate of each partition of a topic. Zero at first. */
+/* The events that a connector has written between two of its starts. */
+struct connector_run {
+    uint64_t connector, id; /* hashes of its name, and of the run's id */
+    struct source_position first, last;
+};
+
+/* Of one topic. Zero at first. */
 struct repeats {
-    struct latest_delete *items;
+    struct latest_event *items; /* of each partition, among the events that were noted */
     size_t count;
-    bool has_changed; /* since repeats_reset */
+    struct connector_run runs[2]; /* the last two that have appeared */
+    bool has_changed;             /* since repeats_reset */
 };
 
 /* Goes on from a stored text (repeats_write). With NULL it only frees the memory. */
@@ -27,13 +43,17 @@ void repeats_reset(struct repeats *repeats, const char *text);
 /* The caller frees the text. */
 char *repeats_write(const struct repeats *repeats);
 
-/* `position`: of that change in the source (drift_position); so for the next call. */
-void repeats_note_delete(struct repeats *repeats, const struct change *change,
-                         struct source_position position);
+/* Call it for each delete and truncate, and for each event of a table without a key. */
+void repeats_note(struct repeats *repeats, const struct change *change,
+                  struct log_position position);
 
-/* True: an earlier record of the partition was a delete that is later in the source. */
+/* True: an earlier record of the partition was noted, and is later in the source. */
 bool repeats_has(const struct repeats *repeats, const struct change *change,
-                 struct source_position position);
+                 struct log_position position);
+
+/* Notes the event's run. True: the other run has events at or around this position. */
+bool repeats_note_run(struct repeats *repeats, const struct change *change,
+                      struct source_position at);
 
 /* A hash table of a batch's last tombstone for each key. Zero at first; free `slots`. */
 struct tombstones {

@@ -239,10 +239,22 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     return CELL_MISSING;
 }
 
+/* True: the table can have no row whose large values are this row's. With kafka_deleted, the insert
+ * of a change of a key would find those of a deleted row that has had the new key. */
+static bool row_builder_lacks_old_row(const struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+
+    if (builder->row->key == NULL || builder->row->op == ROW_REPLACE) {
+        return true;
+    }
+    return builder->def->parts[FROM_DELETED] != NULL && change_old_key(change->record).size >= 0 &&
+           !row_builder_can_move(builder, &change->key);
+}
+
 static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
                                    struct column *column, struct field field)
 {
-    const struct row *row = builder->row;
     const char *version = builder->source->settings->version;
     bool is_version = version != NULL && strcmp(version, column->name) == 0;
     const char *fault = NULL;
@@ -268,7 +280,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     if (cell->kind >= CELL_TEXT) {
         return true;
     }
-    if (cell->kind == CELL_UNAVAILABLE && (row->key == NULL || row->op == ROW_REPLACE)) {
+    if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
         return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
     }
     builder->row->lacks_values |= cell->kind == CELL_UNAVAILABLE;
@@ -490,20 +502,19 @@ static bool make_without_key(struct row_builder *builder)
 
 /* Debezium sends a change of a primary key as a delete and an insert, and the insert doesn't have
  * the unchanged large values (TOAST). So the delete moves the row to its new key, and the insert
- * finds it there. If the insert may have come first, the row must not be moved: the new key could
- * have been deleted since. */
+ * finds it there. */
 static bool make_deletion(struct row_builder *builder)
 {
     struct change *change = builder->change;
     struct row *row = builder->row;
-    bool is_in_order = builder->source->is_one_partition || builder->source->new_key_follows;
 
     row->op = ROW_DELETE;
     if (!row_builder_fill_key(builder, row->cells, &change->key, &change->before)) {
         row->op = ROW_SKIP;
         return row->fault[0] == '\0';
     }
-    if (change->new_key.json != NULL && is_in_order && row_builder_can_move(builder)) {
+    row_builder_doubt_key(builder);
+    if (change->new_key.json != NULL && row_builder_can_move(builder, &change->new_key)) {
         if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
             row_builder_fill_deletion(builder, row->others)) {
             row->op = ROW_MOVE;

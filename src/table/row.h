@@ -27,7 +27,7 @@ struct row_source {
     bool is_one_partition;            /* only one partition fills the table */
     bool is_retry;                    /* the record was set aside earlier */
     const struct source_table *table; /* what the topic's events have told; NULL = nothing */
-    bool new_key_follows; /* the insert with this delete's new key comes later in the batch */
+    bool is_paired; /* it is one half of a change of a key; the batch has both, the delete first */
 };
 
 enum {

@@ -52,6 +52,9 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
  * may not tell their old values. False: the source's key has lost one; the record is refused. */
 bool row_builder_check_key(struct row_builder *builder);
 
+/* For a delete: warns if a field of the record's key may be a stand-in. */
+void row_builder_doubt_key(struct row_builder *builder);
+
 /* ---- row_key.c ---- */
 
 /* The part's field for that column; its `json` is NULL if it is missing or null. */
@@ -61,9 +64,9 @@ struct field row_part_field(const struct table_def *def, const struct change_par
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);
 
-/* True: the change's new key has a field for each column of the row's key, and UPDATE may set these
- * columns. */
-bool row_builder_can_move(const struct row_builder *builder);
+/* For either half of a change of a key. True: the delete moves the row to `new_key`, before the
+ * insert comes. */
+bool row_builder_can_move(const struct row_builder *builder, const struct change_part *new_key);
 
 /* Fills the cells of the key's columns, from `key` or else from `value`. False with an empty
  * row->fault: the record is a tombstone, and its key doesn't have all these columns. */

@@ -221,17 +221,20 @@ bool row_builder_choose_key(struct row_builder *builder)
     return true;
 }
 
-bool row_builder_can_move(const struct row_builder *builder)
+bool row_builder_can_move(const struct row_builder *builder, const struct change_part *new_key)
 {
     const struct table_key *key = builder->row->key;
 
+    /* If the insert may have come first, the new key could have been deleted since. */
+    if (!builder->source->is_one_partition && !builder->source->is_paired) {
+        return false;
+    }
     /* A soft delete leaves the old row, so its copy would break any other unique index. */
     if (builder->def->parts[FROM_DELETED] != NULL && builder->def->key_count > 1) {
         return false;
     }
     return builder->finding == FIND_BY_KEY && !compat_keeps_whole_key(builder->def) &&
-           !key_is_generated(builder->def, key) &&
-           key_fits(builder, key, &builder->change->new_key);
+           !key_is_generated(builder->def, key) && key_fits(builder, key, new_key);
 }
 
 /* ---- what looks wrong with output.table.key = auto ---- */

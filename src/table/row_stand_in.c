@@ -3,7 +3,8 @@
  *
  *     `after` of an update     null for an unchanged large value whose type has no placeholder
  *     `before` of an update    null
- *     `before` of a delete     null, zero, "" or the default for each column outside the key */
+ *     `before` of a delete     null, zero, "" or the default for each column outside the key
+ *     the key of a delete      the same, if REPLICA IDENTITY names an index without its columns */
 #include "table/row_builder.h"
 
 #include "base/log.h"
@@ -122,17 +123,14 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
     return own;
 }
 
-/* Zero in each of Debezium's encodings, or the column's default. */
-static bool field_may_be_stand_in(struct field field)
+/* Zero in each of Debezium's encodings. */
+static bool json_is_zero(yyjson_val *json)
 {
-    const char *text =
-        yyjson_is_raw(field.json) ? yyjson_get_raw(field.json) : yyjson_get_str(field.json);
+    yyjson_val *value = yyjson_is_obj(json) ? yyjson_obj_get(json, "value") : json; /* a decimal */
+    const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
 
-    if (yyjson_is_false(field.json) || (field.type != NULL && field.type->has_default)) {
-        return true;
-    }
     if (text == NULL) {
-        return false;
+        return yyjson_is_false(json);
     }
     text += strncmp(text, "1970-01-01", strlen("1970-01-01")) == 0 ? strlen("1970-01-01") : 0;
     return text[strspn(text, "0.:-TZ")] == '\0' || strcmp(text, "AA==") == 0;
@@ -142,11 +140,12 @@ static bool builder_may_lack_old_value(const struct row_builder *builder,
                                        const struct column *column)
 {
     const struct change *change = builder->change;
+    struct field old = row_part_field(builder->def, &change->before, column);
 
     if (change->op == CHANGE_UPDATE) {
         return change->before.json == NULL;
     }
-    return field_may_be_stand_in(row_part_field(builder->def, &change->before, column));
+    return json_is_zero(old.json) || (old.type != NULL && old.type->has_default);
 }
 
 bool row_builder_check_key(struct row_builder *builder)
@@ -186,4 +185,39 @@ bool row_builder_check_key(struct row_builder *builder)
         }
     }
     return true;
+}
+
+/* ---- a key that the log lacks ---- */
+
+/* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With
+ * FULL it is true as well, but no event tells FULL from an index. */
+void row_builder_doubt_key(struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    yyjson_obj_iter keys = yyjson_obj_iter_with(change->key.json);
+    yyjson_obj_iter fields = yyjson_obj_iter_with(change->before.json);
+    yyjson_val *zero;
+
+    do {
+        zero = yyjson_obj_iter_next(&keys);
+    } while (zero != NULL && !json_is_zero(yyjson_obj_iter_get_val(zero)));
+    if (zero == NULL || !change_is_from_postgres(change)) {
+        return;
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
+        yyjson_val *value = yyjson_obj_iter_get_val(name);
+        const char *text = change_json_name(name);
+
+        /* The fields that a transform adds begin with two underscores. */
+        if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
+            yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0 &&
+            warn_once(&builder->def->warned, WARN_OF_ZERO_KEY)) {
+            log_warning("%s: a delete's key has zero or nothing for %.63s. If the source's table "
+                        "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
+                        "Debezium has made the key up, and deletes miss their rows or hit others. "
+                        "Then set REPLICA IDENTITY FULL there; oncesink-recover compare finds the "
+                        "wrong rows. Otherwise all is well",
+                        builder->def->name, change_json_name(zero));
+        }
+    }
 }

@@ -176,8 +176,10 @@ enum warning {
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
     WARN_OF_NULL,        /* a null may stand for a large value */
     WARN_OF_OLD_KEY,     /* an event may not tell its row's old key */
+    WARN_OF_ZERO_KEY,    /* a delete's key may be a stand-in */
     WARN_OF_CASCADE,     /* a parent's delete may hit newer rows */
     WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
+    WARN_OF_DUPLICATES,  /* … or events, in a table without a key */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
 };
 

@@ -51,6 +51,8 @@ CAUSES = {
         r"placeholder|unavailable|large value|TOAST",
         lambda t, seen: seen["placeholders"] and (seen["repeats"] or seen["key changes"] and t.partitions > 1
                                                   or may_collide(t, seen))),
+    "repeats without a key": (
+        r"seems to repeat events", lambda t, seen: seen["repeats"] and seen["events without a key"]),
     "no equal row": (
         r"no row that equals", lambda t, seen: seen["events without a key"] and (t.partitions > 1 or seen["repeats"])),
     "unique value out of order": (r"unique constraint \"\w+_(u_key|identity)", may_collide),
@@ -198,8 +200,6 @@ class Round:
                   and any(re.search(rf"\b{column}\b.*REPLICA IDENTITY FULL", line) for line in warnings)]
         difference = differs(without=erased)
         causes = [each for each in map(cause, letters + warnings) if each]
-        if seen["repeats"] and seen["events without a key"] and difference:
-            return "repeats without a key", None        # the guide lists that under LIMITS
         if untrue := [letter for letter in letters if not cause(letter)]:
             return "wrong", f"has a dead letter without a true cause: {untrue[0]}"
         if not difference and differs():

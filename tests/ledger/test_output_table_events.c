@@ -33,6 +33,66 @@ static void a_repeated_update_of_a_deleted_row_is_left_out(void **state)
     PLAY(DOCS, .records = {"1 -", CHANGED(20), "2 -"}, .rows = "", .refused = "no old row");
 }
 
+/* `commit`: the end of the transaction before the event's own. */
+#define IN(ms, commit, lsn, op, old, row)                                                          \
+    "{'op':'" op "','before':" old ",'after':" row ",'source':{'connector':'postgresql',"          \
+    "'ts_ms':" #ms ",'sequence':'[\\'" #commit "\\',\\'" #lsn "\\']','lsn':" #lsn "}}"
+#define CHANGED_IN(ms, commit, lsn) "1 " IN(ms, commit, lsn, "u", "null", "{'body':" LARGE "}")
+#define OTHER_DELETED               "2 " IN(5, 10, 30, "d", "{}", "null")
+
+static void an_update_of_a_later_transaction_is_no_repeat(void **state)
+{
+    (void)state;
+    PLAY(DOCS, .records = {OTHER_DELETED, CHANGED_IN(5, 35, 20)}, .rows = "",
+         .refused = "no old row");
+    PLAY(DOCS, .records = {OTHER_DELETED, CHANGED_IN(4, 35, 20)}, .rows = "",
+         .refused = "no old row");
+    /* The source was restored, and its log begins again. */
+    PLAY(DOCS, .records = {OTHER_DELETED, CHANGED_IN(6, 2, 3)}, .rows = "",
+         .refused = "no old row");
+    PLAY(DOCS, .records = {OTHER_DELETED, CHANGED_IN(5, 10, 20), CHANGED_IN(5, 4, 8)}, .rows = "");
+}
+
+#define ADDED(lsn) "- " IN(5, 10, lsn, "c", "null", "{'n':" #lsn "}")
+#define RUN(id)    " __debezium.context.runId=" id
+#define IN_FILE(file, pos, snapshot)                                                               \
+    "- {'op':'c','after':{'n':" #pos "},'source':{'ts_ms':5,'file':'bin." file "','pos':" #pos     \
+    ",'snapshot':'" snapshot "'}}"
+#define KEYLESS "(n)", .settings.key = TABLE_KEY_KEY, .has_partitions = true
+#define REPEATS .warnings = {"seems to repeat events"}
+
+static void repeated_events_without_a_key_are_warned_of(void **state)
+{
+    (void)state;
+    PLAY(KEYLESS, .records = {ADDED(20), ADDED(30), ADDED(20), ADDED(30)}, .rows = "20; 20; 30; 30",
+         REPEATS);
+    PLAY(KEYLESS, .records = {ADDED(20) RUN("a"), ADDED(20) RUN("b")}, .rows = "20; 20", REPEATS);
+    PLAY(KEYLESS, .records = {ADDED(20) RUN("b") " @1", ADDED(15) RUN("a"), ADDED(20) RUN("a")},
+         .rows = "15; 20; 20", REPEATS);
+    PLAY(KEYLESS, .records = {IN_FILE("01", 9, "false"), IN_FILE("01", 4, "false")}, .rows = "4; 9",
+         REPEATS);
+}
+
+static void events_without_a_key_that_come_once_get_no_warning(void **state)
+{
+    (void)state;
+    /* The rows of one COPY share a position. */
+    PLAY(KEYLESS, .records = {ADDED(20) RUN("a"), ADDED(20) RUN("a"), ADDED(30) RUN("b")},
+         .rows = "20; 20; 30");
+    PLAY(KEYLESS, .records = {ADDED(30) RUN("b") " @1", ADDED(15) RUN("a"), ADDED(20) RUN("a")},
+         .rows = "15; 20; 30");
+    PLAY(KEYLESS, .records = {ADDED(30), "- " IN(4, 35, 20, "c", "null", "{'n':20}")},
+         .rows = "20; 30");
+    PLAY(KEYLESS,
+         .records = {IN_FILE("01", 9, "false"), IN_FILE("02", 4, "false"),
+                     IN_FILE("01", 2, "incremental")},
+         .rows = "2; 4; 9");
+    PLAY(KEYLESS,
+         .records = {ADDED(20) RUN("a") " __debezium.context.connectorLogicalName=north",
+                     ADDED(20) RUN("b") " __debezium.context.connectorLogicalName=south"},
+         .rows = "20; 20");
+}
+
 #define GOES(old, new) "{'id':" #old "} " DELETE("{}") " __debezium.newkey={'id':" #new "}"
 #define COMES(old, new)                                                                            \
     "{'id':" #new "} " INSERT("{'body':" LARGE "}") " __debezium.oldkey={'id':" #old "}"
@@ -104,6 +164,20 @@ static void an_update_after_the_key_has_lost_a_column_is_refused(void **state)
                      "{'id':1} " AT(2, "u", "null", "{'id':1,'day':8}")},
          .rows = "1|7",
          .refused = "day: a column of the table's key that the record's key has lost");
+}
+
+#define DELETE_OF(id, n) "{'id':" #id "} " AT(1, "d", "{'id':" #id ",'n':" #n "}", "null")
+
+static void a_delete_whose_key_may_be_made_up_is_warned_of(void **state)
+{
+    (void)state;
+    PLAY(DOCS, FIRST_ROW, .records = {DELETE_OF(0, 1), DELETE_OF(0, 2)}, .rows = "1|1|'long'",
+         .warnings = {"REPLICA IDENTITY USING INDEX"});
+    PLAY("(id TEXT PRIMARY KEY, n)",
+         .records = {"{'id':{'scale':0,'value':'AA=='}} " AT(1, "d", "{'n':1}", "null")},
+         .rows = "", .warnings = {"REPLICA IDENTITY USING INDEX"});
+    PLAY(DOCS, FIRST_ROW, .records = {DELETE_OF(0, 0), DELETE_OF(0, null), DELETE_OF(1, 1)},
+         .rows = "");
 }
 
 #define OF(table, op, row)                                                                         \
@@ -180,6 +254,22 @@ static void with_soft_deletes_a_changed_key_keeps_its_own_large_value(void **sta
          .rows = "1|'one'|1; 2|'two'|1; 3|'two'|0; 4|'one'|0");
 }
 
+#define WITH_DEAD_ROW .before = "INSERT INTO t VALUES (1, 'one', 0), (2, 'dead', 1)"
+
+static void a_changed_key_whose_row_was_not_moved_gets_no_dead_rows_value(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, body UNIQUE, kafka_deleted)", WITH_DEAD_ROW,
+         .records = {GOES(1, 2), COMES(1, 2)}, .rows = "1|'one'|1; 2|'dead'|1",
+         .refused = "no old row");
+    PLAY("(id INT PRIMARY KEY, body, kafka_deleted)", WITH_DEAD_ROW, .has_partitions = true,
+         .is_one_by_one = true, .records = {GOES(1, 2), COMES(1, 2) " @1"},
+         .rows = "1|'one'|1; 2|'dead'|1", .refused = "no old row");
+    PLAY("(id INT PRIMARY KEY, body, kafka_deleted)", WITH_DEAD_ROW, .has_partitions = true,
+         .is_one_batch = true, .records = {GOES(1, 2), COMES(1, 2) " @1"},
+         .rows = "1|'one'|1; 2|'one'|0");
+}
+
 /* ---- retries ---- */
 
 #define VERSION .settings.version = (char *)"v"
@@ -253,17 +343,22 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_repeated_update_of_a_deleted_row_is_left_out),
+        cmocka_unit_test(an_update_of_a_later_transaction_is_no_repeat),
+        cmocka_unit_test(repeated_events_without_a_key_are_warned_of),
+        cmocka_unit_test(events_without_a_key_that_come_once_get_no_warning),
         cmocka_unit_test(a_repeated_change_of_a_key_is_warned_of),
         cmocka_unit_test(a_null_that_may_stand_for_a_large_value_is_warned_of),
         cmocka_unit_test(an_array_of_decimals_has_a_placeholder_too),
         cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_warned_of),
         cmocka_unit_test(an_update_after_the_key_has_lost_a_column_is_refused),
+        cmocka_unit_test(a_delete_whose_key_may_be_made_up_is_warned_of),
         cmocka_unit_test(a_truncate_of_one_of_several_source_tables_is_refused),
         cmocka_unit_test(a_later_delete_of_another_source_makes_no_update_a_repeat),
         cmocka_unit_test(a_part_of_the_sources_name_that_comes_later_is_no_second_source),
         cmocka_unit_test(only_the_insert_with_its_new_key_lets_a_delete_move_its_row),
         cmocka_unit_test(the_halves_of_a_routed_table_find_each_other),
         cmocka_unit_test(with_soft_deletes_a_changed_key_keeps_its_own_large_value),
+        cmocka_unit_test(a_changed_key_whose_row_was_not_moved_gets_no_dead_rows_value),
         cmocka_unit_test(a_retried_delete_that_cannot_spare_newer_rows_is_refused),
         cmocka_unit_test(a_retried_version_revives_no_row_that_was_deleted_later),
         cmocka_unit_test(a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it),
