@@ -212,71 +212,6 @@ static void table_run_rekey(struct table_run *table_run)
     table_run->ends = NULL;
 }
 
-/* ---- repeated events ---- */
-
-/* The insert of a repeated change of a key may find the old key in use again, by another row. */
-static void warn_of_repeated_key_change(const struct table_run *table_run, struct table_def *def)
-{
-    if (warn_once(&def->warned, WARN_OF_REPEAT)) {
-        log_warning("%s: Debezium has repeated a change of a primary key, without the row's large "
-                    "values. If the source has given one of these keys to another row, a row may "
-                    "be missing or have the other's values: oncesink-recover compare %s finds it. "
-                    "REPLICA IDENTITY FULL in the source prevents this",
-                    def->name, config_path(table_run->targets->config));
-    }
-}
-
-/* The event has no key, so nothing keeps the table from getting it twice. Without `part`, a
- * position also goes back when transactions overlap. */
-static void warn_of_duplicates(const struct table_run *table_run, struct topic_target *topic,
-                               const struct change *change, struct log_position position)
-{
-    struct table_def *def = topic->target->def;
-    bool is_repeat = repeats_note_run(&topic->repeats, change, position.at) ||
-                     (position.part != 0 && !topic->drift.source.has_several_sources &&
-                      repeats_has(&topic->repeats, change, position));
-
-    if (is_repeat && warn_once(&def->warned, WARN_OF_DUPLICATES)) {
-        log_warning("%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
-                    "table has no key, so it may have rows twice now, or lack some: "
-                    "oncesink-recover compare %s tells. A primary key in the source and in the "
-                    "copy prevents this",
-                    def->name, config_path(table_run->targets->config));
-    }
-}
-
-/* After row_make: notes the event, or finds out whether its row's delete follows
- * (table/repeats.h). */
-static void table_run_follow_repeats(struct table_run *table_run, struct topic_target *topic,
-                                     const struct change *change)
-{
-    bool deletes = change->op == CHANGE_DELETE || change->op == CHANGE_TRUNCATE;
-    struct row *row = &table_run->row;
-    bool lacks_key =
-        row->key == NULL && change_part_is_null(&change->key) && change->op < CHANGE_TOMBSTONE;
-    struct log_position position;
-
-    if (!(deletes || lacks_key || row->lacks_values) || table_run->run->is_retry ||
-        !drift_position(change, &position)) {
-        return;
-    }
-    if (lacks_key) {
-        warn_of_duplicates(table_run, topic, change, position);
-    }
-    if (deletes || lacks_key) {
-        repeats_note(&topic->repeats, change, position);
-        return;
-    }
-    /* One source may lag behind another, so the positions of two tell nothing. */
-    row->delete_follows =
-        !topic->drift.source.has_several_sources && repeats_has(&topic->repeats, change, position);
-    if (row->delete_follows && change_old_key(change->record).size >= 0) {
-        warn_of_repeated_key_change(table_run, topic->target->def);
-    }
-    row->delete_follows |=
-        tombstones_follow(&table_run->tombstones, table_run->run->records, change->record);
-}
-
 /* ---- all records ---- */
 
 static bool table_run_write(struct table_run *table_run, struct target *target, size_t record,
@@ -329,7 +264,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = table_run_make_row(table_run, change, record);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
-        table_run_follow_repeats(table_run, table_run_topic(table_run, record), change);
+        output_table_follow_repeats(table_run->targets->config, table_run->run,
+                                    &table_run->tombstones, table_run_topic(table_run, record),
+                                    change, row);
     }
     if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;

@@ -239,19 +239,6 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     return CELL_MISSING;
 }
 
-/* True: the table can have no row whose large values are this row's. With kafka_deleted, the insert
- * of a change of a key would find those of a deleted row that has had the new key. */
-static bool row_builder_lacks_old_row(const struct row_builder *builder)
-{
-    const struct change *change = builder->change;
-
-    if (builder->row->key == NULL || builder->row->op == ROW_REPLACE) {
-        return true;
-    }
-    return builder->def->parts[FROM_DELETED] != NULL && change_old_key(change->record).size >= 0 &&
-           !row_builder_can_move(builder, &change->key);
-}
-
 static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
                                    struct column *column, struct field field)
 {

@@ -68,6 +68,9 @@ bool row_builder_choose_key(struct row_builder *builder);
  * insert comes. */
 bool row_builder_can_move(const struct row_builder *builder, const struct change_part *new_key);
 
+/* True: the table can have no row from which a write could keep a large value. */
+bool row_builder_lacks_old_row(const struct row_builder *builder);
+
 /* Fills the cells of the key's columns, from `key` or else from `value`. False with an empty
  * row->fault: the record is a tombstone, and its key doesn't have all these columns. */
 bool row_builder_fill_key(struct row_builder *builder, struct cell *cells,

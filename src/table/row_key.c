@@ -237,6 +237,19 @@ bool row_builder_can_move(const struct row_builder *builder, const struct change
            !key_is_generated(builder->def, key) && key_fits(builder, key, new_key);
 }
 
+/* With kafka_deleted, the insert of a change of a key would find the values of a deleted row that
+ * has had the new key. */
+bool row_builder_lacks_old_row(const struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+
+    if (builder->row->key == NULL || builder->row->op == ROW_REPLACE) {
+        return true;
+    }
+    return builder->def->parts[FROM_DELETED] != NULL && change_old_key(change->record).size >= 0 &&
+           !row_builder_can_move(builder, &change->key);
+}
+
 /* ---- what looks wrong with output.table.key = auto ---- */
 
 static const char *scalar_text(yyjson_val *json)
