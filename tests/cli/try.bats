@@ -537,7 +537,7 @@ FORMATS
     run_it --try -X input.topics=Users,users -X output.table=users
     [[ $status -eq 0 && ${#lines[@]} -eq 2 && $complaints != *warning* ]]
     run_it --try -X input.topics=Users,users -X 'output.table={topic}'
-    [[ $status -eq 78 && $complaints == *"gives the topics 'Users' and 'users' the same table"* ]]
+    [[ $status -eq 78 && $complaints == *"gives the topics 'Users' and 'users' the same table"*"with another output.table"* ]]
     make_ledger orders.db 19
     sqlite3 orders.db 'CREATE TABLE users (n)'
     run_it --try -X input.topics=Users,users -X 'output.table={topic}'
