@@ -241,7 +241,8 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
 
 /* libpq ends each statement's results with a null one. After an error the other statements are
  * skipped. */
-bool postgres_finish(struct postgres *postgres, struct err *err)
+bool postgres_finish_rows(struct postgres *postgres, void (*take)(void *arg, size_t statement),
+                          void *arg, struct err *err)
 {
     ExecStatusType status = PGRES_COMMAND_OK;
     struct wait wait;
@@ -276,14 +277,18 @@ bool postgres_finish(struct postgres *postgres, struct err *err)
             ok = postgres_refuse(postgres, result, err);
             postgres->refused_line = number;
         }
-        if (ok && postgres->rows == NULL && pq.PQntuples(result) > 0) {
-            postgres->rows = result;
-            postgres->refused_line = number;
-        } else {
-            pq.PQclear(result);
+        postgres->rows = result;
+        if (take != NULL && pq.PQntuples(result) > 0) {
+            take(arg, number);
         }
+        postgres_forget_rows(postgres);
     }
     return pq.PQexitPipelineMode(postgres->connection) != 0 ? ok : postgres_lost(postgres, err);
+}
+
+bool postgres_finish(struct postgres *postgres, struct err *err)
+{
+    return postgres_finish_rows(postgres, NULL, NULL, err);
 }
 
 int postgres_row_count(const struct postgres *postgres)

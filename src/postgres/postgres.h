@@ -67,12 +67,17 @@ MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql,
                               const struct buffer *parameters, size_t count, struct err *err);
 
-/* Waits for the statements of postgres_send. After one has failed, the rest are skipped. Keeps the
- * rows of the first statement that has returned any. */
+/* Waits for the statements of postgres_send. After one has failed, the rest are skipped. */
 MUST_CHECK bool postgres_finish(struct postgres *postgres, struct err *err);
 
+/* The same, and calls `take` for each statement that has returned rows, which are valid during the
+ * call. Statements are numbered from 1 on. */
+MUST_CHECK bool postgres_finish_rows(struct postgres *postgres,
+                                     void (*take)(void *arg, size_t statement), void *arg,
+                                     struct err *err);
+
 /* After an error: the line of the COPY that PostgreSQL seems to name. After postgres_finish: the
- * statement that has failed, or else has given the rows. From 1 on; 0 = none. */
+ * statement that has failed. From 1 on; 0 = none. */
 size_t postgres_refused_line(const struct postgres *postgres);
 
 /* The last error may come from a value that is invalid for its column, but doesn't name the

@@ -12,6 +12,10 @@
 
 #define FLAGS "oncesink_marks"
 
+/* Plain SQL can't raise an error, but a cast that fails does, and its message has the text. The
+ * SELECT keeps the planner from running the cast. */
+#define RAISE(cause) "(SELECT '" REFUSAL "' || " cause ")::integer"
+
 /* The lists that the statements are made of. Each column adds itself to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
@@ -179,8 +183,8 @@ static void add_write(struct buffer *text, const struct postgres_writer *writer,
 }
 
 /* ON CONFLICT checks the new row before it searches for an old one, and doesn't work with a
- * deferrable key. This statement returns a row if a new row needs a value that only an old row
- * could have (FLAG_NEEDED). */
+ * deferrable key. This statement fails if a new row needs a value that only an old row could
+ * have (FLAG_NEEDED). */
 static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists)
 {
@@ -209,8 +213,9 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
     strbuf_add(text,
                "oncesink_new s WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0 AND "
                "strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
-               "SELECT " FLAGS " FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0 LIMIT 1",
-               FLAG_NEEDED, FLAG_OBSOLETE, FLAG_NEEDED);
+               "SELECT " RAISE("strpos(" FLAGS ", '%c')") " FROM oncesink_new WHERE strpos(" FLAGS
+                                                          ", '%c') > 0",
+               FLAG_NEEDED, FLAG_OBSOLETE, FLAG_NEEDED, FLAG_NEEDED);
 }
 
 /* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The
@@ -234,8 +239,7 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
-/* Deletes one row of a table without a key. The statement returns a row if the table has no equal
- * one. */
+/* Deletes one row of a table without a key. The statement fails if the table has no equal one. */
 static void add_deletion_of_equal(struct buffer *text, const struct postgres_writer *writer,
                                   const struct lists *lists)
 {
@@ -252,7 +256,8 @@ static void add_deletion_of_equal(struct buffer *text, const struct postgres_wri
     add_deletion(text, writer, lists,
                  "t.ctid = (SELECT f.ctid FROM oncesink_found f) AND "
                  "t.tableoid = (SELECT f.tableoid FROM oncesink_found f)");
-    strbuf_add(text, ") SELECT '' WHERE NOT EXISTS (SELECT FROM oncesink_found)");
+    strbuf_add(text, ") SELECT " RAISE("'%c'") " WHERE NOT EXISTS (SELECT FROM oncesink_found)",
+               REFUSAL_NO_EQUAL);
 }
 
 static void add_move(struct buffer *text, const struct postgres_writer *writer,
@@ -294,8 +299,8 @@ static void add_copy_of_row(struct buffer *text, const struct postgres_writer *w
 }
 
 /* A delete by the key, or a truncate: TRUNCATE needs a permission of its own, and locks readers
- * out. If row_make would refuse the record with ROW_NO_AGE, the statement only returns the op's
- * letter. That is for rows that are retried as rows. */
+ * out. If row_make would refuse the record with ROW_NO_AGE, the statement only fails. That is for
+ * rows that are retried as rows. */
 static void add_deletion_or_refusal(struct buffer *text, const struct postgres_writer *writer,
                                     const struct lists *lists, enum rows_op op)
 {
@@ -303,9 +308,10 @@ static void add_deletion_or_refusal(struct buffer *text, const struct postgres_w
     bool needs_age = op == ROWS_TRUNCATE || writer->guard.version != NULL;
 
     if (writer->guard.is_retry && guard == NULL && needs_age) {
-        strbuf_add(text, "SELECT '%c' FROM ", op);
+        strbuf_add(text, "SELECT " RAISE("'%c'") " FROM ",
+                   op == ROWS_TRUNCATE ? REFUSAL_TRUNCATE : REFUSAL_DELETE);
         add_source(text, writer, 1);
-        strbuf_add(text, " s LIMIT 1");
+        strbuf_add(text, " s");
     } else {
         add_deletion(text, writer, lists, op == ROWS_TRUNCATE ? NULL : lists->same_key.at);
     }

@@ -12,7 +12,7 @@ struct postgres_table {
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
     char *version;         /* VERSION_SQL, as it was then */
-    bool is_used;          /* it was needed since then */
+    bool is_listed;        /* it is among those of the query that is being made */
     bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
 
@@ -116,11 +116,13 @@ struct postgres_table {
 /* Changes with each change of a column of the table c.oid: that rewrites its row in the catalog. */
 #define VERSION_SQL "(SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid)"
 
-/* PostgreSQL locks the table when it parses the WITH, and never runs it. So this needs no
+/* PostgreSQL locks the tables when it parses the WITH, and never runs it. So this needs no
  * permission, unlike LOCK TABLE. The second statement sees what was committed during the wait. */
 #define LOCK_SQL                                                                                   \
-    "WITH unused AS (SELECT FROM %s) SELECT; "                                                     \
-    "SELECT " VERSION_SQL " FROM (SELECT to_regclass(%s) AS oid) c"
+    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT " VERSION_SQL " FROM (SELECT "               \
+    "to_regclass(name) AS oid, place FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, "      \
+    "place)"                                                                                       \
+    " OFFSET 0) c ORDER BY place"
 
 enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
 
@@ -151,24 +153,20 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
 void postgres_tables_deinit(struct postgres_tables *tables)
 {
     for (size_t i = 0; i < tables->count; i++) {
-        table_def_free(tables->items[i].def);
-        free(tables->items[i].asked);
-        free(tables->items[i].version);
+        table_def_free(tables->items[i]->def);
+        free(tables->items[i]->asked);
+        free(tables->items[i]->version);
+        free(tables->items[i]);
     }
-    free(tables->items);
+    free((void *)tables->items);
     *tables = (struct postgres_tables){0};
 }
 
 void postgres_tables_invalidate(struct postgres_tables *tables)
 {
     for (size_t i = 0; i < tables->count; i++) {
-        tables->items[i].asked_ms = 0;
+        tables->items[i]->asked_ms = 0;
     }
-}
-
-static bool table_is_due(const struct postgres_table *table, int64_t now_ms)
-{
-    return table->is_used && (table->asked_ms == 0 || now_ms - table->asked_ms >= TABLE_AGE_MS);
 }
 
 static bool table_update(struct postgres_table *table, const char *json, struct err *err)
@@ -208,102 +206,177 @@ static void table_warn_of_unsafe(struct postgres_table *table, const struct post
     }
 }
 
-/* One query describes all tables that are due, since planning it costs more than running it. JIT is
- * off: the query reads few rows, whatever the planner estimates. */
-static bool tables_describe(struct postgres_tables *tables, struct postgres *postgres,
-                            struct err *err)
+/* The index of the table with that name, or else where it would be. */
+static size_t tables_search(const struct postgres_tables *tables, const char *name)
 {
-    struct buffer names = {0};
-    int64_t now_ms = wait_now_ms();
-    int row = 0;
-    bool ok;
+    size_t low = 0;
 
-    for (size_t i = 0; i < tables->count; i++) {
-        if (table_is_due(&tables->items[i], now_ms)) {
-            char *name = postgres_quote_text(tables->items[i].asked);
+    for (size_t high = tables->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
 
-            strbuf_list(&names, ", ", "%s", name);
-            free(name);
+        if (strcmp(tables->items[middle]->asked, name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    ok = postgres_run(postgres,
-                      mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
-                                ALTER_SQL ", " LIMITS_SQL, names.at),
-                      err);
-    buffer_deinit(&names);
-    for (size_t i = 0; ok && i < tables->count; i++) {
-        struct postgres_table *table = &tables->items[i];
-
-        if (table_is_due(table, now_ms)) {
-            table_warn_of_unsafe(table, postgres, row);
-            free(table->version);
-            table->version = mem_text(postgres_text(postgres, row, TABLES_VERSION));
-            ok = table_update(table, postgres_text(postgres, row++, TABLES_JSON), err);
-            table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
-            table->is_used = false;
-        }
-    }
-    return ok;
+    return low;
 }
 
 /* Adds the table if it is new. */
 static struct postgres_table *tables_entry(struct postgres_tables *tables, const char *name)
 {
-    size_t at = 0;
+    size_t at = tables_search(tables, name);
 
-    while (at < tables->count && strcmp(tables->items[at].asked, name) != 0) {
-        at++;
+    if (at == tables->count || strcmp(tables->items[at]->asked, name) != 0) {
+        tables->items = mem_grow((void *)tables->items, tables->count + 1, sizeof(void *));
+        memmove((void *)(tables->items + at + 1), (void *)(tables->items + at),
+                (tables->count++ - at) * sizeof(void *));
+        tables->items[at] = mem_zero(sizeof(struct postgres_table));
+        tables->items[at]->asked = mem_text(name);
     }
-    if (at == tables->count) {
-        tables->items = mem_grow(tables->items, at + 1, sizeof(*tables->items));
-        tables->items[tables->count++] = (struct postgres_table){.asked = mem_text(name)};
+    return tables->items[at];
+}
+
+/* The tables that one query asks for, each once. */
+struct table_list {
+    struct postgres_table **items;
+    size_t count;
+    struct buffer names; /* as texts of SQL */
+};
+
+static struct table_list table_list_make(struct postgres_tables *tables, const char *const *names,
+                                         size_t count,
+                                         bool (*is_wanted)(const struct postgres_table *table))
+{
+    struct table_list list = {.items = mem_array(count, sizeof(void *))};
+
+    for (size_t i = 0; i < count; i++) {
+        struct postgres_table *table = tables_entry(tables, names[i]);
+
+        if (!table->is_listed && is_wanted(table)) {
+            char *name = postgres_quote_text(table->asked);
+
+            strbuf_list(&list.names, ", ", "%s", name);
+            free(name);
+            table->is_listed = true;
+            list.items[list.count++] = table;
+        }
     }
-    return &tables->items[at];
+    for (size_t i = 0; i < list.count; i++) {
+        list.items[i]->is_listed = false;
+    }
+    return list;
+}
+
+static void table_list_deinit(struct table_list *list)
+{
+    free((void *)list->items);
+    buffer_deinit(&list->names);
+}
+
+static bool table_is_there(const struct postgres_table *table)
+{
+    return table->def != NULL;
+}
+
+static bool table_is_invalid(const struct postgres_table *table)
+{
+    return table->asked_ms == 0;
+}
+
+static bool table_is_due(const struct postgres_table *table)
+{
+    return table->asked_ms == 0 || wait_now_ms() - table->asked_ms >= TABLE_AGE_MS;
+}
+
+/* One query describes all tables, since planning it costs more than running it. JIT is off: the
+ * query reads few rows, whatever the planner estimates. Takes the list. */
+static bool tables_describe(struct postgres *postgres, struct table_list list, struct err *err)
+{
+    bool ok =
+        list.count == 0 || postgres_run(postgres,
+                                        mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
+                                                  ALTER_SQL ", " LIMITS_SQL, list.names.at),
+                                        err);
+
+    for (int row = 0; ok && row < (int)list.count; row++) {
+        struct postgres_table *table = list.items[row];
+
+        table_warn_of_unsafe(table, postgres, row);
+        free(table->version);
+        table->version = mem_text(postgres_text(postgres, row, TABLES_VERSION));
+        ok = table_update(table, postgres_text(postgres, row, TABLES_JSON), err);
+        table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
+    }
+    table_list_deinit(&list);
+    return ok;
+}
+
+bool postgres_tables_read(struct postgres_tables *tables, struct postgres *postgres,
+                          const char *const *names, size_t count, struct err *err)
+{
+    return tables_describe(postgres, table_list_make(tables, names, count, table_is_due), err);
+}
+
+struct table_def *postgres_tables_peek(struct postgres_tables *tables, const char *name)
+{
+    return tables_entry(tables, name)->def;
 }
 
 bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postgres,
                           const char *name, struct table_def **def_out, struct err *err)
 {
-    struct postgres_table *table = tables_entry(tables, name);
-
-    table->is_used = true;
-    if (table_is_due(table, wait_now_ms()) && !tables_describe(tables, postgres, err)) {
+    if (!postgres_tables_read(tables, postgres, &name, 1, err)) {
         return false;
     }
-    table->is_used = table->def != NULL;
-    *def_out = table->def;
+    *def_out = postgres_tables_peek(tables, name);
     return true;
+}
+
+bool postgres_table_refuse_missing(const struct postgres *postgres, const char *name,
+                                   struct err *err)
+{
+    return err_set(err, ERR_SETTINGS, 0,
+                   "the database %s has no table %s: create it, or fix its name",
+                   postgres_name(postgres), name);
 }
 
 bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
                           const char *name, struct table_def **def_out, struct err *err)
 {
     return postgres_tables_find(tables, postgres, name, def_out, err) &&
-           (*def_out != NULL ||
-            err_set(err, ERR_SETTINGS, 0,
-                    "the database %s has no table %s: create it, or fix its name",
-                    postgres_name(postgres), name));
+           (*def_out != NULL || postgres_table_refuse_missing(postgres, name, err));
 }
 
 bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
-                          const char *name, struct table_def **def_out, struct err *err)
+                          const char *const *names, size_t count, struct err *err)
 {
-    struct postgres_table *table = tables_entry(tables, name);
-    char *quoted;
+    struct buffer selects = {0};
+    struct table_list list;
+    bool has_changed = false;
     bool ok;
 
-    if (!postgres_tables_need(tables, postgres, name, def_out, err)) {
+    if (!postgres_tables_read(tables, postgres, names, count, err)) {
         return false;
     }
-    assert(*def_out != NULL);
-    quoted = postgres_quote_text(name);
-    ok = postgres_run(postgres, mem_print(LOCK_SQL, (*def_out)->name, quoted), err);
-    free(quoted);
-    if (!ok || strcmp(postgres_text(postgres, 0, 0), table->version) == 0) {
-        return ok;
+    list = table_list_make(tables, names, count, table_is_there);
+    for (size_t i = 0; i < list.count; i++) {
+        strbuf_list(&selects, ", ", "EXISTS (SELECT FROM %s)", list.items[i]->def->name);
     }
-    table->asked_ms = 0;
-    return postgres_tables_need(tables, postgres, name, def_out, err);
+    ok = list.count == 0 ||
+         postgres_run(postgres, mem_print(LOCK_SQL, selects.at, list.names.at), err);
+    for (int row = 0; ok && row < (int)list.count; row++) {
+        if (strcmp(postgres_text(postgres, row, 0), list.items[row]->version) != 0) {
+            list.items[row]->asked_ms = 0;
+            has_changed = true;
+        }
+    }
+    buffer_deinit(&selects);
+    table_list_deinit(&list);
+    return ok && (!has_changed ||
+                  tables_describe(postgres, table_list_make(tables, names, count, table_is_invalid),
+                                  err));
 }
 
 /* ---- the user's SQL ---- */

@@ -8,7 +8,7 @@
 
 /* A cache of the definitions of the tables that were asked for. Zero at first. */
 struct postgres_tables {
-    struct postgres_table *items;
+    struct postgres_table **items; /* sorted by name */
     size_t count;
 };
 
@@ -17,8 +17,15 @@ void postgres_tables_deinit(struct postgres_tables *tables);
 /* Each definition is read from the catalog again when it is next needed. */
 void postgres_tables_invalidate(struct postgres_tables *tables);
 
-/* The table as it was a second ago at most; NULL = there is none. It is valid until the next call.
- * `name`: as PostgreSQL reads it. */
+/* After this call, the definitions of these tables are a second old at most. That takes one query,
+ * or none. `names`: as PostgreSQL reads them; one may come several times. */
+MUST_CHECK bool postgres_tables_read(struct postgres_tables *tables, struct postgres *postgres,
+                                     const char *const *names, size_t count, struct err *err);
+
+/* The table as it was last read, and valid until it is read again; NULL = there is none. */
+struct table_def *postgres_tables_peek(struct postgres_tables *tables, const char *name);
+
+/* Both calls above, for one table. */
 MUST_CHECK bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *name, struct table_def **def_out, struct err *err);
 
@@ -26,10 +33,14 @@ MUST_CHECK bool postgres_tables_find(struct postgres_tables *tables, struct post
 MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *name, struct table_def **def_out, struct err *err);
 
-/* Inside a transaction: as postgres_tables_need, but the columns are those of this moment, and
+/* Inside a transaction: as postgres_tables_read, but the columns are those of this moment, and
  * nobody can alter them until the transaction ends. */
 MUST_CHECK bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
-                                     const char *name, struct table_def **def_out, struct err *err);
+                                     const char *const *names, size_t count, struct err *err);
+
+/* ERR_SETTINGS for a table that must be there. */
+bool postgres_table_refuse_missing(const struct postgres *postgres, const char *name,
+                                   struct err *err);
 
 /* ERR_SETTINGS: the rows of an INSERT in the user's SQL don't fit the table's columns or key. */
 MUST_CHECK bool postgres_table_check(const struct table_def *def, const struct rows_table *rows,

@@ -1,8 +1,9 @@
 /* New rows without defaults go by COPY. All others go by statements with arrays of values, in the
  * rounds of table/rounds.h. These statements are pipelined: none waits for the one before it.
  *
- * All rows are tried first. If PostgreSQL refuses that, chunks of them are tried, in their order,
- * each under a savepoint:
+ * All rows are tried first, those of many tables in one pipeline. Each table has a savepoint. If
+ * PostgreSQL refuses a table's rows, it skips the rest of the pipeline. Then chunks of these rows
+ * are tried, in their order, each under a savepoint:
  *
  *     a chunk fails ─► its beginning is tried: up to the row that the error names, or half of it
  *     ─► … ─► a chunk of one row fails: the row is refused ─► the next chunk begins after it
@@ -18,7 +19,6 @@
 enum {
     COPY_BYTES = 64 << 10,       /* are sent at once */
     STATEMENT_BYTES = 256 << 10, /* PostgreSQL writes these while the next ones are made */
-    RESET_CHECKS_MAX = 100,      /* only so many rows are checked for values that they reset */
     VALUE_SHOWN = 100,           /* bytes of it in a message */
 };
 
@@ -85,17 +85,16 @@ bool postgres_write_anew(struct postgres *postgres, struct err *err)
         err);
 }
 
-bool postgres_write_end(struct postgres *postgres, struct err *err)
-{
-    return postgres_run(postgres, mem_text("SET CONSTRAINTS ALL IMMEDIATE"), err);
-}
-
-/* After an error about content. `err` stays, unless this fails. */
-static bool writer_roll_back(struct postgres_writer *writer, struct err *err)
+/* After an error that may be a row's fault: undoes the chunk. `err` stays, unless this fails. An
+ * ERR_DECISION shows whose fault it is once the row is tried by itself. */
+static bool write_roll_back(struct postgres *postgres, struct err *err)
 {
     struct err trouble;
 
-    if (!postgres_run(writer->postgres, mem_text("ROLLBACK TO chunk"), &trouble)) {
+    if (err->kind != ERR_CONTENT && err->kind != ERR_DECISION) {
+        return false;
+    }
+    if (!postgres_run(postgres, mem_text("ROLLBACK TO chunk"), &trouble)) {
         *err = trouble;
         return false;
     }
@@ -204,10 +203,11 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
     return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", NULL, 0, err);
 }
 
-static bool chunk_send_rounds(struct chunk *chunk, struct round_row **plan, size_t count,
-                              struct err *err)
+static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
+    size_t count = until - from;
+    struct round_row **plan = rounds_plan(writer->rows + from, count, writer->def->order);
     bool ok = true;
 
     for (size_t i = 0; ok && i < count; i++) {
@@ -229,59 +229,66 @@ static bool chunk_send_rounds(struct chunk *chunk, struct round_row **plan, size
                      : chunk_send(chunk, planned->statement, planned, err);
         }
     }
+    free(plan);
     return ok;
 }
 
-/* A statement has returned a row, so it has failed. A merge returns the flags of the row that it
- * couldn't write. A delete that has found no equal row returns an empty text, and one that can't
- * be retried the letter of its op. */
-static bool chunk_refuse_found(const struct postgres_writer *writer, struct err *err)
+/* Puts our own words into `err`, if the statement has raised a REFUSAL. */
+static bool writer_explain_refusal(const struct postgres_writer *writer, struct err *err)
 {
-    const char *flags = postgres_text(writer->postgres, 0, 0);
-    const char *needed = strchr(flags, FLAG_NEEDED);
+    const char *found = strstr(err->text, REFUSAL);
+    const char *cause = found == NULL ? "" : found + strlen(REFUSAL);
+    size_t position = strtoul(cause, NULL, 10);
 
-    if (flags[0] == ROWS_TRUNCATE || flags[0] == ROWS_DELETE) {
-        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_AGE,
-                       flags[0] == ROWS_DELETE ? "delete" : "truncate");
+    if (cause[0] == REFUSAL_TRUNCATE || cause[0] == REFUSAL_DELETE) {
+        err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_AGE,
+                cause[0] == REFUSAL_DELETE ? "delete" : "truncate");
+    } else if (cause[0] == REFUSAL_NO_EQUAL) {
+        err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
+    } else if (position > 0 && position <= writer->width) {
+        err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_OLD_VALUE,
+                writer->from->rows->columns[position - 1]);
+    } else {
+        return false;
     }
-    if (needed == NULL) {
-        return err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
-    }
-    return err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_OLD_VALUE,
-                   writer->from->rows->columns[needed - flags]);
+    return true;
 }
 
 static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
-    struct postgres_writer *writer = chunk->writer;
-    struct round_row **plan = rounds_plan(writer->rows + from, until - from, writer->def->order);
-    bool ok;
+    struct postgres *postgres = chunk->writer->postgres;
 
     chunk->sent_count = 0;
-    ok = chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, plan, until - from, err) &&
-         postgres_finish(writer->postgres, err);
-    free(plan);
-    chunk->may_be_value = !ok && postgres_may_be_value(writer->postgres);
-    if (ok && postgres_row_count(writer->postgres) > 0) {
-        ok = chunk_refuse_found(writer, err);
+    if (chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, from, until, err) &&
+        postgres_finish(postgres, err)) {
+        return true;
     }
-    if (!ok && postgres_refused_line(writer->postgres) > 0) {
-        chunk->named = chunk->sent[postgres_refused_line(writer->postgres) - 1];
+    chunk->may_be_value =
+        !writer_explain_refusal(chunk->writer, err) && postgres_may_be_value(postgres);
+    if (postgres_refused_line(postgres) > 0) {
+        chunk->named = chunk->sent[postgres_refused_line(postgres) - 1];
     }
-    return ok;
+    return false;
+}
+
+/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But only a free
+ * table is known to have no rules, which an INSERT follows and a COPY doesn't. */
+static bool writer_copies(const struct postgres_writer *writer)
+{
+    const struct table_def *def = writer->def;
+
+    if (writer->is_keyed || !writer->only_writes || writer->has_flags || !def->takes_copy) {
+        return false;
+    }
+    return def->order == ORDER_KEPT || (def->order == ORDER_FREE && !writer->from->is_small);
 }
 
 static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
-    const struct postgres_writer *writer = chunk->writer;
-
     chunk->named = SIZE_MAX;
     chunk->may_be_value = false; /* COPY names the column itself */
-    if (!writer->is_keyed && writer->only_writes && !writer->has_flags && writer->def->takes_copy &&
-        writer->def->order != ORDER_SINGLE) {
-        return chunk_copy(chunk, from, until, err);
-    }
-    return chunk_run(chunk, from, until, err);
+    return writer_copies(chunk->writer) ? chunk_copy(chunk, from, until, err)
+                                        : chunk_run(chunk, from, until, err);
 }
 
 /* ---- a single row that fails ---- */
@@ -305,7 +312,7 @@ static bool writer_name_column(struct postgres_writer *writer, struct bytes line
     text_clean(err->text, sizeof(err->text));
     err->kind = ERR_CONTENT;
     free(shown);
-    return writer_roll_back(writer, err);
+    return write_roll_back(writer->postgres, err);
 }
 
 /* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
@@ -408,7 +415,9 @@ static size_t search_next_end(const struct search *search, size_t count)
 static bool writer_search(struct chunk *chunk, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
-    struct search search = {.size = writer->count};
+    struct search search = {.size = writer->count,
+                            .fails = writer->from->has_failed ? writer->count : 0,
+                            .named = writer->from->named};
 
     while (search.at < writer->count) {
         size_t until = search_next_end(&search, writer->count);
@@ -418,9 +427,7 @@ static bool writer_search(struct chunk *chunk, struct err *err)
             search.at = until;
             continue;
         }
-        /* ERR_DECISION may be a row's fault, too. That shows once the row is tried by itself. */
-        if ((err->kind != ERR_CONTENT && err->kind != ERR_DECISION) ||
-            !writer_roll_back(writer, err)) {
+        if (!write_roll_back(writer->postgres, err)) {
             return false;
         }
         if (until - search.at > 1) {
@@ -437,90 +444,26 @@ static bool writer_search(struct chunk *chunk, struct err *err)
     return true;
 }
 
-/* Some field is missing in the line, and the log hasn't warned of its column. */
-static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
+static void writer_take_old_values(void *arg, size_t statement)
 {
-    (void)rows_take_value(&line);
-    for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
-        struct bytes value = rows_take_value(&line);
+    const struct postgres_writer *writer = arg;
 
-        if (rows_take_flag(&value) == ROWS_MISSING && column != NULL &&
-            !was_warned(column->warned, WARN_OF_DEFAULT)) {
-            return true;
-        }
-    }
-    return false;
+    (void)statement;
+    postgres_resets_warn(writer->postgres, writer->from);
 }
 
-/* True: the row has a doubtful null. Warns if the batch itself brings the value that it erases. */
-static bool writer_check_doubts(struct postgres_writer *writer, const struct round_row *planned)
-{
-    struct bytes line = writer->lines[planned->row];
-    struct bytes earlier = planned->earlier != NULL ? writer->lines[planned->earlier->row] : line;
-    bool has_doubts = false;
-
-    (void)rows_take_value(&line);
-    (void)rows_take_value(&earlier);
-    for (size_t i = 0; i < writer->width; i++) {
-        struct bytes value = rows_take_value(&line);
-        bool was_large = rows_take_value(&earlier).size >= ROW_LARGE_BYTES;
-
-        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
-            continue;
-        }
-        has_doubts = true;
-        if (was_large) {
-            row_warn_of_null(writer->def, writer->slots[i].column);
-        }
-    }
-    return has_doubts;
-}
-
-/* Warns if existing rows will lose values to missing fields, or to doubtful nulls. An error is
- * ignored here: a row whose key PostgreSQL can't read is refused later. */
+/* An error is ignored here: a row whose key PostgreSQL can't read is refused later. */
 static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
-    struct postgres *postgres = writer->postgres;
 
-    if (writer->has_doubts) { /* for each row's `earlier` */
-        free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
-    }
-    writer->asks_old = true;
-    for (size_t i = 0; i < writer->count; i++) {
-        struct bytes line = writer->lines[writer->rows[i].row];
-
-        if ((writer->has_doubts && writer_check_doubts(writer, &writer->rows[i])) ||
-            (writer->has_flags && i < RESET_CHECKS_MAX && writer_may_reset(writer, line))) {
-            postgres_writer_add_to_arrays(writer, line, false);
-        }
-    }
-    writer->asks_old = false;
-    if (writer->arrays.rows == 0) {
+    if (writer->from->has_failed || !postgres_resets_collect(writer)) {
         return true;
     }
-    if (!chunk_send_savepoint(chunk, err) ||
-        !postgres_writer_send(writer, STATEMENT_OLD_VALUES, err)) {
-        return false;
-    }
-    if (!postgres_finish(postgres, err)) {
-        return (err->kind == ERR_CONTENT || err->kind == ERR_DECISION) &&
-               writer_roll_back(writer, err);
-    }
-    for (int row = 0; row < postgres_row_count(postgres); row++) {
-        for (size_t i = 0; i < writer->width; i++) {
-            char flag = postgres_text(postgres, row, 0)[i];
-            char old = postgres_text(postgres, row, 1)[i];
-
-            if (flag == FLAG_MISSING && old != '0') {
-                row_warn_of_reset(writer->def, writer->slots[i].column);
-            } else if (flag == FLAG_DOUBTFUL && old == '2') {
-                row_warn_of_null(writer->def, writer->slots[i].column);
-            }
-        }
-    }
-    return true;
+    return chunk_send_savepoint(chunk, err) &&
+           postgres_writer_send(writer, STATEMENT_OLD_VALUES, err) &&
+           (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
+            write_roll_back(writer->postgres, err));
 }
 
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
@@ -534,10 +477,9 @@ static bool writer_try_statements(struct postgres_writer *writer, struct err *er
            postgres_finish(writer->postgres, err);
 }
 
-bool postgres_write(struct postgres *postgres, struct table_def *def,
-                    const struct postgres_rows *rows, struct err *err)
+bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows, struct err *err)
 {
-    struct postgres_writer writer = {.postgres = postgres, .def = def, .from = rows};
+    struct postgres_writer writer = {.postgres = postgres, .def = rows->def, .from = rows};
     struct chunk chunk = {.writer = &writer};
     bool ok = postgres_writer_init(&writer, err);
 
@@ -548,5 +490,94 @@ bool postgres_write(struct postgres *postgres, struct table_def *def,
     }
     postgres_writer_deinit(&writer);
     free(chunk.sent);
+    return ok;
+}
+
+/* ---- many tables in one round trip ---- */
+
+struct ahead {
+    struct postgres *postgres;
+    const struct postgres_rows *tables;
+    struct chunk chunk; /* counts the statements of all tables */
+    /* For each table that is sent: the number of its last statement before the rows, and of its
+     * last one of all. */
+    struct ahead_span {
+        size_t head, end;
+    } * spans;
+    size_t count;
+    size_t at; /* the table that the answers have come to */
+};
+
+/* Sends the next table's rows, unless they need postgres_write. */
+static bool ahead_send(struct ahead *ahead, struct err *err)
+{
+    const struct postgres_rows *table = &ahead->tables[ahead->count];
+    struct postgres_writer writer = {.postgres = ahead->postgres, .def = table->def, .from = table};
+    struct chunk *chunk = &ahead->chunk;
+    struct err ignored; /* postgres_write reports it */
+    bool ok = true;
+
+    if (table->def == NULL) {
+        return true;
+    }
+    chunk->writer = &writer;
+    if (postgres_writer_init(&writer, &ignored) && !writer_copies(&writer)) {
+        struct ahead_span *span = &ahead->spans[ahead->count++];
+
+        ok = chunk_send_savepoint(chunk, err);
+        if (ok && postgres_resets_collect(&writer)) {
+            ok = chunk_send(chunk, STATEMENT_OLD_VALUES, writer.rows, err);
+        }
+        span->head = chunk->sent_count;
+        ok = ok && chunk_send_rounds(chunk, 0, writer.count, err);
+        span->end = chunk->sent_count;
+    }
+    chunk->writer = NULL;
+    postgres_writer_deinit(&writer);
+    return ok;
+}
+
+/* The index of the statement's table; `count` if the statement came after all tables. */
+static size_t ahead_find(struct ahead *ahead, size_t statement)
+{
+    while (ahead->at < ahead->count && ahead->spans[ahead->at].end < statement) {
+        ahead->at++;
+    }
+    return ahead->at;
+}
+
+static void ahead_take_old_values(void *arg, size_t statement)
+{
+    struct ahead *ahead = arg;
+
+    postgres_resets_warn(ahead->postgres, &ahead->tables[ahead_find(ahead, statement)]);
+}
+
+bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *tables, size_t count,
+                          bool is_last, size_t *written_out, struct err *err)
+{
+    struct ahead ahead = {.postgres = postgres, .tables = tables};
+    bool ok = true;
+
+    ahead.spans = mem_array(count + 1, sizeof(*ahead.spans));
+    for (size_t i = 0; ok && i < count && ahead.count == i; i++) {
+        ok = ahead_send(&ahead, err);
+    }
+    is_last &= ahead.count == count;
+    ok = ok && (!is_last || postgres_send(postgres, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, err));
+    *written_out = ahead.count;
+    if (ok && (ahead.count > 0 || is_last) &&
+        !postgres_finish_rows(postgres, ahead_take_old_values, &ahead, err)) {
+        size_t statement = postgres_refused_line(postgres);
+        size_t failed = *written_out = ahead_find(&ahead, statement);
+
+        ok = statement > 0 && failed < ahead.count && write_roll_back(postgres, err);
+        if (ok) {
+            tables[failed].has_failed = statement > ahead.spans[failed].head;
+            tables[failed].named = ahead.chunk.sent[statement - 1];
+        }
+    }
+    free(ahead.spans);
+    free(ahead.chunk.sent);
     return ok;
 }

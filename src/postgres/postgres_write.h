@@ -1,7 +1,10 @@
-/* Writes rows into their table, inside a transaction, and finds those that PostgreSQL refuses.
+/* Writes rows into their tables, inside a transaction, and finds those that PostgreSQL refuses.
  *
- *     postgres_write_begin → postgres_write… → postgres_write_end
- *                                                └ fails ─► postgres_write_anew → postgres_write…
+ *     postgres_write_begin ─► postgres_write_ahead ─► all are written
+ *                               ▲      ▲   │   └ a deferred constraint is broken ─┐
+ *                               │      │   ▼ it stops at a table                  │
+ *                               │    postgres_write                               │
+ *                               └───────────────── postgres_write_anew ◄──────────┘
  *
  * Main thread. */
 #ifndef POSTGRES_WRITE_H
@@ -10,13 +13,19 @@
 #include "postgres/postgres_table.h"
 
 struct postgres_rows {
+    struct table_def *def; /* NULL = the table is missing */
     const struct rows_table *rows;
+    bool is_small;        /* the batch has many more rows: these aren't worth a round trip */
     const bool *left_out; /* of each row: it isn't written; NULL = all are */
 
     /* Called when PostgreSQL refuses a row; `err` has the server's message. True: the others are
      * written without it. */
     bool (*refused)(void *arg, size_t row, struct bytes line, struct err *err);
     void *arg;
+
+    /* postgres_write_ahead leaves these for postgres_write. */
+    bool has_failed; /* PostgreSQL has refused the rows as a whole, */
+    size_t named;    /* … and this one seems to be the cause */
 };
 
 /* When a transaction began, by the server's clock. This identifies the transaction in
@@ -35,13 +44,20 @@ MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const ch
                                              const struct postgres_xact_start *begun,
                                              struct err *err);
 
-/* The table ends as if the rows came one by one. Without any row, the call only tries the
- * statements. ERR_SETTINGS: a column that the rows need is missing. */
-MUST_CHECK bool postgres_write(struct postgres *postgres, struct table_def *def,
-                               const struct postgres_rows *rows, struct err *err);
+/* Writes the tables in their order, all in one round trip. Stops before a table that needs
+ * postgres_write: it is missing, its rows go by COPY, or some row is refused. *written_out: the
+ * number of tables before it.
+ *
+ * `is_last`: no other tables follow. Then, if all are written, it checks the deferred constraints.
+ * ERR_CONTENT: one is broken. */
+MUST_CHECK bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *tables,
+                                     size_t count, bool is_last, size_t *written_out,
+                                     struct err *err);
 
-/* Checks the deferred constraints. ERR_CONTENT: one is broken. */
-MUST_CHECK bool postgres_write_end(struct postgres *postgres, struct err *err);
+/* The table, which must be there, ends as if the rows came one by one. Without any row, the call
+ * only tries the statements. ERR_SETTINGS: a column that the rows need is missing. */
+MUST_CHECK bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
+                               struct err *err);
 
 /* Rolls all rows back. From now on no constraint is deferred, so the row that breaks one can be
  * found. */

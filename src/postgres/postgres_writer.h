@@ -1,6 +1,7 @@
 /* Shared by the files that write rows:
  *
  *     postgres_write.c       which rows are refused
+ *     postgres_resets.c      which old values the rows erase
  *     postgres_lines.c       what the rows are, and their values for PostgreSQL
  *     postgres_statement.c   the SQL
  *
@@ -35,6 +36,11 @@ enum {
     FLAG_OBSOLETE = 'o',
     FLAG_DOUBTFUL = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
 };
+
+/* A statement that can't do what a row asks for fails with this text in its error. One of these
+ * letters follows, or the position of a FLAG_NEEDED in a new row, from 1 on. */
+#define REFUSAL "oncesink refuses a row: "
+enum { REFUSAL_NO_EQUAL = 'e', REFUSAL_TRUNCATE = 't', REFUSAL_DELETE = 'd' };
 
 /* One column of the staged rows, and the table's column that it goes to. */
 struct slot {
@@ -108,10 +114,18 @@ void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes li
 MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statement statement,
                                      struct err *err);
 
+/* ---- postgres_resets.c ---- */
+
+/* Adds the rows that may erase an old value to the arrays, for STATEMENT_OLD_VALUES. False: there
+ * are none. */
+bool postgres_resets_collect(struct postgres_writer *writer);
+
+/* Logs a warning for each column that the answer of that statement shows to lose a value. */
+void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
+
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. A statement that returns a row has failed, except
- * STATEMENT_OLD_VALUES. */
+/* The caller frees each text. Only STATEMENT_OLD_VALUES returns rows. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 

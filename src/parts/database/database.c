@@ -257,50 +257,6 @@ const struct retry_source *database_retry_source(const struct database *database
 
 /* ---- a batch ---- */
 
-/* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
- * no longer has their columns. */
-static bool database_write_table(struct database *database, const struct postgres_rows *table,
-                                 struct database_refused *refused, struct err *err)
-{
-    struct table_def *def;
-
-    if (postgres_tables_lock(&database->tables, database->postgres, table->rows->name, &def, err) &&
-        postgres_write(database->postgres, def, table, err)) {
-        return true;
-    }
-    return err->kind == ERR_SETTINGS && database_refused_add_table(refused, table->left_out, err);
-}
-
-static bool database_write_tables(struct database *database, struct database_refused *refused,
-                                  struct err *err)
-{
-    const struct rows *rows = &database->job->active.outbox.rows;
-    size_t count = rows_count(rows);
-    bool *left_out = mem_array(count, sizeof(*left_out));
-    /* A batch that is still being synced has just been staged, so none of its rows is left out. */
-    bool ok = database->is_shared || database->job->delivery.unsynced ||
-              ledger_refused_left_out(database->job->runtime.ledger, left_out, count, err);
-
-    for (size_t i = 0; ok && i < rows->table_count; i++) {
-        const struct postgres_rows table = {.rows = &rows->tables[i],
-                                            .left_out = left_out + refused->first,
-                                            .refused = database_refused_add,
-                                            .arg = refused};
-
-        refused->table = table.rows;
-        ok = table.rows->count == 0 || database_write_table(database, &table, refused, err);
-        /* These rows were made for the table as it was. A member can make them again. */
-        if (!ok && err->kind == ERR_SETTINGS && !database->is_shared) {
-            err->kind = ERR_DECISION;
-            err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
-                     database->job->active.plan.number);
-        }
-        refused->first += table.rows->count;
-    }
-    free(left_out);
-    return ok;
-}
-
 static bool database_commit(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
@@ -324,26 +280,6 @@ static bool database_commit(struct database *database, struct err *err)
 int database_read_next(void *job)
 {
     return stage_step_next(job);
-}
-
-/* Deferred constraints are checked after the last row. If one is broken, the error doesn't tell by
- * which row. So the batch is written once more, with immediate constraints. */
-bool database_write_rows(struct database *database, struct database_refused *refused,
-                         struct err *err)
-{
-    struct postgres *postgres = database->postgres;
-
-    if (!database_write_tables(database, refused, err)) {
-        return false;
-    }
-    if (postgres_write_end(postgres, err)) {
-        return true;
-    }
-    if (err->kind != ERR_CONTENT) {
-        return false;
-    }
-    database_refused_reset(refused);
-    return postgres_write_anew(postgres, err) && database_write_tables(database, refused, err);
 }
 
 /* An earlier start without output.alter.columns may have staged the batch, and stopped at it. */

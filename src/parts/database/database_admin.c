@@ -177,7 +177,7 @@ bool database_admin_find_table(struct database_admin *admin, const char *name,
 bool database_admin_try_rows(struct database_admin *admin, struct table_def *def,
                              const struct rows_table *rows, struct err *err)
 {
-    return postgres_write(admin->postgres, def, &(struct postgres_rows){.rows = rows}, err);
+    return postgres_write(admin->postgres, &(struct postgres_rows){.def = def, .rows = rows}, err);
 }
 
 bool database_admin_find_types(struct database_admin *admin, struct target *target, struct err *err)

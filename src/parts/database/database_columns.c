@@ -19,16 +19,14 @@ static void columns_warn_of_policies(struct table_def *def)
     }
 }
 
-static bool columns_load_target(const struct database_columns *columns, struct target *target,
-                                struct err *err)
+/* After postgres_tables_read. */
+static bool columns_define_target(const struct database_columns *columns, struct target *target,
+                                  struct err *err)
 {
     const struct table_settings *settings =
         &output_table_targets(columns->pipeline->table)->config->table;
-    struct table_def *def;
+    struct table_def *def = postgres_tables_peek(columns->tables, target->name);
 
-    if (!postgres_tables_find(columns->tables, columns->postgres, target->name, &def, err)) {
-        return false;
-    }
     if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
         columns_warn_of_policies(def);
     }
@@ -58,29 +56,53 @@ static bool columns_load_target(const struct database_columns *columns, struct t
     return target_check(output_table_targets(columns->pipeline->table), target, err);
 }
 
+static bool columns_load_list(const struct database_columns *columns, struct target *const *list,
+                              size_t count, struct err *err)
+{
+    const char **names = mem_array(count, sizeof(*names));
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        names[i] = list[i]->name;
+    }
+    ok = postgres_tables_read(columns->tables, columns->postgres, names, count, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        ok = columns_define_target(columns, list[i], err);
+    }
+    free((void *)names);
+    return ok;
+}
+
+static bool columns_load_target(const struct database_columns *columns, struct target *target,
+                                struct err *err)
+{
+    return columns_load_list(columns, &target, 1, err);
+}
+
 static bool columns_load_targets(const struct database_columns *columns, const struct batch *batch,
                                  struct err *err)
 {
     struct targets *targets = output_table_targets(columns->pipeline->table);
-    bool ok = true;
+    struct target **list;
+    size_t count = 0;
+    bool ok;
 
     for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
         (void)targets_find(targets, batch->definition.inputs[i].topic);
     }
     if (batch == NULL || batch->range_count == 0) {
-        for (size_t i = 0; ok && i < targets->count; i++) {
-            ok = columns_load_target(columns, targets->items[i], err);
-        }
-        return ok;
+        return columns_load_list(columns, targets->items, targets->count, err);
     }
-    for (size_t i = 0; ok && i < batch->range_count; i++) {
+    list = mem_array(batch->range_count, sizeof(void *));
+    for (size_t i = 0; i < batch->range_count; i++) {
         uint32_t input = batch->ranges[i].input;
 
         if (i == 0 || input != batch->ranges[i - 1].input) {
-            ok = columns_load_target(
-                columns, targets_find(targets, batch->definition.inputs[input].topic), err);
+            list[count++] = targets_find(targets, batch->definition.inputs[input].topic);
         }
     }
+    ok = columns_load_list(columns, list, count, err);
+    free((void *)list);
     return ok;
 }
 
@@ -88,65 +110,58 @@ bool database_columns_load(const struct database_columns *columns, const struct 
                            struct err *err)
 {
     const struct rows *shape = pipeline_shape(columns->pipeline);
+    const char **names = mem_array(shape->table_count, sizeof(*names));
     bool ok = output_table_targets(columns->pipeline->table) == NULL ||
               columns_load_targets(columns, batch, err);
 
+    for (size_t i = 0; i < shape->table_count; i++) {
+        names[i] = shape->tables[i].name;
+    }
+    ok = ok &&
+         postgres_tables_read(columns->tables, columns->postgres, names, shape->table_count, err);
     for (size_t i = 0; ok && i < shape->table_count; i++) {
-        struct table_def *def;
+        struct table_def *def = postgres_tables_peek(columns->tables, names[i]);
 
-        ok = postgres_tables_need(columns->tables, columns->postgres, shape->tables[i].name, &def,
-                                  err) &&
-             postgres_table_check(def, &shape->tables[i], err);
-        if (ok && rows_follow_topic(&shape->tables[i])) {
+        ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
+                         : postgres_table_refuse_missing(columns->postgres, names[i], err);
+        if (ok && def != NULL && rows_follow_topic(&shape->tables[i])) {
             columns_warn_of_policies(def);
         }
     }
+    free((void *)names);
     return ok;
 }
 
 /* ---- foreign keys between the job's tables ---- */
-
-/* Adds a copy of the definition of each of the job's tables that exists. `defs` has room for
- * all. */
-static bool columns_copy_defs(const struct database_columns *columns, struct table_def **defs,
-                              size_t *count, struct err *err)
-{
-    const struct targets *targets = output_table_targets(columns->pipeline->table);
-    const struct rows *shape = pipeline_shape(columns->pipeline);
-
-    for (size_t i = 0; i < (targets != NULL ? targets->count : shape->table_count); i++) {
-        const char *name = targets != NULL ? targets->items[i]->name : shape->tables[i].name;
-        struct table_def *def;
-
-        if (!postgres_tables_find(columns->tables, columns->postgres, name, &def, err)) {
-            return false;
-        }
-        if (def != NULL) {
-            defs[(*count)++] = table_def_new(def->text);
-        }
-    }
-    return true;
-}
 
 bool database_columns_find_foreign_keys(const struct database_columns *columns,
                                         void (*warn)(void *arg, const char *text), void *arg,
                                         struct err *err)
 {
     const struct targets *targets = output_table_targets(columns->pipeline->table);
-    size_t room = targets != NULL ? targets->count : pipeline_shape(columns->pipeline)->table_count;
-    struct table_def **defs = mem_array(room, sizeof(struct table_def *));
-    size_t count = 0;
-    bool ok = columns_copy_defs(columns, defs, &count, err) &&
-              postgres_run(
-                  columns->postgres,
-                  mem_text("SELECT current_setting('session_replication_role') <> 'replica'"), err);
-    bool are_checked = ok && postgres_is_true(columns->postgres, 0, 0);
+    const struct rows *shape = pipeline_shape(columns->pipeline);
+    size_t count = targets != NULL ? targets->count : shape->table_count;
+    const char **names = mem_array(count, sizeof(*names));
+    struct table_def **defs = mem_array(count, sizeof(struct table_def *));
+    bool are_checked;
+    bool ok;
 
+    for (size_t i = 0; i < count; i++) {
+        names[i] = targets != NULL ? targets->items[i]->name : shape->tables[i].name;
+    }
+    ok = postgres_tables_read(columns->tables, columns->postgres, names, count, err) &&
+         postgres_run(columns->postgres,
+                      mem_text("SELECT current_setting('session_replication_role') <> 'replica'"),
+                      err);
+    are_checked = ok && postgres_is_true(columns->postgres, 0, 0);
+    for (size_t i = 0; are_checked && i < count; i++) {
+        defs[i] = postgres_tables_peek(columns->tables, names[i]);
+    }
     for (size_t i = 0; are_checked && i < count * count; i++) {
         const struct table_def *child = defs[i / count];
         const struct table_def *parent = defs[i % count];
 
-        if (table_def_refers_to(child, parent)) {
+        if (child != NULL && parent != NULL && table_def_refers_to(child, parent)) {
             char *text = mem_print(
                 "the table %s has a foreign key to %s, and several processes fill them. A row is "
                 "refused if another process hasn't written its parent yet. See "
@@ -157,9 +172,7 @@ bool database_columns_find_foreign_keys(const struct database_columns *columns,
             free(text);
         }
     }
-    for (size_t i = 0; i < count; i++) {
-        table_def_free(defs[i]);
-    }
+    free((void *)names);
     free((void *)defs);
     return ok;
 }

@@ -1,6 +1,7 @@
 /* What the files behind database.h share:
  *
  *     database.c           the connection, and a batch of a job that runs alone
+ *     database_rows.c      a batch's rows, table by table
  *     database_shared.c    a member's partitions, and its batch
  *     database_entries.c   what a member sets aside, sends as dead letters, and retries
  *     database_source.c    the table oncesink_source
@@ -57,13 +58,15 @@ MUST_CHECK bool database_keep_trying(struct database *database, database_attempt
 MUST_CHECK bool database_try(struct database *database, database_attempt *attempt, void *arg,
                              struct err *err);
 
+/* For postgres_wait_with: begins the next batch while PostgreSQL is at work. */
+int database_read_next(void *job);
+
+/* ---- database_rows.c ---- */
+
 /* After postgres_write_begin: writes the batch's rows. `refused` is as database_refused_init has
  * left it, and gets those that PostgreSQL refuses. */
 MUST_CHECK bool database_write_rows(struct database *database, struct database_refused *refused,
                                     struct err *err);
-
-/* For postgres_wait_with: begins the next batch while PostgreSQL is at work. */
-int database_read_next(void *job);
 
 /* ---- database_source.c ---- */
 

@@ -1,0 +1,84 @@
+/* A row erases an old value if its field is missing, or has a doubtful null. The log warns of that
+ * once for each column. Only the table knows whether there was a value, so it is asked before the
+ * rows are written. */
+#include "postgres/postgres_writer.h"
+
+#include "table/row.h"
+
+enum { RESET_CHECKS_MAX = 100 }; /* only so many rows are checked for missing fields */
+
+/* Some field is missing in the line, and the log hasn't warned of its column. */
+static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
+{
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
+        struct bytes value = rows_take_value(&line);
+
+        if (rows_take_flag(&value) == ROWS_MISSING && column != NULL &&
+            !was_warned(column->warned, WARN_OF_DEFAULT)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True: the row has a doubtful null. Warns if the batch itself brings the value that it erases. */
+static bool writer_check_doubts(struct postgres_writer *writer, const struct round_row *planned)
+{
+    struct bytes line = writer->lines[planned->row];
+    struct bytes earlier = planned->earlier != NULL ? writer->lines[planned->earlier->row] : line;
+    bool has_doubts = false;
+
+    (void)rows_take_value(&line);
+    (void)rows_take_value(&earlier);
+    for (size_t i = 0; i < writer->width; i++) {
+        struct bytes value = rows_take_value(&line);
+        bool was_large = rows_take_value(&earlier).size >= ROW_LARGE_BYTES;
+
+        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
+            continue;
+        }
+        has_doubts = true;
+        if (was_large) {
+            row_warn_of_null(writer->def, writer->slots[i].column);
+        }
+    }
+    return has_doubts;
+}
+
+bool postgres_resets_collect(struct postgres_writer *writer)
+{
+    if (writer->has_doubts) { /* for each row's `earlier` */
+        free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
+    }
+    writer->asks_old = true;
+    for (size_t i = 0; i < writer->count; i++) {
+        struct bytes line = writer->lines[writer->rows[i].row];
+
+        if ((writer->has_doubts && writer_check_doubts(writer, &writer->rows[i])) ||
+            (writer->has_flags && i < RESET_CHECKS_MAX && writer_may_reset(writer, line))) {
+            postgres_writer_add_to_arrays(writer, line, false);
+        }
+    }
+    writer->asks_old = false;
+    return writer->arrays.rows > 0;
+}
+
+void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table)
+{
+    for (int row = 0; row < postgres_row_count(postgres); row++) {
+        const char *flags = postgres_text(postgres, row, 0);
+        const char *old = postgres_text(postgres, row, 1);
+
+        for (size_t i = 0; flags[i] != '\0'; i++) {
+            const char *name = table->rows->columns[i];
+
+            if (flags[i] == FLAG_MISSING && old[i] != '0') {
+                row_warn_of_reset(table->def, table_def_column(table->def, name, strlen(name), i));
+            } else if (flags[i] == FLAG_DOUBTFUL && old[i] == '2') {
+                row_warn_of_null(table->def, table_def_column(table->def, name, strlen(name), i));
+            }
+        }
+    }
+}
