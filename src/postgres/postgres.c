@@ -9,7 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WARN_AFTER_MS = 5000, FLUSH_BYTES = 64 << 10 };
+enum {
+    WARN_AFTER_MS = 5000,
+    FLUSH_BYTES = 64 << 10,
+    /* PostgreSQL keeps a statement's plan, however the table grows. A plan for a small table reads
+     * all of it. So a statement is parsed again after so many runs. */
+    PLAN_RUNS_MAX = 200,
+};
 
 #define NO_ANSWER                                                                                  \
     "PostgreSQL doesn't answer: the job waits for a lock or a synchronous standby (wait_event in " \
@@ -218,7 +224,8 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
         postgres->unflushed += parameters[i].size;
     }
     /* The statement has no name, so a pooler needn't know of it. It lasts until the next one. */
-    if (postgres->prepared != NULL && strcmp(postgres->prepared, sql) == 0) {
+    if (postgres->prepared != NULL && strcmp(postgres->prepared, sql) == 0 &&
+        ++postgres->runs < PLAN_RUNS_MAX) {
         is_sent =
             pq.PQsendQueryPrepared(connection, "", (int)count, values, sizes, formats, 0) != 0;
     } else if (is_sent) {
@@ -226,6 +233,7 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
             pq.PQsendQueryParams(connection, sql, (int)count, NULL, values, sizes, formats, 0) != 0;
         free(postgres->prepared);
         postgres->prepared = mem_text(sql);
+        postgres->runs = 0;
     }
     free(values);
     free(sizes);

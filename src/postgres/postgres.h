@@ -63,7 +63,7 @@ MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 
 /* Sends a statement in pipeline mode, and doesn't wait for it. Its parameters are in PostgreSQL's
  * binary form. Until postgres_finish, only postgres_send may use the connection. A statement with
- * the same text as the one before it isn't parsed again. */
+ * the same text as the one before it is seldom parsed again. */
 MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql,
                               const struct buffer *parameters, size_t count, struct err *err);
 
@@ -83,6 +83,9 @@ size_t postgres_refused_line(const struct postgres *postgres);
 /* The last error may come from a value that is invalid for its column, but doesn't name the
  * column. */
 bool postgres_may_be_value(const struct postgres *postgres);
+
+/* The last error was a duplicate key. */
+bool postgres_is_duplicate(const struct postgres *postgres);
 
 /* The last error had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it
  * for transient errors. */

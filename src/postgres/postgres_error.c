@@ -140,6 +140,7 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     }
     kind = error_kind(result, column[0] != '\0');
     postgres->may_be_transient = strcmp(state, "XX000") == 0;
+    postgres->is_duplicate = strcmp(state, "23505") == 0;
     postgres->may_be_value =
         column[0] == '\0' &&
         (kind == ERR_DECISION || strncmp(state, "22", 2) == 0 || strcmp(state, "42601") == 0);
@@ -164,6 +165,11 @@ size_t postgres_refused_line(const struct postgres *postgres)
 bool postgres_may_be_value(const struct postgres *postgres)
 {
     return postgres->may_be_value;
+}
+
+bool postgres_is_duplicate(const struct postgres *postgres)
+{
+    return postgres->is_duplicate;
 }
 
 bool postgres_may_be_transient(const struct postgres *postgres)

@@ -45,9 +45,11 @@ struct postgres {
     PGresult *rows;
     size_t refused_line;
     bool may_be_value;     /* of the last error */
+    bool is_duplicate;     /* of the last error */
     bool may_be_transient; /* of the last error */
     bool is_unreplicated;  /* the last statement has committed, but no standby has confirmed it */
     char *prepared;        /* the text of the last postgres_send; NULL = all are finished */
+    size_t runs;           /* of that text, since it was parsed */
     size_t unflushed;      /* bytes of parameters since the last flush */
     char name[POSTGRES_NAME_SIZE];
 };

@@ -18,9 +18,19 @@
     "INSERT INTO oncesink_job (job) VALUES (%s) "                                                  \
     "ON CONFLICT (job) DO UPDATE SET job = excluded.job RETURNING " WRITTEN_COLUMNS
 
+/* Continues a RETURNING. A staged batch can't get smaller, so with a time limit it might never be
+ * written. Only newer servers have transaction_timeout. postgres_on_notice needs the warnings. The
+ * savepoints are those of postgres_write.c. */
+#define FOR_BATCH_SQL                                                                              \
+    ", to_json(now()) #>> '{}', CASE WHEN current_setting('transaction_timeout', true) <> '0' "    \
+    "THEN set_config('transaction_timeout', '0', true) END; "                                      \
+    "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
+    "SAVEPOINT rows; SAVEPOINT chunk"
+
+enum { LEDGER, BATCH, STAMP, INCARNATION, WRITTEN_COUNT }; /* WRITTEN_COLUMNS */
+
 static void job_from_row(const struct postgres *postgres, struct postgres_job *found)
 {
-    enum { LEDGER, BATCH, STAMP, INCARNATION };
     struct rows_written *written = &found->written;
 
     *found = (struct postgres_job){.has_table = true};
@@ -136,13 +146,28 @@ bool postgres_job_try(struct postgres *postgres, struct err *err)
         err);
 }
 
-bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_member,
-                        struct postgres_job *found_out, struct err *err)
+bool postgres_job_run_begin(struct postgres *postgres, char *sql, int columns,
+                            struct postgres_xact_start *begun_out, struct err *err)
 {
+    bool ok =
+        postgres_run(postgres, mem_print("%s%s", sql, begun_out != NULL ? FOR_BATCH_SQL : ""), err);
+
+    free(sql);
+    if (ok && begun_out != NULL && postgres_row_count(postgres) > 0) {
+        snprintf(begun_out->text, sizeof(begun_out->text), "%s",
+                 postgres_text(postgres, 0, columns));
+    }
+    return ok;
+}
+
+bool postgres_job_begin(struct postgres *postgres, const char *job,
+                        struct postgres_xact_start *begun_out, struct postgres_job *found_out,
+                        struct err *err)
+{
+    const char *locks = begun_out == NULL ? POSTGRES_MEMBER_LOCKS : "";
     char *name = postgres_quote_text(job);
-    bool ok = postgres_run(
-        postgres,
-        mem_print(POSTGRES_BEGIN "%s" LOCK_SQL, is_member ? POSTGRES_MEMBER_LOCKS : "", name), err);
+    bool ok = postgres_job_run_begin(postgres, mem_print(POSTGRES_BEGIN "%s" LOCK_SQL, locks, name),
+                                     WRITTEN_COUNT, begun_out, err);
 
     free(name);
     if (ok) {

@@ -28,6 +28,12 @@
  * race. */
 #define POSTGRES_CREATE_LOCK "SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"
 
+/* When a transaction began, by the server's clock. This identifies the transaction in
+ * pg_stat_activity, also behind a pooler. */
+struct postgres_xact_start {
+    char text[48];
+};
+
 /* What the row says. Without a row, all is zero. */
 struct postgres_job {
     struct rows_written written;
@@ -59,11 +65,19 @@ MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *e
 /* Changes nothing, but needs the permissions of the two calls below. */
 MUST_CHECK bool postgres_job_try(struct postgres *postgres, struct err *err);
 
-/* Begins a batch's transaction: locks the row, and then reads it. So it waits for an earlier
- * transaction, even if that one's process is gone. `is_member`: it waits only as long as
- * POSTGRES_MEMBER_LOCKS allows. */
-MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job, bool is_member,
+/* Begins a transaction: locks the row, and then reads it. So it waits for an earlier transaction,
+ * even if that one's process is gone.
+ *
+ * With `begun_out` it is a batch's transaction, ready for postgres_write.h. With NULL it waits only
+ * as long as POSTGRES_MEMBER_LOCKS allows. */
+MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job,
+                                   struct postgres_xact_start *begun_out,
                                    struct postgres_job *found_out, struct err *err);
+
+/* For postgres_job_begin and postgres_offset_begin: postgres_run of statements that end with a
+ * RETURNING of so many columns. `begun_out` is as there, and takes no further round trip. */
+MUST_CHECK bool postgres_job_run_begin(struct postgres *postgres, char *sql, int columns,
+                                       struct postgres_xact_start *begun_out, struct err *err);
 
 /* Stores the batch in the row, with the repeats and the inputs' offsets, and commits. When this
  * returns true, the database's disk has all of it. */

@@ -151,6 +151,24 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
                    writer->def->name, rows->columns[0]);
 }
 
+/* Marks the slots that make a row's `unique`. A generated column may change with any other one. */
+static void writer_find_unique(struct postgres_writer *writer)
+{
+    const struct table_def *def = writer->def;
+
+    writer->knows_unique = def->order == ORDER_KEPT && def->is_ordered_by_keys;
+    for (size_t k = 0; writer->knows_unique && k < def->key_count; k++) {
+        for (size_t i = 0; i < def->keys[k].count; i++) {
+            const struct column *column = &def->columns[def->keys[k].columns[i]];
+
+            writer->knows_unique &= column->generation != GENERATED_STORED;
+            for (size_t at = 0; at < writer->width; at++) {
+                writer->slots[at].is_unique |= writer->slots[at].column == column;
+            }
+        }
+    }
+}
+
 /* ---- the rows ---- */
 
 /* Removes the flag from a value of the slot, and returns the flag's letter for PostgreSQL. */
@@ -240,6 +258,13 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
             planned->kept = (planned->kept + (at << 8) + (uint8_t)flag) * UINT64_C(1099511628211);
         }
     }
+    /* A default may be another value each time. */
+    if (slot->is_unique && flag != FLAG_VALUE && !is_kept && slot->column->default_expr != NULL) {
+        planned->unique = 0;
+    } else if (slot->is_unique && planned->unique != 0) {
+        planned->unique =
+            rounds_hash(planned->unique * 31 + 2 * (uint64_t)value.size + is_text, value);
+    }
     if (slot->is_key) {
         planned->key_is_exact &= column_tells_apart(slot->column, value);
         buffer_put(&writer->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
@@ -255,12 +280,15 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     enum rows_op op = rows_op(writer->from->rows, rest);
     bool is_plain_delete = op == ROWS_DELETE && writer->is_keyed;
 
-    *planned = (struct round_row){.row = (uint32_t)row,
-                                  .writes = op == ROWS_WRITE,
-                                  .is_needed = writer->def->has_row_checks,
-                                  .key_is_exact = writer->is_keyed,
-                                  .key.size = -1,
-                                  .has_rank = true};
+    *planned = (struct round_row){
+        .row = (uint32_t)row,
+        .writes = op == ROWS_WRITE,
+        .is_needed = writer->def->has_row_checks,
+        .key_is_exact = writer->is_keyed,
+        .key.size = -1,
+        .unique = writer->knows_unique && op == ROWS_WRITE ? ROUNDS_HASH_FIRST : 0,
+        .is_guarded = writer->is_guarded,
+        .has_rank = true};
     writer->unescaped.size = 0;
     (void)rows_take_value(&rest); /* where it comes from */
     for (size_t i = 0; i < writer->width; i++) {
@@ -296,6 +324,7 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
 bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
 {
     const struct rows_table *rows = writer->from->rows;
+    char *guard;
 
     writer->width = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
     writer->slots = mem_array(writer->width, sizeof(*writer->slots));
@@ -310,6 +339,10 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
         return false;
     }
     writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
+    writer_find_unique(writer);
+    guard = version_guard_for_write(&writer->guard, "s");
+    writer->is_guarded = guard != NULL;
+    free(guard);
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {

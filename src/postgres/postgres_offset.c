@@ -1,7 +1,6 @@
 #include "postgres/postgres_offset.h"
 
 #include "base/log.h"
-#include "postgres/postgres_job.h"
 #include "table/strbuf.h"
 
 #include <inttypes.h>
@@ -181,17 +180,18 @@ bool postgres_offset_terminate_holders(struct postgres *postgres, const char *jo
 }
 
 bool postgres_offset_begin(struct postgres *postgres, const char *job,
-                           const struct shared_offsets *partitions, struct err *err)
+                           const struct shared_offsets *partitions,
+                           struct postgres_xact_start *begun_out, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(
+    bool ok = postgres_job_run_begin(
         postgres,
         mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
                   "UPDATE oncesink_offset o SET next_offset = p.until FROM %s WHERE " IS_LISTED
                   " AND (o.owner, o.next_offset) = (p.owner, p.next_offset) RETURNING 1",
                   values, name),
-        err);
+        1, begun_out, err);
 
     free(name);
     free(values);

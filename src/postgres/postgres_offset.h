@@ -3,7 +3,7 @@
 #ifndef POSTGRES_OFFSET_H
 #define POSTGRES_OFFSET_H
 
-#include "postgres/postgres.h"
+#include "postgres/postgres_job.h"
 #include "protocol/shared_offsets.h"
 
 /* The text of an error when a row isn't as its member left it (M3, the fence; M7, poll). */
@@ -38,9 +38,11 @@ MUST_CHECK bool postgres_offset_terminate_holders(struct postgres *postgres, con
                                                   struct err *err);
 
 /* M3, the fence: begins a transaction, and moves each partition from `next_offset` to `until`.
- * ERR_TEMPORARY: one has another owner or another offset. */
+ * ERR_TEMPORARY: one has another owner or another offset. `begun_out`: NULL, unless it is a
+ * batch's transaction (postgres_job_begin). */
 MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job,
-                                      const struct shared_offsets *partitions, struct err *err);
+                                      const struct shared_offsets *partitions,
+                                      struct postgres_xact_start *begun_out, struct err *err);
 
 /* ---- inside a transaction of postgres_job_begin ---- */
 

@@ -68,6 +68,13 @@ struct postgres_table {
     " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
     "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
 
+/* For table_def.is_ordered_by_keys. */
+#define KEYS_ORDER_SQL                                                                             \
+    "'key_order', relkind = 'r' AND NOT relhasrules AND c.oid <> ALL (parents) AND NOT EXISTS"     \
+    " (" TRIGGER_SQL ") AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND"           \
+    "  (indisexclusion OR indisunique AND (NOT indisvalid OR indexprs IS NOT NULL OR"              \
+    "  indpred IS NOT NULL)))"
+
 /* For table_def.has_row_checks. */
 #define ROW_CHECKS_SQL                                                                             \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
@@ -294,11 +301,11 @@ static bool table_is_due(const struct postgres_table *table)
  * query reads few rows, whatever the planner estimates. Takes the list. */
 static bool tables_describe(struct postgres *postgres, struct table_list list, struct err *err)
 {
-    bool ok =
-        list.count == 0 || postgres_run(postgres,
-                                        mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
-                                                  ALTER_SQL ", " LIMITS_SQL, list.names.at),
-                                        err);
+    bool ok = list.count == 0 ||
+              postgres_run(postgres,
+                           mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
+                                     ALTER_SQL ", " LIMITS_SQL ", " KEYS_ORDER_SQL, list.names.at),
+                           err);
 
     for (int row = 0; ok && row < (int)list.count; row++) {
         struct postgres_table *table = list.items[row];

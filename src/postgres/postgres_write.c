@@ -32,30 +32,12 @@ struct chunk {
     bool may_be_value; /* postgres_may_be_value */
 };
 
-/* A staged batch can't get smaller, so with a time limit it might never be written. Only newer
- * servers have transaction_timeout. postgres_on_notice needs the warnings. */
-#define WRITE_BEGIN_SQL                                                                            \
-    "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
-    "SELECT to_json(now()) #>> '{}', CASE WHEN current_setting('transaction_timeout', true) "      \
-    "<> '0' THEN set_config('transaction_timeout', '0', true) END; "                               \
-    "SAVEPOINT rows; SAVEPOINT chunk"
-
 /* Terminates the role's sessions that are changing oncesink_job, and that match a condition. */
 #define TERMINATE_OLD_SQL                                                                          \
     "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "                     \
     "WHERE datname = current_database() AND usename = session_user AND %s = %s AND pid IN "        \
     "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
     "mode = 'RowExclusiveLock') OFFSET 0) old"
-
-bool postgres_write_begin(struct postgres *postgres, struct postgres_xact_start *begun_out,
-                          struct err *err)
-{
-    if (!postgres_run(postgres, mem_text(WRITE_BEGIN_SQL), err)) {
-        return false;
-    }
-    snprintf(begun_out->text, sizeof(begun_out->text), "%s", postgres_text(postgres, 0, 0));
-    return true;
-}
 
 /* A transaction of an earlier process is found by the job's name (application_name). Once this
  * process has begun a transaction, only that one's start time is used. Otherwise two copies of a
@@ -392,11 +374,12 @@ static bool chunk_refuse(const struct chunk *chunk, const struct round_row *plan
 /* ---- all rows ---- */
 
 struct search {
-    size_t at;    /* the rows before it are written, or refused */
-    size_t fails; /* if above `at`: some row from `at` to before this one is refused */
-    size_t named; /* the row that the error has named; it may be the wrong one */
-    size_t size;  /* of the next chunk, when no failure is known */
-    size_t after; /* the index after the last refused row */
+    size_t at;      /* the rows before it are written, or refused */
+    size_t fails;   /* if above `at`: some row from `at` to before this one is refused */
+    size_t named;   /* the row that the error has named; it may be the wrong one */
+    size_t size;    /* of the next chunk, when no failure is known */
+    size_t after;   /* the index after the last refused row */
+    size_t retried; /* the index after the last row that had a second try */
 };
 
 static size_t search_next_end(const struct search *search, size_t count)
@@ -433,6 +416,13 @@ static bool writer_search(struct chunk *chunk, struct err *err)
         if (until - search.at > 1) {
             search.fails = until;
             search.named = chunk->named;
+            continue;
+        }
+        /* Another transaction may have inserted the row's key at the same moment. It has committed
+         * by now, so a second try finds that row, and updates it. */
+        if (writer->is_keyed && postgres_is_duplicate(writer->postgres) &&
+            search.retried != until) {
+            search.fails = search.retried = until;
             continue;
         }
         if (!chunk_refuse(chunk, &writer->rows[search.at], err)) {

@@ -1,15 +1,17 @@
-/* Writes rows into their tables, inside a transaction, and finds those that PostgreSQL refuses.
+/* Writes rows into their tables, and finds those that PostgreSQL refuses. The transaction is one
+ * for a batch (postgres_job_begin, postgres_offset_begin).
  *
- *     postgres_write_begin ─► postgres_write_ahead ─► all are written
- *                               ▲      ▲   │   └ a deferred constraint is broken ─┐
- *                               │      │   ▼ it stops at a table                  │
- *                               │    postgres_write                               │
- *                               └───────────────── postgres_write_anew ◄──────────┘
+ *     postgres_write_ahead ─► all are written
+ *       ▲      ▲   │   └ a deferred constraint is broken ─┐
+ *       │      │   ▼ it stops at a table                  │
+ *       │    postgres_write                               │
+ *       └───────────────── postgres_write_anew ◄──────────┘
  *
  * Main thread. */
 #ifndef POSTGRES_WRITE_H
 #define POSTGRES_WRITE_H
 
+#include "postgres/postgres_job.h"
 #include "postgres/postgres_table.h"
 
 struct postgres_rows {
@@ -28,18 +30,9 @@ struct postgres_rows {
     size_t named;    /* … and this one seems to be the cause */
 };
 
-/* When a transaction began, by the server's clock. This identifies the transaction in
- * pg_stat_activity, also behind a pooler. */
-struct postgres_xact_start {
-    char text[48];
-};
-
-MUST_CHECK bool postgres_write_begin(struct postgres *postgres,
-                                     struct postgres_xact_start *begun_out, struct err *err);
-
 /* Terminates the session of the job's earlier connection: a proxy may keep its transaction open for
- * ever, with its locks. `begun`: of the last postgres_write_begin; zero = this process had none. It
- * needs the table oncesink_job. */
+ * ever, with its locks. `begun`: of the last transaction for a batch; zero = this process had none.
+ * It needs the table oncesink_job. */
 MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
                                              const struct postgres_xact_start *begun,
                                              struct err *err);

@@ -47,6 +47,7 @@ struct slot {
     struct column *column; /* NULL = the table doesn't have it any more */
     int64_t size_max;      /* a longer text may be refused */
     bool is_key;
+    bool is_unique;      /* it is in a unique index, and round_row.unique is wanted */
     bool skips_coercion; /* coerce_value has nothing to do */
     bool has_defaults;   /* in some row it is a default, */
     bool is_kept;        /* … or stays as it is */
@@ -73,8 +74,10 @@ struct postgres_writer {
     bool has_doubts; /* some null is doubtful, in a column that the log hasn't warned of */
     bool asks_old;   /* the arrays are for STATEMENT_OLD_VALUES */
     bool only_writes;
+    bool knows_unique; /* rows get their round_row.unique */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
     struct version_guard guard;
+    bool is_guarded; /* that has a condition for writes */
 
     struct bytes *lines;    /* of all rows, also those that are left out */
     struct round_row *rows; /* the rows to write; a chunk is a range of these */

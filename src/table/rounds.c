@@ -4,13 +4,15 @@
 
 struct planning {
     enum table_order order;
+    bool are_keys_exact;
     bool may_reorder;
     struct round_row **latest; /* hash table: the latest row of each key */
     size_t room;
     const struct round_row *source_first; /* the rows from this one on have the same source */
-    uint32_t floor;                       /* no later row gets a lower round */
-    uint32_t top;                         /* the highest round so far, */
-    uint8_t top_statement;                /* … and the statement of its last row */
+    const struct round_row *plain_first; /* the rows from this one on change only their key's row */
+    uint32_t floor;                      /* no later row gets a lower round */
+    uint32_t top;                        /* the highest round so far, */
+    uint8_t top_statement;               /* … and the statement of its last row */
 };
 
 /* The hash table's slot for that key: it has the key's latest row, or is empty. */
@@ -45,11 +47,34 @@ static bool round_row_overwrites(const struct round_row *later, const struct rou
            later->rank >= earlier->rank;
 }
 
+/* True: `middle` leaves the unique indexes as the row before it has left them. */
+static bool planning_is_unnoticed(const struct planning *planning, const struct round_row *middle,
+                                  const struct round_row *later)
+{
+    const struct round_row *first = middle->earlier;
+
+    if (!planning->are_keys_exact || first == NULL || first < planning->plain_first) {
+        return false;
+    }
+    if (middle->unique == 0 || middle->unique != first->unique || middle->unique != later->unique) {
+        return false;
+    }
+    if (middle->kept != first->kept || middle->kept != later->kept) {
+        return false;
+    }
+    /* If the guard skips `first`, it is `middle` that takes the values. */
+    return !middle->is_guarded || later == middle + 1;
+}
+
 static bool planning_may_leave_out(const struct planning *planning, const struct round_row *earlier,
                                    const struct round_row *later)
 {
-    if (planning->order != ORDER_FREE || earlier->is_needed) {
+    if (planning->order == ORDER_SINGLE || earlier->is_needed) {
         return false;
+    }
+    if (planning->order == ORDER_KEPT) {
+        return planning_is_unnoticed(planning, earlier, later) &&
+               round_row_overwrites(later, earlier);
     }
     /* PostgreSQL may refuse the earlier row, and that refusal must not be lost. So only a row that
      * would be refused too may replace it. */
@@ -86,6 +111,21 @@ static uint32_t planning_round(const struct planning *planning, const struct rou
     return planning->top + (row->statement == planning->top_statement ? 0 : 1);
 }
 
+/* Gives the row a round of its own. Unless it is a write, it may change any row. */
+static void planning_set_apart(struct planning *planning, struct round_row *row,
+                               struct round_row *earlier)
+{
+    if (!row->writes) {
+        planning->plain_first = row + 1;
+    }
+    if (planning->order == ORDER_KEPT && earlier != NULL &&
+        planning_may_leave_out(planning, earlier, row)) {
+        earlier->round = ROUND_LEFT_OUT;
+    }
+    row->round = planning->top + 1;
+    planning->floor = row->round + 1;
+}
+
 static int round_row_compare(const void *a, const void *b)
 {
     const struct round_row *first = *(struct round_row *const *)a;
@@ -102,14 +142,19 @@ static int round_row_compare(const void *a, const void *b)
 
 struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_order order)
 {
-    struct planning planning = {
-        .order = order, .may_reorder = order == ORDER_FREE, .room = 16, .floor = 1};
+    struct planning planning = {.order = order,
+                                .may_reorder = order == ORDER_FREE,
+                                .are_keys_exact = true,
+                                .room = 16,
+                                .plain_first = rows,
+                                .floor = 1};
     struct round_row **plan = mem_grow(NULL, count + 1, sizeof(*plan));
     bool is_sorted = true;
 
     /* Two inexact keys may be the same key, whose rows must stay in their order. */
     for (size_t i = 0; i < count; i++) {
         planning.may_reorder &= rows[i].key_is_exact || rows[i].has_own_round;
+        planning.are_keys_exact &= rows[i].key_is_exact;
     }
     while (planning.room < 2 * count) {
         planning.room *= 2;
@@ -129,8 +174,7 @@ struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_
             *latest = row;
         }
         if (row->has_own_round || order == ORDER_SINGLE) {
-            row->round = planning.top + 1;
-            planning.floor = row->round + 1;
+            planning_set_apart(&planning, row, earlier);
         } else {
             row->round = planning_round(&planning, row, earlier);
         }

@@ -7,8 +7,12 @@
  *     rows      a1 b1 a2 -b c1 a3 b2           (-b deletes b)
  *
  *     free      -b c1 a3 | b2                  a1, a2 and b1 would be overwritten at once
- *     kept      a1 b1 | a2 | -b | c1 a3 b2     the order stays, and no row is left out
+ *     kept      a1 b1 | a2 | -b | c1 a3 b2     the order stays
  *     single    a1 | b1 | a2 | -b | …
+ *
+ * Where the order is kept, a2 is left out only if a1, a2 and a3 have the same `unique` values: then
+ * no other row can notice it. PostgreSQL needs ever longer for each further version that one
+ * transaction gives a row.
  *
  * Any thread. */
 #ifndef ROUNDS_H
@@ -29,6 +33,10 @@ struct round_row {
     /* For a write: a hash of the columns that it leaves unchanged; 0 = none. Such a write needs
      * has_own_round, unless its key is exact. */
     uint64_t kept;
+    /* For a write: a hash of its values in the columns of all unique indexes. 0 = these aren't
+     * known, or other rows may depend on more than these. */
+    uint64_t unique;
+    bool is_guarded; /* a version guard may skip it */
     /* With a version guard (version_guard.h), a write overwrites an earlier one only if it has the
      * same `source` (a hash of topic and partition) and at least that `rank` (version or
      * timestamp). Without a guard both are 0. */

@@ -109,6 +109,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->name = member_text(root, "name");
     def->dialect = member_is_true(root, "database") ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
+    def->is_ordered_by_keys = member_is_true(root, "key_order");
     def->takes_copy = member_is_true(root, "copy");
     def->has_row_checks = member_is_true(root, "judges");
     def->has_heirs = member_is_true(root, "heirs");

@@ -136,7 +136,8 @@ struct table_def {
 
     /* PostgreSQL's only. */
     enum table_order order;
-    bool takes_copy; /* COPY works: not for a view, or with row security */
+    bool is_ordered_by_keys; /* its rows depend on each other through `keys` alone */
+    bool takes_copy;         /* COPY works: not for a view, or with row security */
     /* The table has constraints that only writing a row can test: a CHECK, a domain, a partition's
      * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;

@@ -27,7 +27,8 @@ static struct round_row round_row_of(size_t row, const char *key, uint8_t statem
                               .has_rank = true};
 }
 
-/* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round` and ? `is_needed`. */
+/* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round`, ? `is_needed` and
+ * ^ `is_guarded`. The letter behind = is its `unique`. */
 static void assert_plan(const char *rows, enum table_order order, const char *expected)
 {
     struct round_row items[ROWS_MAX];
@@ -43,6 +44,8 @@ static void assert_plan(const char *rows, enum table_order order, const char *ex
                                       : round_row_of(count, word, WRITE);
         items[count].has_own_round = strchr(word, '!') != NULL;
         items[count].is_needed = strchr(word, '?') != NULL;
+        items[count].is_guarded = strchr(word, '^') != NULL;
+        items[count].unique = strchr(word, '=') != NULL ? (uint8_t)strchr(word, '=')[1] : 0;
     }
     plan = rounds_plan(items, count, order);
     for (size_t i = 0; i < count; i++) {
@@ -79,6 +82,22 @@ static void keys_with_several_texts_stay_in_order(void **state)
     (void)state;
     assert_plan("A1 B1 A2", ORDER_FREE, "B1 A2");
     assert_plan("A1 -b a2 -c A3", ORDER_FREE, "A1 | -b | a2 | -c | A3");
+}
+
+static void in_a_kept_order_only_a_row_that_no_other_can_notice_is_left_out(void **state)
+{
+    (void)state;
+    assert_plan("a1=x a2=x b1=y a3=x a4=x", ORDER_KEPT, "a1=x | b1=y a4=x");
+    assert_plan("a1=x! a2=x! b1=y! a3=x!", ORDER_KEPT, "a1=x! | b1=y! | a3=x!");
+    assert_plan("a1=x a2=x a3=x", ORDER_SINGLE, "a1=x | a2=x | a3=x");
+    /* It takes a value, or holds one for a while. */
+    assert_plan("a1=x a2=y b1=x a3=y", ORDER_KEPT, "a1=x | a2=y b1=x | a3=y");
+    assert_plan("a1=x a2=y a3=x", ORDER_KEPT, "a1=x | a2=y | a3=x");
+    /* The first row may have had no effect, or be gone. */
+    assert_plan("a1=x^ a2=x^ b1=x^ a3=x^ a4=x^", ORDER_KEPT, "a1=x^ | a2=x^ b1=x^ | a4=x^");
+    assert_plan("a1=x -c! a2=x a3=x", ORDER_KEPT, "a1=x | -c! | a2=x | a3=x");
+    assert_plan("a1=x -A a2=x a3=x", ORDER_KEPT, "a1=x | -A | a2=x | a3=x");
+    assert_plan("a1=x a2=x? a3=x", ORDER_KEPT, "a1=x | a2=x? | a3=x");
 }
 
 /* ---- against a table that gets one row after the other ---- */
@@ -202,6 +221,7 @@ int main(void)
         cmocka_unit_test(the_rounds_are_as_the_header_draws_them),
         cmocka_unit_test(no_row_passes_one_with_its_own_round_and_a_needed_one_stays),
         cmocka_unit_test(keys_with_several_texts_stay_in_order),
+        cmocka_unit_test(in_a_kept_order_only_a_row_that_no_other_can_notice_is_left_out),
         cmocka_unit_test(a_plan_leaves_the_table_that_its_rows_leave_one_by_one),
         cmocka_unit_test(a_row_with_its_own_round_knows_the_earlier_one_of_its_key),
     };

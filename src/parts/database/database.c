@@ -313,8 +313,8 @@ static bool database_write(struct database *database, void *arg, struct err *err
     postgres_wait_with(postgres, patience, database_read_next, job);
     if (!database_reach(database, err) || !database_alter_for_staged(database, err) ||
         !database_publish_sources(database, err) ||
-        !postgres_job_begin(postgres, job->runtime.config->job_name, false, &found, err) ||
-        !postgres_write_begin(postgres, &database->begun, err) ||
+        !postgres_job_begin(postgres, job->runtime.config->job_name, &database->begun, &found,
+                            err) ||
         !database_check_progress(database, &found, &is_there, err)) {
         return false;
     }

@@ -110,7 +110,7 @@ bool database_admin_move(struct database_admin *admin, const struct shared_offse
     if (!postgres_job_read(postgres, job, false, &found, err) ||
         (!found.has_table && !postgres_job_make_table(postgres, err)) ||
         !postgres_offset_make_tables(postgres, err) ||
-        !postgres_job_begin(postgres, job, true, &found, err)) {
+        !postgres_job_begin(postgres, job, NULL, &found, err)) {
         return false;
     }
     if (!found.is_shared && found.written.batch > 0) {

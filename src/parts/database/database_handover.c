@@ -165,7 +165,7 @@ static bool sharing_start_read(struct database *database, struct sharing_start *
         !postgres_write_terminate_old(postgres, job, &(struct postgres_xact_start){0}, err)) {
         return false;
     }
-    if (!postgres_job_begin(postgres, job, true, &start->job, err)) {
+    if (!postgres_job_begin(postgres, job, NULL, &start->job, err)) {
         return false;
     }
     if (!start->job.is_shared &&
@@ -369,7 +369,7 @@ static bool sharing_end_attempt(struct database *database, void *arg, struct err
     if (!found.is_shared) {
         return true;
     }
-    ok = postgres_job_begin(postgres, name, true, &found, err) &&
+    ok = postgres_job_begin(postgres, name, NULL, &found, err) &&
          (!found.is_shared || sharing_end_commit(database, &end, err));
     shared_offsets_deinit(&end.rows);
     return ok;

@@ -63,8 +63,8 @@ int database_read_next(void *job);
 
 /* ---- database_rows.c ---- */
 
-/* After postgres_write_begin: writes the batch's rows. `refused` is as database_refused_init has
- * left it, and gets those that PostgreSQL refuses. */
+/* In the batch's transaction: writes its rows. `refused` is as database_refused_init has left it,
+ * and gets those that PostgreSQL refuses. */
 MUST_CHECK bool database_write_rows(struct database *database, struct database_refused *refused,
                                     struct err *err);
 

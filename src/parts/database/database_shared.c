@@ -207,7 +207,7 @@ static bool ack_attempt(struct database *database, void *arg, struct err *err)
                STAMP_SIZE);
     }
     return database_reach(database, err) &&
-           postgres_offset_begin(database->postgres, job_name(database), partitions, err) &&
+           postgres_offset_begin(database->postgres, job_name(database), partitions, NULL, err) &&
            postgres_aside_ack_sent(database->postgres, job_name(database), partitions, err) &&
            postgres_run(database->postgres, mem_text("COMMIT"), err);
 }
@@ -267,8 +267,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     bool ok;
 
     if (!database_reach(database, err) || !database_publish_sources(database, err) ||
-        !postgres_offset_begin(postgres, job_name(database), ranges, err) ||
-        !postgres_write_begin(postgres, &database->begun, err)) {
+        !postgres_offset_begin(postgres, job_name(database), ranges, &database->begun, err)) {
         return false;
     }
     database_refused_init(&refused, job);

@@ -1,0 +1,135 @@
+"""What a batch costs in PostgreSQL: round trips, row versions and rows read. These are counted, never timed."""
+
+import contextlib
+import socket
+import struct
+import subprocess
+import threading
+
+import pytest
+
+from postgres import OWNER
+from shared_sql import POD
+from sql_case import encoded
+
+TO_TABLES = {"output.table": "{schema}.{table}", "output.create.topics": "true"}
+
+
+@contextlib.contextmanager
+def counting_proxy(port):
+    """Gives its port, and a list with the round trips of each transaction. A round trip ends when the server is ready for a
+    query, or for the lines of a COPY. A query outside a transaction counts as one."""
+    transactions = []
+
+    def requests(client, server):
+        with contextlib.suppress(OSError):
+            while data := client.recv(65536):
+                server.sendall(data)
+            server.shutdown(socket.SHUT_WR)
+
+    def answers(client):
+        trips = 0
+        with client, socket.create_connection(("127.0.0.1", port)) as server, server.makefile("rb") as stream, \
+                contextlib.suppress(OSError):
+            threading.Thread(target=requests, args=(client, server), daemon=True).start()
+            while head := stream.read(5):
+                kind, size = struct.unpack("!cI", head)
+                body = stream.read(size - 4)
+                trips += kind in b"ZG"
+                if (kind, body) == (b"Z", b"I"):
+                    transactions.append(trips)
+                    trips = 0
+                client.sendall(head + body)
+
+    def accept(listener):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=answers, args=(listener.accept()[0],), daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=accept, args=(listener,), daemon=True).start()
+        yield listener.getsockname()[1], transactions
+        listener.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.mark.parametrize("is_shared", [False, True], ids=["alone", "shared"])
+@pytest.mark.parametrize("count", [1, 60])
+def test_a_batch_takes_four_round_trips_whatever_its_tables(new_case, database, postgres, count, is_shared):
+    """Begin, lock, rows and commit. A fifth one reads the catalog, if the last reading is a second old by then.
+
+    Every third table has no key. The others get a row twice, a row without a field, and a delete."""
+    keyed = [("1", {"a": 1, "b": 1}), ("2", {"a": 1, "b": 1}), ("1", {"a": 2}), ("2", None)]
+    tables = {f"t{n}": n % 3 != 2 for n in range(count)}
+    database.run("".join(f"CREATE TABLE {table} (id int {'PRIMARY KEY' if has_key else ''}, a int, b int);"
+                         for table, has_key in tables.items()))
+    with counting_proxy(postgres.port) as (port, transactions):
+        case = new_case({f"db.public.{table}": 1 for table in tables}, **TO_TABLES, **(POD if is_shared else {}), **{
+            "output.database": f"postgresql://{OWNER}@127.0.0.1:{port}/{database.name}?sslmode=disable&gssencmode=disable"})
+        case.topics("produce", records=[
+            {"topic": f"{case.name}-db.public.{table}", "partition": 0, "key": encoded(key), "value": encoded(value)}
+            for table, has_key in tables.items() for key, value in (keyed if has_key else [(None, {"id": 1, "a": 2, "b": 3})])])
+        case.until_end()
+    assert database.rows(" UNION ALL ".join(f"SELECT id, a FROM {table}" for table in tables)) == [(1, 2)] * count
+    assert case.rows("SELECT count(*) FROM batches WHERE records > 0") == [(1,)]
+    # A member's first transaction adds its partitions' rows.
+    assert max(transactions[-4:] if is_shared else transactions) in (4, 5), transactions
+    assert sum(transactions) < 50, transactions
+
+
+@pytest.fixture
+def new_table(new_case, database):
+    def make(columns, **settings):
+        database.run(f"CREATE TABLE t ({columns}) WITH (autovacuum_enabled = off)")
+        return new_case({"in": 1}, **{"output.database": database.address, "output.create.topics": "true", "output.table": "t",
+                                      **settings})
+    return make
+
+
+def statistics(database, column, inserted):
+    """A session reports its counts when it ends."""
+    database.await_rows("SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 't'", [(inserted,)])
+    return database.rows(f"SELECT {column} FROM pg_stat_user_tables WHERE relname = 't'")[0][0]
+
+
+@pytest.mark.parametrize("upsert", ["replace", "merge"])
+def test_a_hot_key_gets_few_versions_beside_a_second_unique_index(new_table, database, upsert):
+    """The second row is refused, since the first one has its code at that moment."""
+    case = new_table("id int PRIMARY KEY, code text UNIQUE, v int, more int", **{"output.table.upsert": upsert,
+                                                                                 "on.bad.record": "set-aside"})
+    case.feed(*(record for v in range(300) for record in (("1", {"code": "a", "v": v}), (str(10 + v), {"code": f"c{v}", "v": v}))))
+    case.until_end()
+    assert statistics(database, "n_tup_upd", inserted=301) == 1
+    case.feed(("1", {"code": "a", "v": 1}), ("1", {"code": "b", "v": 2}), ("2", {"code": "b", "v": 3}), ("1", {"code": "a", "v": 4}))
+    case.until_end()
+    assert database.rows("SELECT id, code, v FROM t WHERE id < 10") == [(1, "a", 4)]
+    assert case.rows('SELECT "offset" FROM set_aside_records') == [(602,)]
+
+
+def test_a_plan_for_a_small_table_is_not_kept_while_the_table_grows(new_table, database):
+    """Each row has a statement of its own. With one plan for all, they would read count * count rows."""
+    count = 6000
+    case = new_table("id int PRIMARY KEY, code text UNIQUE, v int", **{"output.table.upsert": "merge"})
+    database.run("INSERT INTO t (id) SELECT generate_series(-60, -1); ANALYZE t")
+    case.feed(*((str(n), {"v": n}) for n in range(count)))
+    case.until_end()
+    assert statistics(database, "seq_tup_read", inserted=count + 60) < count * count / 4
+
+
+def test_a_merge_updates_the_row_that_another_transaction_inserts_at_the_same_moment(new_table, database):
+    """The first key fails both rows together. The second one fails a row that is tried by itself."""
+    case = new_table("id int PRIMARY KEY, shop text, cents int", **{"output.table.upsert": "merge"})
+    case.feed(("1", {"cents": 5}), ("2", {"cents": 5}))
+    with contextlib.ExitStack() as stack:
+        others = [stack.enter_context(subprocess.Popen(database.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+                  for _ in range(2)]
+        pids = []
+        for key, other in enumerate(others, 1):
+            print(f"BEGIN; INSERT INTO t VALUES ({key}, 'Oslo') RETURNING pg_backend_pid();", file=other.stdin, flush=True)
+            pids.append(int(other.stdout.readline()))
+        case.service.start()
+        for pid, other in zip(pids, others):
+            database.await_rows(f"SELECT count(*) FROM pg_stat_activity WHERE {pid} = ANY (pg_blocking_pids(pid))", [(1,)])
+            other.communicate("COMMIT;")
+    case.await_rows("SELECT sum(records) FROM batches WHERE state = 'settled'", [(2,)])
+    case.service.stop()
+    assert database.rows("SELECT * FROM t ORDER BY id") == [(1, "Oslo", 5), (2, "Oslo", 5)]
