@@ -99,23 +99,38 @@ bool ledger_database_name(struct ledger *ledger, const char *name, struct err *e
 }
 
 /* The rows are compressed, as SQLite writes each of their pages, and reads it to delete it. */
-bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err)
+void ledger_database_pack_rows(struct rows *rows)
 {
     enum { HASTE = 4 }; /* lz4's acceleration */
     size_t size;
-    char *text = rows_pack(rows, &size);
-    int room = size > 0 && size <= LZ4_MAX_INPUT_SIZE ? (int)size - 1 : 0;
-    char *block = mem_grow(NULL, (size_t)room, 1);
-    int shrunk = room > 0 ? LZ4_compress_fast(text, block, (int)size, room, HASTE) : 0;
+    char *text;
+    char *block;
+    int room;
+    int shrunk;
+
+    if (rows->blob.at != NULL) {
+        return;
+    }
+    text = rows_pack(rows, &size);
+    room = size > 0 && size <= LZ4_MAX_INPUT_SIZE ? (int)size - 1 : 0;
+    block = mem_grow(NULL, (size_t)room, 1);
+    shrunk = room > 0 ? LZ4_compress_fast(text, block, (int)size, room, HASTE) : 0;
+    rows->text_size = size;
+    rows->blob = shrunk > 0 ? (struct buffer){.at = block, .size = (size_t)shrunk}
+                            : (struct buffer){.at = text, .size = size};
+    free(shrunk > 0 ? text : block);
+}
+
+bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err)
+{
     bool ok;
 
     assert(ledger->in_transaction);
+    ledger_database_pack_rows(rows);
     ok = ledger_draw_digits(rows->stamp, STAMP_SIZE, err) &&
          ledger_run(ledger, err, "REPLACE INTO oncesink_rows VALUES (1, ?, ?, ?)", rows->stamp,
-                    (int64_t)size,
-                    shrunk > 0 ? ledger_blob(block, shrunk) : ledger_blob(text, (int64_t)size));
-    free(block);
-    free(text);
+                    (int64_t)rows->text_size, ledger_blob(rows->blob.at, (int64_t)rows->blob.size));
+    buffer_deinit(&rows->blob);
     return ok;
 }
 

@@ -52,6 +52,10 @@ MUST_CHECK bool ledger_database_retried(struct ledger *ledger, int64_t after_bat
 /* [txn] How people shall see it. */
 MUST_CHECK bool ledger_database_name(struct ledger *ledger, const char *name, struct err *err);
 
+/* The part of the next call that needs no ledger, and can be done earlier. The rows must not change
+ * afterwards. */
+void ledger_database_pack_rows(struct rows *rows);
+
 /* [txn] Gives the rows a stamp, and stores them in place of the last ones. The transaction must
  * stage their batch (ledger_stage). */
 MUST_CHECK bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err);

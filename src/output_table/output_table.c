@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "config/config_list.h"
+#include "ledger/ledger_database.h"
 #include "table/change_order.h"
 #include "table/fk_order.h"
 #include "table/compat.h"
@@ -518,7 +519,14 @@ bool output_table_step(struct output_table *table)
         output_table_drop(table);
         return false;
     }
-    return table_run->taken < table_run->count;
+    if (table_run->taken < table_run->count) {
+        return true;
+    }
+    fk_order_finish(&table_run->fk_order);
+    if (!table->targets->config->group_share) { /* a member's ledger gets no rows */
+        ledger_database_pack_rows(&table_run->rows);
+    }
+    return false;
 }
 
 void output_table_finish(struct output_table *table)

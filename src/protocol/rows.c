@@ -26,6 +26,7 @@ void rows_deinit(struct rows *rows)
         buffer_deinit(&table->lines);
     }
     free(rows->tables);
+    buffer_deinit(&rows->blob);
     *rows = (struct rows){0};
 }
 

@@ -95,6 +95,9 @@ struct rows {
     char stamp[STAMP_SIZE];    /* "" = the batch doesn't go to a database */
     struct rows_table *tables; /* in the order in which they are written */
     size_t table_count;
+    /* As the ledger keeps them, from ledger_database_pack_rows until they are stored. */
+    struct buffer blob;
+    size_t text_size;
 };
 
 void rows_deinit(struct rows *rows);

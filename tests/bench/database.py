@@ -6,7 +6,7 @@
 append   into a table without a key
 upsert   into a table with a primary key; the records have 200,000 keys
 bad      as append, but the table refuses one row in a hundred, which is set aside; beside our own append
-shared-… the only member of a shared job, beside the same job when it runs alone
+shared-… the same as the only member of a shared job
 
 JSON orders of 190 bytes in 3 partitions, four columns, batches of 20,000, by turns. The time is that from the first
 batch's beginning to the last one's end. The first round isn't counted. Both tables must be the same afterwards.
@@ -40,7 +40,7 @@ COLUMNS = {"append": "kafka_key text, shop text, cents int, note text",
            "upsert": "id text PRIMARY KEY, shop text, cents int, note text",
            "bad": "kafka_key text, shop text, cents int CHECK (cents % 100 <> 7), note text"}
 KINDS = [*COLUMNS, "shared-append", "shared-upsert"]
-GOALS = {"append": 0.45, "upsert": 0.65, "shared-append": 0.8, "shared-upsert": 0.8}
+GOALS = {"append": 0.8, "upsert": 0.8, "shared-append": 0.8, "shared-upsert": 0.8}
 PEAK_MIB_MAX = 64
 SHARED = {"group.share": "true", "delivery.mode": "transactional"}
 
@@ -86,9 +86,7 @@ class Bench:
         """What it is compared with: (its name, who runs, which kind)"""
         if kind == "bad":
             return "append", self.ours, "append"
-        if kind.startswith("shared-"):
-            return "the lone job", self.ours, kind.removeprefix("shared-")
-        return "the plain program", self.plain, kind
+        return "the plain program", self.plain, kind.removeprefix("shared-")
 
     def pair(self, kind: str, ours_first: bool) -> tuple[float, float]:
         both = [(self.ours, kind), self.beside(kind)[1:]]
