@@ -401,6 +401,18 @@ static bool table_run_begin(struct output_table *table, struct batch_run *run, s
     return true;
 }
 
+/* A batch is larger than the processor's cache. */
+static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
+{
+    const struct input_record *items = table_run->run->records->items;
+    const uint32_t *later = &table_run->order[table_run->taken];
+
+    if (table_run->taken + 2 * (size_t)RECORDS_AHEAD < table_run->count) {
+        __builtin_prefetch(&items[later[2 * (size_t)RECORDS_AHEAD]]);
+        bytes_prefetch(items[later[RECORDS_AHEAD]].value);
+    }
+}
+
 static bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
 {
     bool ok = true;
@@ -408,6 +420,7 @@ static bool table_run_take_some(struct table_run *table_run, size_t count_max, s
     for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
         struct change change;
 
+        table_run_prefetch(table_run);
         table_run_read(table_run, &change, table_run->order[table_run->taken]);
         ok = table_run_take(table_run, &change, table_run->taken++, err);
         change_deinit(&change);

@@ -110,6 +110,7 @@ static char role_of(const struct table_def *def, const struct table_key *key,
         return ROWS_VERSION;
     }
     if (def->columns[index].source == FROM_FIELD &&
+        def->columns[index].name_size == strlen("kafka_deleted") &&
         strcasecmp(def->columns[index].name, "kafka_deleted") == 0) {
         return ROWS_FIELD;
     }
