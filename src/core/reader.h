@@ -20,6 +20,7 @@ struct reader {
 
     struct source_reading *readings; /* beside the batch's ranges; NULL = no batch is read */
     size_t count;
+    size_t turn; /* the one that a staged batch asks next; it lasts from batch to batch */
     struct slow_fetch slow;
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */
     bool is_paused;

@@ -112,6 +112,31 @@ static void a_large_batch_takes_no_more_memory_than_it_may(void **state)
     end(&reading);
 }
 
+/* One take fills a batch. Both partitions have records fetched, so only the turn decides. */
+static void the_next_batch_goes_on_with_the_next_partition(void **state)
+{
+    const struct batch_loader loader = {.bytes_max = 1};
+    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    struct reading reading;
+
+    begin(*state, &reading, RECORDS, loader.bytes_max);
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        while (rd_kafka_queue_length(reading.ahead.readings[i].partition->queue) <=
+               SOURCE_TAKE_MAX) {
+            poll(NULL, 0, 10);
+            assert_true(wait_now_ms() < end_ms);
+        }
+    }
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        assert_true(read_ahead_step(&reading.ahead));
+        assert_true(read_ahead_is_enough(&reading.ahead));
+        assert_int_equal(reading.ahead.records.items[0].range, i);
+        ranges[i].from = reading.ahead.readings[i].next;
+        read_ahead_begin(&reading.ahead, reading.source, &BATCH, loader);
+    }
+    end(&reading);
+}
+
 /* A probe finds no record there. */
 static void an_empty_rest_is_left_to_the_batchs_turn(void **state)
 {
@@ -176,6 +201,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_of_a_small_batch_is_read),
         cmocka_unit_test(a_large_batch_takes_no_more_memory_than_it_may),
+        cmocka_unit_test(the_next_batch_goes_on_with_the_next_partition),
         cmocka_unit_test(an_empty_rest_is_left_to_the_batchs_turn),
         cmocka_unit_test(records_that_an_error_takes_along_are_left_to_the_batchs_turn),
     };

@@ -1,5 +1,6 @@
-/* The ranges take turns, so that a batch which is cut short has something of each. The first one
- * changes with the batch, so that none is left behind for ever. */
+/* The ranges take turns, so that a batch which is cut short has something of each. The next batch
+ * goes on where that one ended. So no range is left behind, and no fetched record waits for long:
+ * each keeps the broker's whole answer in memory. */
 #include "parts/stage/batch_load.h"
 
 #include "base/mem.h"
@@ -110,11 +111,10 @@ static bool take(struct load *load, size_t range, bool *moved, struct err *err)
 static bool pass(struct load *load, bool *moved, bool *done_out, struct err *err)
 {
     struct reader *reader = load->reader;
-    size_t first = reader->count == 0 ? 0 : (size_t)reader->active->plan.number % reader->count;
     size_t done = 0;
 
     for (size_t i = 0; i < reader->count && !load->is_full; i++) {
-        size_t range = (first + i) % reader->count;
+        size_t range = reader->turn++ % reader->count;
 
         if (reader->readings[range].done) {
             done++;

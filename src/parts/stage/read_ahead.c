@@ -25,6 +25,7 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source, const str
         .loader = loader,
         .readings = mem_array(batch->range_count, sizeof(*ahead->readings)),
         .count = batch->range_count,
+        .turn = before.turn,
     };
     ahead->loader.records = &ahead->records;
     for (size_t i = 0; i < ahead->count; i++) {

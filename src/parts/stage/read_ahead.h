@@ -17,7 +17,7 @@ struct read_ahead {
     struct source_reading *readings; /* of the batch's ranges */
     size_t count;
     size_t done;            /* so many of them are */
-    size_t turn;            /* the one that is asked next */
+    size_t turn;            /* the one that is asked next, also in the next batch */
     struct records records; /* not sorted */
 };
 
