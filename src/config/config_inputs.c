@@ -199,6 +199,16 @@ bool config_inputs_names(const struct config *config, const char *topic)
     return config_list_has(&named, topic);
 }
 
+bool config_inputs_lists(const struct config *config, const char *topic)
+{
+    const struct config_list *topics = &config->input_topics;
+    size_t found = topics->count - config->input_named;
+
+    return config_inputs_names(config, topic) ||
+           (found > 0 && bsearch(&topic, topics->items + config->input_named, found,
+                                 sizeof(*topics->items), text_compare) != NULL);
+}
+
 bool config_inputs_has(const struct config *config, const char *topic)
 {
     char *name = mem_text(topic);

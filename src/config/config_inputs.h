@@ -21,6 +21,9 @@ void config_inputs_choose(const struct config *config, const struct config_list 
 /* input.topics has the topic's name; a pattern isn't enough. */
 bool config_inputs_names(const struct config *config, const char *topic);
 
+/* It is named, or a pattern has found it. */
+bool config_inputs_lists(const struct config *config, const char *topic);
+
 /* The job reads the topic if it is there: it is named, or a pattern chooses it. */
 bool config_inputs_has(const struct config *config, const char *topic);
 

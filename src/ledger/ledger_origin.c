@@ -70,17 +70,20 @@ bool ledger_origin(struct ledger *ledger, enum ledger_origin *origin_out, struct
 bool ledger_origin_of_table(struct ledger *ledger, const char *table, bool in_database,
                             enum ledger_origin *origin_out, struct err *err)
 {
-    bool is_old;
+    enum ledger_origin origin;
+    bool is_old = false;
 
-    if (!ledger_ask_if(ledger, &is_old, err,
+    if (!ledger_origin(ledger, &origin, err)) {
+        return false;
+    }
+    /* This question reads SQLite's whole catalog. */
+    if (origin != ORIGIN_TODAY &&
+        !ledger_ask_if(ledger, &is_old, err,
                        "SELECT 1 FROM " ITS_TRIGGER " UNION SELECT 1 FROM " ITS_ROW, table,
                        in_database)) {
         return false;
     }
-    if (is_old) {
-        return ledger_origin(ledger, origin_out, err);
-    }
-    *origin_out = ORIGIN_TODAY;
+    *origin_out = is_old ? origin : ORIGIN_TODAY;
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "table/strbuf.h"
 
 #include <ctype.h>
+#include <yyjson.h>
 
 enum { RANKS_MAX = 32 };
 
@@ -209,8 +210,28 @@ static void warn_of_cascade(struct table_def *child, const struct table_def *par
     }
 }
 
-/* A child's rank is above the ranks of its parents. In a cycle of foreign keys that is impossible,
- * so the loop ends after RANKS_MAX passes. */
+/* Raises the child's rank above those of its parents. True: it has changed. */
+static bool targets_rank_child(const struct targets *targets, struct target *child)
+{
+    size_t before = child->rank;
+
+    if (child->def == NULL || yyjson_arr_size(child->def->parents) == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        struct target *parent = targets->items[i];
+
+        if (parent->def != NULL && table_def_refers_to(child->def, parent->def)) {
+            parent->is_parent = true;
+            warn_of_cascade(child->def, parent->def);
+            child->rank = child->rank > parent->rank ? child->rank : parent->rank + 1;
+        }
+    }
+    return child->rank != before;
+}
+
+/* In a cycle of foreign keys the ranks would rise for ever, so the loop ends after RANKS_MAX
+ * passes. */
 void targets_rank(struct targets *targets)
 {
     bool has_changed = targets->needs_ranks;
@@ -222,20 +243,8 @@ void targets_rank(struct targets *targets)
     }
     for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {
         has_changed = false;
-        for (size_t i = 0; i < targets->count * targets->count; i++) {
-            struct target *child = targets->items[i / targets->count];
-            struct target *parent = targets->items[i % targets->count];
-
-            if (child->def == NULL || parent->def == NULL ||
-                !table_def_refers_to(child->def, parent->def)) {
-                continue;
-            }
-            parent->is_parent = true;
-            warn_of_cascade(child->def, parent->def);
-            if (child->rank <= parent->rank) {
-                child->rank = parent->rank + 1;
-                has_changed = true;
-            }
+        for (size_t i = 0; i < targets->count; i++) {
+            has_changed |= targets_rank_child(targets, targets->items[i]);
         }
     }
     targets->needs_ranks = false;

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
-#include "config/config_list.h"
+#include "config/config_inputs.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -86,7 +86,7 @@ void input_ages_look(struct input_ages *ages, const struct planner *planner, boo
         int64_t settled = topics_settled_until(topics, input);
 
         if (i == 0 || strcmp(input->topic, topics->inputs.items[i - 1].topic) != 0) {
-            is_named = config_list_has(&topics->config->input_topics, input->topic);
+            is_named = config_inputs_lists(topics->config, input->topic);
         }
         if (!is_named || group_assignment_state(&topics->assignment, input->topic,
                                                 input->partition) != PARTITION_OWNED) {
@@ -180,7 +180,8 @@ void input_ages_turn(struct input_ages *ages, const struct runtime *runtime)
 /* ---- the source's time ---- */
 
 /* 0 = the record is no change event. */
-static int64_t source_ms_of(struct input_ages *ages, const struct active_batch *active, size_t at)
+static int64_t source_ms_of(struct change_schemas *schemas, const struct active_batch *active,
+                            size_t at)
 {
     struct bytes value = active->records.items[at].value;
     struct change change;
@@ -189,14 +190,15 @@ static int64_t source_ms_of(struct input_ages *ages, const struct active_batch *
     if (memmem(value.at, (size_t)value.size, "ts_ms", strlen("ts_ms")) == NULL) {
         return 0; /* far cheaper than parsing */
     }
-    change_read(&change, &ages->schemas, &active->plan, &active->records, at);
+    change_read(&change, schemas, &active->plan, &active->records, at);
     source_ms = change_source_ms(&change);
     change_deinit(&change);
     return source_ms;
 }
 
 /* The last event counts, not the greatest time: one from the future would stay for ever. */
-void input_ages_delivered(struct input_ages *ages, const struct topics *topics)
+void input_ages_delivered(struct input_ages *ages, const struct topics *topics,
+                          struct targets *targets)
 {
     const struct active_batch *active = topics->active;
     const struct input_record *records = active->records.items;
@@ -208,6 +210,7 @@ void input_ages_delivered(struct input_ages *ages, const struct topics *topics)
     ages_follow(ages, &topics->inputs);
     for (size_t i = active->records.count; i-- > 0;) {
         const struct range *range = &active->plan.ranges[records[i].range];
+        const char *topic = active->plan.definition.inputs[range->input].topic;
         int64_t source_ms;
         int64_t input;
 
@@ -217,10 +220,10 @@ void input_ages_delivered(struct input_ages *ages, const struct topics *topics)
         if (tries == 0 || records[i].fate != RECORD_IN_BATCH || records[i].value.size <= 0) {
             continue;
         }
-        source_ms = source_ms_of(ages, active, i);
+        source_ms = source_ms_of(
+            targets != NULL ? &targets_find(targets, topic)->schemas : &ages->schemas, active, i);
         tries = source_ms > 0 ? 0 : tries - 1;
-        input = ledger_inputs_find(
-            &topics->inputs, active->plan.definition.inputs[range->input].topic, range->partition);
+        input = ledger_inputs_find(&topics->inputs, topic, range->partition);
         if (source_ms > 0 && input >= 0) {
             ages->items[input].source_ms = source_ms;
         }

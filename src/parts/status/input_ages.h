@@ -7,7 +7,7 @@
 #include "kafka/first_records.h"
 #include "ledger/ledger_status.h"
 #include "parts/status/age.h"
-#include "table/change.h"
+#include "table/target.h"
 
 /* Zero at first. */
 struct input_ages {
@@ -22,7 +22,7 @@ struct input_ages {
     int64_t asked_ms; /* CLOCK_MONOTONIC */
     size_t next;      /* the partitions take turns: the next question begins here */
 
-    struct change_schemas schemas;
+    struct change_schemas schemas; /* for a job without output.table */
 };
 
 /* Brings `items` up to date. Without `has_ages` they get only the source's times. */
@@ -33,8 +33,10 @@ void input_ages_look(struct input_ages *ages, const struct planner *planner, boo
 void input_ages_turn(struct input_ages *ages, const struct runtime *runtime);
 
 /* The batch under way is delivered: takes the source's times from its records. A plain copy keeps
- * no records, and a batch that recovery has finished has none. */
-void input_ages_delivered(struct input_ages *ages, const struct topics *topics);
+ * no records, and a batch that recovery has finished has none. `targets`: those of output.table,
+ * which have parsed the records' schemas already; may be NULL. */
+void input_ages_delivered(struct input_ages *ages, const struct topics *topics,
+                          struct targets *targets);
 
 void input_ages_deinit(struct input_ages *ages);
 

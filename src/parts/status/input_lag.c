@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/config_inputs.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/plan_ends.h"
@@ -56,7 +57,7 @@ static void list_partitions(const struct topics *topics, struct input_lag *lag)
 
         if (strcmp(topic, input->topic) != 0) {
             topic = input->topic;
-            name = config_list_has(&topics->config->input_topics, topic) ? mem_text(topic) : NULL;
+            name = config_inputs_lists(topics->config, topic) ? mem_text(topic) : NULL;
             if (name != NULL) {
                 config_list_add(&lag->names, name);
             }

@@ -420,7 +420,8 @@ void status_idle(struct job *job)
 
 void status_delivered(struct job *job)
 {
-    input_ages_delivered(&job->status->ages, &job->topics);
+    input_ages_delivered(&job->status->ages, &job->topics,
+                         job->pipeline == NULL ? NULL : output_table_targets(job->pipeline->table));
 }
 
 void status_settled(struct job *job, const struct ledger_settlement *row)
