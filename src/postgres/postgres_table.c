@@ -12,9 +12,16 @@ struct postgres_table {
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
     char *version;         /* VERSION_SQL, as it was then */
+    char *fingerprint;     /* FINGERPRINT_SQL, likewise; "" = it has none */
     bool is_listed;        /* it is among those of the query that is being made */
     bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
+
+/* OFFSET 0 makes the planner look each type up. A join, or an EXISTS without it, may read a whole
+ * catalog: then each table would cost as much as all of them. */
+#define WAY_TYPE_SQL "LATERAL (SELECT * FROM pg_type WHERE oid = type OFFSET 0) t"
+#define TYPED_COLUMNS_SQL                                                                          \
+    "pg_attribute, LATERAL (SELECT * FROM pg_type WHERE oid = atttypid OFFSET 0) t"
 
 /* Follows each column's type through domains and arrays, down to its base type.
  *
@@ -29,7 +36,7 @@ struct postgres_table {
     " CASE WHEN list = 0 AND typtype <> 'd' THEN typmod ELSE list_typmod END,"                     \
     " coalesce(fallback, CASE WHEN list = 0 THEN typdefault END),"                                 \
     " required OR (list = 0 AND typnotnull)"                                                       \
-    " FROM way JOIN pg_type ON oid = type WHERE typtype = 'd' OR typinput = 'array_in'::regproc) " \
+    " FROM way, " WAY_TYPE_SQL " WHERE typtype = 'd' OR typinput = 'array_in'::regproc) "          \
     "SELECT json_agg(json_build_object('name', attname,"                                           \
     " 'type', format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END,"             \
     " 'cast', format_type(coalesce(nullif(list, 0), type),"                                        \
@@ -44,8 +51,8 @@ struct postgres_table {
     " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND"                                \
     "  (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation))"                   \
     " ORDER BY a.attnum) "                                                                         \
-    "FROM way JOIN pg_attribute a ON attrelid = c.oid AND a.attnum = way.attnum "                  \
-    "JOIN pg_type t ON t.oid = type WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc"
+    "FROM way JOIN pg_attribute a ON attrelid = c.oid AND a.attnum = way.attnum, " WAY_TYPE_SQL    \
+    " WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc"
 
 /* Expression indexes and partial indexes don't count as keys. */
 #define KEYS_SQL                                                                                   \
@@ -73,15 +80,15 @@ struct postgres_table {
     "'key_order', relkind = 'r' AND NOT relhasrules AND c.oid <> ALL (parents) AND NOT EXISTS"     \
     " (" TRIGGER_SQL ") AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND"           \
     "  (indisexclusion OR indisunique AND (NOT indisvalid OR indexprs IS NOT NULL OR"              \
-    "  indpred IS NOT NULL)))"
+    "  indpred IS NOT NULL)) OFFSET 0)"
 
 /* For table_def.has_row_checks. */
 #define ROW_CHECKS_SQL                                                                             \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
-    " (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"     \
+    " (SELECT FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND"                               \
     "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
     "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
-    "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)))"
+    "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)"
 
 /* The table or a partition of it, if it is UNLOGGED or foreign: after a crash its rows may not
  * agree with oncesink_job. */
@@ -92,12 +99,12 @@ struct postgres_table {
 /* For table/alter.h: the primary key's name, the columns of domains, and the labels of enums. */
 #define ALTER_SQL                                                                                  \
     "'primary', (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),"     \
-    " 'domains', (SELECT json_object_agg(attname, true ORDER BY attnum) FROM pg_attribute"         \
-    "  JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND"                              \
+    " 'domains', (SELECT json_object_agg(attname, true ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
+    "  WHERE attrelid = c.oid AND"                                                                 \
     "  (typtype = 'd' OR (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))),"             \
     " 'labels', (SELECT json_object_agg(attname, ARRAY (SELECT enumlabel FROM pg_enum"             \
-    "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM pg_attribute"         \
-    "  JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"     \
+    "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
+    "  JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"                                        \
     "  THEN t.oid WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                      \
     "  WHERE attrelid = c.oid AND e.typtype = 'e'), " EVENTS_SQL
 
@@ -123,15 +130,36 @@ struct postgres_table {
 /* Changes with each change of a column of the table c.oid: that rewrites its row in the catalog. */
 #define VERSION_SQL "(SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid)"
 
+/* Changes with anything that TABLES_SQL tells of the table c, at a small part of its cost. It is
+ * null where that depends on more than the table's own rows in the catalog: on partitions, on
+ * policies, or on types that users have made, whose oids begin at 16384. */
+#define FINGERPRINT_SQL                                                                            \
+    "CASE WHEN c.relkind = 'r' AND NOT c.relispartition AND NOT c.relrowsecurity THEN md5("        \
+    " (SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid"                    \
+    "  HAVING max(atttypid) < 16384) || (c.oid, c.oid::regclass, c.xmin, c.relhassubclass,"        \
+    " has_table_privilege(c.oid, 'SELECT'), current_setting('TimeZone'),"                          \
+    " current_setting('session_replication_role'),"                                                \
+    " ARRAY (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid),"           \
+    " ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),"                     \
+    " ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),"                              \
+    " ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid),"                                  \
+    " ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid))::text) END"
+
+/* A row for each name of the array, with its table c if there is one. */
+#define ASKED_SQL                                                                                  \
+    "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
+    "LEFT JOIN pg_class c ON c.oid = to_regclass(name)"
+
 /* PostgreSQL locks the tables when it parses the WITH, and never runs it. So this needs no
  * permission, unlike LOCK TABLE. The second statement sees what was committed during the wait. */
 #define LOCK_SQL                                                                                   \
-    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT " VERSION_SQL " FROM (SELECT "               \
-    "to_regclass(name) AS oid, place FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, "      \
-    "place)"                                                                                       \
+    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT " VERSION_SQL " FROM (SELECT place,"         \
+    " to_regclass(name) AS oid FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place)"      \
     " OFFSET 0) c ORDER BY place"
 
-enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
+#define CONFIRM_SQL "SET LOCAL jit = off; SELECT " FINGERPRINT_SQL " " ASKED_SQL " ORDER BY place"
+
+enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION, TABLES_FINGERPRINT };
 
 /* A row for each name of the array, in its order. Some parts are put in later: a C compiler needn't
  * accept so long a string. */
@@ -147,9 +175,7 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION };
     "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
     " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
     "  extract(timezone FROM timestamptz '2000-07-01') = 0, %s) END, part, "                       \
-    "is_foreign, " VERSION_SQL " "                                                                 \
-    "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
-    "LEFT JOIN pg_class c ON c.oid = to_regclass(name), "                                          \
+    "is_foreign, " VERSION_SQL ", %s " ASKED_SQL ", "                                              \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
     "LATERAL (SELECT c.oid || ARRAY (SELECT relid::oid FROM pg_partition_tree(c.oid)) AS family,"  \
     " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
@@ -163,6 +189,7 @@ void postgres_tables_deinit(struct postgres_tables *tables)
         table_def_free(tables->items[i]->def);
         free(tables->items[i]->asked);
         free(tables->items[i]->version);
+        free(tables->items[i]->fingerprint);
         free(tables->items[i]);
     }
     free((void *)tables->items);
@@ -292,27 +319,57 @@ static bool table_is_invalid(const struct postgres_table *table)
     return table->asked_ms == 0;
 }
 
-static bool table_is_due(const struct postgres_table *table)
+static bool table_is_old(const struct postgres_table *table)
 {
-    return table->asked_ms == 0 || wait_now_ms() - table->asked_ms >= TABLE_AGE_MS;
+    return wait_now_ms() - table->asked_ms >= TABLE_AGE_MS;
+}
+
+static bool table_needs_confirming(const struct postgres_table *table)
+{
+    return !table_is_invalid(table) && table->fingerprint[0] != '\0' && table_is_old(table);
+}
+
+static bool table_needs_describing(const struct postgres_table *table)
+{
+    return table_is_invalid(table) || (table->fingerprint[0] == '\0' && table_is_old(table));
+}
+
+/* A table whose fingerprint is the same counts as just read. Any other becomes invalid. Takes the
+ * list. */
+static bool tables_confirm(struct postgres *postgres, struct table_list list, struct err *err)
+{
+    bool ok = list.count == 0 || postgres_run(postgres, mem_print(CONFIRM_SQL, list.names.at), err);
+
+    for (int row = 0; ok && row < (int)list.count; row++) {
+        bool is_same = strcmp(postgres_text(postgres, row, 0), list.items[row]->fingerprint) == 0;
+
+        list.items[row]->asked_ms = is_same ? wait_now_ms() : 0;
+    }
+    table_list_deinit(&list);
+    return ok;
 }
 
 /* One query describes all tables, since planning it costs more than running it. JIT is off: the
  * query reads few rows, whatever the planner estimates. Takes the list. */
 static bool tables_describe(struct postgres *postgres, struct table_list list, struct err *err)
 {
-    bool ok = list.count == 0 ||
-              postgres_run(postgres,
-                           mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
-                                     ALTER_SQL ", " LIMITS_SQL ", " KEYS_ORDER_SQL, list.names.at),
-                           err);
+    bool ok = true;
 
+    if (list.count > 0) {
+        ok = postgres_run(postgres,
+                          mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
+                                    ALTER_SQL ", " LIMITS_SQL ", " KEYS_ORDER_SQL, FINGERPRINT_SQL,
+                                    list.names.at),
+                          err);
+    }
     for (int row = 0; ok && row < (int)list.count; row++) {
         struct postgres_table *table = list.items[row];
 
         table_warn_of_unsafe(table, postgres, row);
         free(table->version);
         table->version = mem_text(postgres_text(postgres, row, TABLES_VERSION));
+        free(table->fingerprint);
+        table->fingerprint = mem_text(postgres_text(postgres, row, TABLES_FINGERPRINT));
         ok = table_update(table, postgres_text(postgres, row, TABLES_JSON), err);
         table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
     }
@@ -323,7 +380,10 @@ static bool tables_describe(struct postgres *postgres, struct table_list list, s
 bool postgres_tables_read(struct postgres_tables *tables, struct postgres *postgres,
                           const char *const *names, size_t count, struct err *err)
 {
-    return tables_describe(postgres, table_list_make(tables, names, count, table_is_due), err);
+    return tables_confirm(postgres, table_list_make(tables, names, count, table_needs_confirming),
+                          err) &&
+           tables_describe(postgres, table_list_make(tables, names, count, table_needs_describing),
+                           err);
 }
 
 struct table_def *postgres_tables_peek(struct postgres_tables *tables, const char *name)

@@ -17,8 +17,8 @@ void postgres_tables_deinit(struct postgres_tables *tables);
 /* Each definition is read from the catalog again when it is next needed. */
 void postgres_tables_invalidate(struct postgres_tables *tables);
 
-/* After this call, the definitions of these tables are a second old at most. That takes one query,
- * or none. `names`: as PostgreSQL reads them; one may come several times. */
+/* After this call, the definitions of these tables are a second old at most. That takes two
+ * queries at most. `names`: as PostgreSQL reads them; one may come several times. */
 MUST_CHECK bool postgres_tables_read(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *const *names, size_t count, struct err *err);
 

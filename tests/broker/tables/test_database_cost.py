@@ -5,6 +5,7 @@ import socket
 import struct
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -133,3 +134,21 @@ def test_a_merge_updates_the_row_that_another_transaction_inserts_at_the_same_mo
     case.await_rows("SELECT sum(records) FROM batches WHERE state = 'settled'", [(2,)])
     case.service.stop()
     assert database.rows("SELECT * FROM t ORDER BY id") == [(1, "Oslo", 5), (2, "Oslo", 5)]
+
+
+def test_the_cheap_question_to_the_catalog_notices_more_than_columns(new_table, database):
+    """None of these changes touches a column. The job says so whenever it reads another definition."""
+    case = new_table("id int PRIMARY KEY, a int")
+    database.run("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NEW; END $$")
+    case.service.start()
+    changes = ["", "CREATE UNIQUE INDEX ON t (a)",
+               "CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()", "ALTER TABLE t DISABLE TRIGGER f",
+               "ALTER TABLE t RENAME CONSTRAINT t_pkey TO renamed", "CREATE TABLE heir () INHERITS (t)",
+               "ALTER TABLE t ENABLE ROW LEVEL SECURITY"]
+    for number, change in enumerate(changes):
+        database.run(change)
+        time.sleep(1.1)     # a definition is trusted for a second
+        case.feed((str(number), {"a": number}))
+        case.await_rows("SELECT sum(records) FROM batches WHERE state = 'settled'", [(number + 1,)])
+        assert case.service.log().count("the columns of the table t have changed") == number, change
+    case.service.stop()
