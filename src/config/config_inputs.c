@@ -225,6 +225,16 @@ bool config_inputs_has(const struct config *config, const char *topic)
     return has;
 }
 
+bool config_inputs_check_output(const struct config *config, const char *topic, struct err *err)
+{
+    return !config->group_share || !config_inputs_has(config, topic) ||
+           err_set(err, ERR_DECISION, 0,
+                   "'%s' is an output of the job, and input.topics matches it: other processes of "
+                   "the job would read what this one writes. Add it to input.topics.exclude for "
+                   "all processes",
+                   topic);
+}
+
 const char *config_inputs_only(const struct config *config)
 {
     return config->input_patterns.count == 0 && config->input_topics.count == 1

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "config/config_list.h"
 #include "kafka/client.h"
 
 #include <assert.h>
@@ -151,7 +152,7 @@ static void end_client(struct membership *membership)
 
 static bool subscribe(struct membership *membership, struct err *err)
 {
-    const struct config_list *topics = &membership->config->input_topics;
+    const struct config_list *topics = &membership->topics;
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)topics->count);
     rd_kafka_resp_err_t code;
 
@@ -180,6 +181,34 @@ static bool join(struct membership *membership, struct err *err)
     rd_kafka_poll_set_consumer(membership->client);
     membership->queue = rd_kafka_queue_get_consumer(membership->client);
     rd_kafka_queue_io_event_enable(membership->queue, membership->fd, &ONE, sizeof(ONE));
+    return membership->topics.count == 0 || subscribe(membership, err);
+}
+
+bool membership_is_subscribed(const struct membership *membership)
+{
+    const struct config_list *inputs = &membership->config->input_topics;
+    bool is_same = inputs->count == membership->topics.count;
+
+    for (size_t i = 0; is_same && i < inputs->count; i++) {
+        is_same = strcmp(inputs->items[i], membership->topics.items[i]) == 0;
+    }
+    return is_same || inputs->count == 0;
+}
+
+bool membership_subscribe(struct membership *membership, struct err *err)
+{
+    const struct config_list *inputs = &membership->config->input_topics;
+
+    assert(inputs->count > 0);
+    config_list_deinit(&membership->topics);
+    for (size_t i = 0; i < inputs->count; i++) {
+        config_list_add(&membership->topics, mem_text(inputs->items[i]));
+    }
+    /* A fenced client refuses everything. The next one subscribes when it joins. */
+    if (membership->client == NULL ||
+        rd_kafka_fatal_error(membership->client, NULL, 0) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return true;
+    }
     return subscribe(membership, err);
 }
 
@@ -246,7 +275,8 @@ bool membership_new(const struct config *config, const char *instance,
     membership->waiting = rd_kafka_topic_partition_list_new(0);
     membership->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     assert(membership->fd >= 0);
-    if (!join(membership, err)) {
+    if (!join(membership, err) ||
+        (config->input_patterns.count == 0 && !membership_subscribe(membership, err))) {
         membership_free(membership);
         return false;
     }
@@ -266,6 +296,7 @@ void membership_free(struct membership *membership)
     close(membership->fd);
     free(membership->id);
     free(membership->instance);
+    config_list_deinit(&membership->topics);
     free(membership);
 }
 

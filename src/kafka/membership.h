@@ -46,9 +46,15 @@ struct membership;
 
 /* `instance` names this process in the group (group.instance.id): if it ends, however it ends, and
  * is back within session.timeout.ms, it has the same partitions. `config` is borrowed. Doesn't wait
- * for a broker. */
+ * for a broker. With a pattern in input.topics, only membership_subscribe joins the group. */
 MUST_CHECK bool membership_new(const struct config *config, const char *instance,
                                struct membership **membership_out, struct err *err);
+
+/* The subscription is config->input_topics as it is now, or that list is empty. */
+bool membership_is_subscribed(const struct membership *membership);
+
+/* Makes it so, which starts a rebalance. Each member gets only partitions of its own topics. */
+MUST_CHECK bool membership_subscribe(struct membership *membership, struct err *err);
 
 /* Ends the handle without leaving the group. Accepts NULL. */
 void membership_free(struct membership *membership);

@@ -1,5 +1,6 @@
 """The job that the guide begins with copies a database with foreign keys, behind a real Debezium, while pgbench changes
-the database and the job is killed. In the end the copy equals its source. The same with three processes that share the job.
+the database and the job is killed. In the end the copy equals its source. The same with three processes that share the job,
+while the database gains tables.
 
 CI: 4 kills and 5,000 accounts. ONCESINK_FULL=1: 20 kills and pgbench's 100,000 accounts. ONCESINK_SEED=N draws the
 same moments and changes again.
@@ -67,34 +68,43 @@ def test_kills_under_load_leave_a_copy_that_equals_its_source(source, new_captur
           f"{sum(sum(ends.values()) for ends in capture.ends().values())} records")
 
 
-def test_three_members_leave_a_copy_that_equals_its_source(source, new_capture, database, whole_database_job, topics,
-                                                           tmp_path, full):
-    """They create the tables together. Each kill deletes a ledger."""
+def add_table(source, number):
+    source.run(f"CREATE TABLE added{number} (id int PRIMARY KEY, v text); "
+               f"INSERT INTO added{number} SELECT id, 'new' FROM generate_series(1, 100) id")
+
+
+def test_three_members_with_a_pattern_copy_a_database_that_gains_tables(source, new_capture, database, whole_database_job,
+                                                                        topics, tmp_path, full):
+    """The guide's job, with two more settings. Each kill deletes a ledger. A member looks for topics at its start, and
+    then every 30 s: so the one that was killed knows more topics than the others."""
     kills, accounts = (20, 100_000) if full else (3, 5000)
     seed = int(os.environ.get("ONCESINK_SEED", random.randrange(1_000_000)))
     print(f"\nONCESINK_SEED={seed}")
     draw, service = random.Random(seed), whole_database_job
+    assert service.settings["input.topics"].startswith("^")
     initialize(source, "tGpf")
     source.run(f"DELETE FROM pgbench_accounts WHERE aid > {accounts}")
-    capture = new_capture(source, partitions=PARTITIONS)
-    capture.catch_up()
-    with load(source, tmp_path, accounts, seed):
-        while len(capture.ends()) < len(source.types()):    # a shared job names its topics
-            time.sleep(0.2)
-        service.settings["input.topics"] = ",".join(capture.ends())
-        with Crew(service, 3) as crew:
-            crew.start()
+    with Crew(service, 3) as crew:
+        crew.start()        # before there is a topic
+        capture = new_capture(source, partitions=PARTITIONS)
+        capture.catch_up()
+        with load(source, tmp_path, accounts, seed):
             for number in range(kills):
                 crew[number % 3].await_log("are this process' now")
+                add_table(source, number)
+                source.run(f"UPDATE added{draw.randint(0, number)} SET v = '{number}' WHERE id % 2 = 0; "
+                           f"DELETE FROM added{draw.randint(0, number)} WHERE id % 20 = {number}")
                 time.sleep(draw.uniform(0, 2))
+                assert all(member.running() for member in crew.services), crew.stories()
                 crew.kill(number % 3)
                 crew.start(number % 3)
                 if number == kills // 2:
                     source.run("ALTER TABLE notes ADD COLUMN title text; UPDATE notes SET title = id")
             crew.await_true("three have partitions", lambda: len(holders(topics, service)) == 3)
-            crew.stop()
-    capture.catch_up()
-    with Crew(service, 3) as crew:
-        crew.start()
+        if full:
+            add_table(source, kills)    # no start finds this one
+        capture.catch_up()
         await_equal(service, source, database)
+        assert all(member.running() for member in crew.services), crew.stories()
         crew.stop()
+    print(f"{kills} kills; {len(source.types())} tables, {sum(sum(ends.values()) for ends in capture.ends().values())} records")

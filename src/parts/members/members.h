@@ -49,6 +49,9 @@ void members_settled(struct job *job);
 /* ERR_DECISION: a batch that was begun without group.share is in doubt. */
 MUST_CHECK bool members_refuse_batch(struct recovery *recovery, struct err *err);
 
+/* The topics are known: a job with a pattern joins its group now (G12, topics by pattern). */
+MUST_CHECK bool members_subscribe(struct recovery *recovery, struct err *err);
+
 /* Takes over the partitions that are PARTITION_ASSIGNED. Our producer must be new, so that no other
  * one with its transactional.id can commit. If the group refuses our claim, they stay
  * PARTITION_ASSIGNED until the next rebalance.
@@ -74,7 +77,7 @@ MUST_CHECK bool members_take_batch(struct recovery *recovery, struct err *err);
 
 /* Prints a table of which member has which input partition, and its lag. The brokers tell that, so
  * it is the same on every machine. Also prints how many records wait in the job's database. May
- * wait for some seconds. */
-MUST_CHECK bool members_print(const struct config *config, FILE *out, struct err *err);
+ * wait for some seconds. `config` gets the topics that its patterns find. */
+MUST_CHECK bool members_print(struct config *config, FILE *out, struct err *err);
 
 #endif

@@ -10,6 +10,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_metadata.h"
 #include "parts/database/database_admin.h"
+#include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@
 enum { ASK_MS = 10000, PARTITION_NAME_SIZE = TOPIC_NAME_MAX + 16, LEDGER_DIGITS = 12 };
 
 struct members_report {
-    const struct config *config;
+    struct config *config;
     rd_kafka_t *admin;
     struct topic_metadata *metadata;
     struct patience patience;
@@ -51,8 +52,12 @@ static bool report_ask(struct members_report *report, struct err *err)
 {
     const struct client_options options = {.purpose = CLIENT_ADMIN};
 
-    if (!client_new(report->config, &options, &report->admin, err)) {
+    if (!client_new(report->config, &options, &report->admin, err) ||
+        !patterns_find(report->config, report->admin, NULL, &report->patience, err)) {
         return false;
+    }
+    if (report->config->input_topics.count == 0) {
+        return true;
     }
     report->metadata =
         topic_metadata_new(report->admin, (const char *const *)report->config->input_topics.items,
@@ -130,7 +135,7 @@ static bool print_database(const struct config *config, FILE *out, struct err *e
     return ok;
 }
 
-bool members_print(const struct config *config, FILE *out, struct err *err)
+bool members_print(struct config *config, FILE *out, struct err *err)
 {
     struct members_report report = {.config = config, .patience = {.timeout_ms = ASK_MS}};
     bool ok = report_ask(&report, err);

@@ -16,6 +16,7 @@
 #include "parts/database/database.h"
 #include "parts/members/takeover_member.h"
 #include "parts/members/shared_group.h"
+#include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -39,7 +40,8 @@ static void membership_warn_if_outside(struct job *job)
         return;
     }
     job->member_looked_ms = now_ms;
-    if (membership_is_there(job->delivery.membership)) {
+    /* While no topic matches a pattern, there is nothing to join for. */
+    if (membership_is_there(job->delivery.membership) || config->input_topics.count == 0) {
         job->outside_ms = 0;
         return;
     }
@@ -122,6 +124,27 @@ bool members_open(struct job *job, struct err *err)
     loop_add(&runtime->loop, &task);
     group_check_schedule(job, CHECK_SOON_MS);
     return true;
+}
+
+bool members_subscribe(struct recovery *recovery, struct err *err)
+{
+    struct membership *membership = recovery->delivery->membership;
+
+    return membership_is_subscribed(membership) || membership_subscribe(membership, err);
+}
+
+/* G12, topics by pattern. A process without partitions looks for topics, too. New ones are no
+ * orphans until the group has had time to assign them. */
+static bool subscription_renew(struct job *job, struct err *err)
+{
+    if (patterns_are_due(&job->topics) && !start_refresh(job, err)) {
+        return false;
+    }
+    if (membership_is_subscribed(job->delivery.membership)) {
+        return true;
+    }
+    group_check_schedule(job, CHECK_SOON_MS);
+    return membership_subscribe(job->delivery.membership, err);
 }
 
 static void change_assignment(struct job *job, const struct membership_partition *partitions,
@@ -213,7 +236,13 @@ static bool group_check(struct job *job, struct err *err)
         return true;
     }
     topics_recheck_soon(&job->topics);
-    if (!start_refresh(job, err) || !shared_group_survey(&job->recovery, &survey, err)) {
+    if (!start_refresh(job, err)) {
+        return false;
+    }
+    if (!membership_is_subscribed(job->delivery.membership)) {
+        return true; /* subscription_renew comes first */
+    }
+    if (!shared_group_survey(&job->recovery, &survey, err)) {
         return false;
     }
     group_check_schedule(job, survey.settled ? CHECK_MS : CHECK_SOON_MS);
@@ -264,7 +293,7 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
     if (group_assignment_any(assignment, PARTITION_ASSIGNED) && !take_over_assigned(job, err)) {
         return false;
     }
-    if (!group_check(job, err)) {
+    if (!subscription_renew(job, err) || !group_check(job, err)) {
         return false;
     }
     if (job->database != NULL && !database_poll(job->database, err)) {

@@ -36,9 +36,11 @@ static bool patterns_list_has(const struct config_list *sorted, const char *name
 /* ---- the search ---- */
 
 /* What the job has sent stays an output, whatever the settings say now. Both lists are sorted. */
-static bool patterns_drop_outputs(struct ledger *ledger, struct config_list *found, struct err *err)
+static bool patterns_drop_outputs(const struct config *config, struct ledger *ledger,
+                                  struct config_list *found, struct err *err)
 {
     struct ledger_outputs outputs;
+    bool ok = true;
     size_t kept = 0;
     size_t o = 0;
 
@@ -52,6 +54,7 @@ static bool patterns_drop_outputs(struct ledger *ledger, struct config_list *fou
             o++;
         }
         if (o < outputs.count && order == 0) {
+            ok = ok && config_inputs_check_output(config, found->items[i], err);
             free(found->items[i]);
         } else {
             found->items[kept++] = found->items[i];
@@ -59,7 +62,7 @@ static bool patterns_drop_outputs(struct ledger *ledger, struct config_list *fou
     }
     found->count = kept;
     ledger_outputs_deinit(&outputs);
-    return true;
+    return ok;
 }
 
 static bool patterns_check_count(const struct config *config, const struct config_list *found,
@@ -122,7 +125,8 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
     }
     found.count = kept;
     qsort(found.items, found.count, sizeof(*found.items), text_compare);
-    if ((!config->two_clusters && ledger != NULL && !patterns_drop_outputs(ledger, &found, err)) ||
+    if ((!config->two_clusters && ledger != NULL &&
+         !patterns_drop_outputs(config, ledger, &found, err)) ||
         !patterns_check_count(config, &found, err)) {
         config_list_deinit(&found);
         return false;

@@ -10,7 +10,7 @@
  * config->input_topics, after the named ones. Outputs that `ledger` knows are left out, unless
  * they are on another cluster; NULL = there is no ledger. Warns of those whose outputs would have
  * names that are too long, and leaves them out. Does nothing without a pattern.
- * ERR_DECISION: they are too many. */
+ * ERR_DECISION: they are too many, or as config_inputs_check_output. */
 MUST_CHECK bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
                               const struct patience *patience, struct err *err);
 

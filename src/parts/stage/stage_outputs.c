@@ -6,6 +6,7 @@
 #include "parts/stage/stage_internal.h"
 
 #include "base/mem.h"
+#include "config/config_inputs.h"
 #include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
@@ -136,6 +137,11 @@ bool staging_learn_topics(struct staging *staging, struct err *err)
 {
     struct job *job = staging->job;
 
+    for (size_t i = 0; i < staging->unknown.count; i++) {
+        if (!config_inputs_check_output(job->runtime.config, staging->unknown.items[i], err)) {
+            return false;
+        }
+    }
     staging_name_topics(&job->topics, &staging->unknown);
     config_list_deinit(&staging->unknown);
     while (!start_refresh(job, err)) {
