@@ -11,6 +11,7 @@
 
 enum {
     WARN_AFTER_MS = 5000,
+    WARN_AGAIN_MS = 60000,
     FLUSH_BYTES = 64 << 10,
     /* PostgreSQL keeps a statement's plan, however the table grows. A plan for a small table reads
      * all of it. So a statement is parsed again after so many runs. */
@@ -18,8 +19,8 @@ enum {
 };
 
 #define NO_ANSWER                                                                                  \
-    "PostgreSQL doesn't answer: the job waits for a lock or a synchronous standby (wait_event in " \
-    "pg_stat_activity tells), or the server hangs (a new start of the job reconnects)"
+    "PostgreSQL doesn't answer: a statement is slow, or waits for a lock or a synchronous "        \
+    "standby (pg_stat_activity tells), or the server hangs (a new start of the job reconnects)"
 
 /* ---- the library ---- */
 
@@ -80,7 +81,7 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
 {
     struct pollfd socket = {.fd = pq.PQsocket(postgres->connection), .events = events};
     int wait_ms = 0;
-    bool is_logged = false;
+    bool is_told = false;
 
     while (socket.fd >= 0 && poll(&socket, 1, wait_ms) <= 0) {
         if (!wait_check(wait, err)) {
@@ -93,13 +94,14 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
                           ? NO_ANSWER
                           : "PostgreSQL doesn't answer during authentication: the job gives each "
                             "server connect_timeout, and then tries the next");
-            if (!is_logged) {
+            if (wait_now_ms() >= postgres->warn_ms) {
                 log_warning("%s; waiting", wait_reason());
+                postgres->warn_ms = wait_now_ms() + WARN_AGAIN_MS;
             }
-            is_logged = true;
+            is_told = true;
         }
     }
-    if (is_logged) {
+    if (is_told) {
         wait_over();
     }
     return true;

@@ -38,6 +38,7 @@ struct postgres {
     const struct config *config;
     bool is_source; /* the address is source.database */
     struct patience patience;
+    int64_t warn_ms; /* CLOCK_MONOTONIC: from when on the log may tell of a long wait again */
     int (*meanwhile)(void *arg);
     void *arg;
 

@@ -34,11 +34,12 @@ struct database {
     bool follows;               /* the planned batch only brings the group up to the database */
     struct ledger_row_origin *retried; /* one for each row that the batch retries as a row */
     size_t retried_count;
-    int failures;     /* since the last commit, of the kinds that may need a person */
-    bool has_warned;  /* of foreign keys between the job's tables */
-    int64_t poll_ms;  /* CLOCK_MONOTONIC: when database_poll is due next, */
-    int64_t count_ms; /* … and to count the entries */
-    int64_t waiting;  /* their last count; −1 = there was none */
+    int64_t answer_ms; /* how long a batch waits for an answer, if that is above the setting */
+    int failures;      /* since the last commit, of the kinds that may need a person */
+    bool has_warned;   /* of foreign keys between the job's tables */
+    int64_t poll_ms;   /* CLOCK_MONOTONIC: when database_poll is due next, */
+    int64_t count_ms;  /* … and to count the entries */
+    int64_t waiting;   /* their last count; −1 = there was none */
 };
 
 /* ---- database.c ---- */

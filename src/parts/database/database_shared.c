@@ -15,6 +15,7 @@
  * partitions again, and reads their offsets. */
 #include "parts/database/database_internal.h"
 
+#include "base/clamp.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "core/topics_inputs.h"
@@ -24,6 +25,7 @@
 enum {
     POLL_MS = 5000,
     COUNT_SHARE = 100, /* counting the entries may use 1/100 of the time at most */
+    ANSWER_MARGIN = 4, /* the next batch may take so many times as long as the last one */
 };
 
 static const char *job_name(const struct database *database)
@@ -283,6 +285,51 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     return ok;
 }
 
+/* Serves the group, which would take the partitions of a member that doesn't poll. The next turn of
+ * the loop meets what has come. */
+static bool write_is_stopped(void *arg)
+{
+    struct job *job = arg;
+    const struct patience patience = loop_patience(&job->runtime.loop, -1);
+    struct err trouble;
+
+    if (!membership_step(job->delivery.membership, &trouble)) {
+        log_debug("%s", trouble.text);
+    }
+    return patience.stopped(patience.arg);
+}
+
+/* M10, the slow batch. A slow statement looks like a connection that hangs, so no answer is awaited
+ * for ever. But each try waits longer than the one before, and has fewer records. */
+static bool write_patiently(struct database *database, struct shared_offsets *ranges,
+                            struct err *err)
+{
+    struct job *job = database->job;
+    int64_t limit_ms =
+        clamp(database->answer_ms, job->runtime.config->max_poll_interval_ms, INT64_MAX);
+    int64_t half = batch_planned(&job->active.plan) / 2;
+    int64_t began_ms = wait_now_ms();
+    int64_t took_ms;
+    bool ok;
+
+    postgres_wait_with(
+        database->postgres,
+        (struct patience){.timeout_ms = limit_ms, .stopped = write_is_stopped, .arg = job},
+        database_read_next, job);
+    ok = database_try(database, write_attempt, ranges, err);
+    took_ms = wait_now_ms() - began_ms;
+    if (ok) {
+        database->answer_ms = ANSWER_MARGIN * took_ms;
+    } else if (err->kind == ERR_TEMPORARY && took_ms >= limit_ms) {
+        database->answer_ms = 2 * limit_ms;
+        job->planner.records_max = half > 0 ? half : job->planner.records_max;
+        log_notice("batch %" PRId64 " takes too long in the database: the next one is half as "
+                   "large, and waits twice as long for an answer",
+                   job->active.plan.number);
+    }
+    return ok;
+}
+
 static bool send_attempt(struct database *database, void *arg, struct err *err)
 {
     return database_reach(database, err) && database_entries_send(database, arg, err);
@@ -297,7 +344,7 @@ static bool deliver_ranges(struct database *database, struct shared_offsets *ran
     if (database->follows) {
         return database_try(database, send_attempt, ranges, err);
     }
-    if (!database_try(database, write_attempt, ranges, err)) {
+    if (!write_patiently(database, ranges, err)) {
         return false;
     }
     database->failures = 0;

@@ -76,10 +76,13 @@ void members_shrink_batches(struct job *job)
 
 void members_settled(struct job *job)
 {
+    const struct config *config = job->runtime.config;
+    int64_t took_ms = clock_now_ms(&job->runtime.clock) - job->active.plan.started_ms;
     int64_t *records_max = &job->planner.records_max;
 
     job->drops = 0;
-    if (transaction_age_ms(job) < job->runtime.config->transaction_timeout_ms / 4) {
+    if (transaction_age_ms(job) < config->transaction_timeout_ms / 4 &&
+        took_ms < config->max_poll_interval_ms / 4) {
         *records_max = *records_max < RECORDS_UNLIMITED ? 2 * *records_max : 0;
     }
 }

@@ -359,6 +359,23 @@ def test_the_manuals_tables_and_grants_are_enough(new_job, database, name):
     assert ids(database) == [1] and database.rows(ENTRIES) == [(0, 1, "kept")] and letters(job) == ["100"]
 
 
+@pytest.mark.parametrize("each, pause_s, records", [("ROW", 0.1, 64), ("STATEMENT", 7, 1)])
+def test_a_table_that_is_slower_than_the_groups_patience_is_filled(new_job, database, each, pause_s, records):
+    """The trigger's notices wake the job up, and each used to make it warn."""
+    job = new_job(table=f"""{TABLE};
+        CREATE FUNCTION work() RETURNS trigger LANGUAGE plpgsql AS
+            'BEGIN PERFORM pg_sleep({pause_s}); RAISE NOTICE ''done''; RETURN NEW; END';
+        CREATE TRIGGER work BEFORE INSERT ON t FOR EACH {each} EXECUTE FUNCTION work()""", **{"max.poll.interval.ms": 6000})
+    feed(job, *range(records))
+    with Crew(job.service, 1) as crew:
+        crew.start()
+        crew.await_true("the rows", lambda: len(ids(database)) >= records or "taken away" in job.service.log())
+        crew.stop()
+    log = job.service.log()
+    assert ids(database) == list(range(records)) and "taken away" not in log, log
+    assert "takes too long" in log and log.count("PostgreSQL doesn't answer") == 1, log
+
+
 def test_a_locked_table_holds_the_job_up_and_no_longer(new_job, database):
     job = new_job()
     feed(job, 1)
