@@ -250,6 +250,16 @@ bool ledger_is_skipped(struct ledger *ledger, const struct ledger_record *record
                          record->topic, record->partition, record->offset);
 }
 
+bool ledger_skips_count(struct ledger *ledger, const char *topic, const struct range *range,
+                        int64_t *count_out, struct err *err)
+{
+    return ledger_ask(ledger, count_out, err,
+                      "SELECT count(*) FROM oncesink_skip "
+                      "JOIN oncesink_input USING (topic, partition, topic_id) "
+                      "WHERE topic = ? AND partition = ? AND offset >= ? AND offset < ?",
+                      topic, range->partition, range->from, range->until);
+}
+
 /* Inputs of a SQL pipeline have no output of their own. */
 bool ledger_ran_sql(struct ledger *ledger, bool *ran_out, struct err *err)
 {

@@ -93,4 +93,8 @@ MUST_CHECK bool ledger_last_refusal(struct ledger *ledger, char **text_out, stru
  * with mode 0640. ERR_USAGE: `copy_path` exists. After a failure there is no copy. */
 MUST_CHECK bool ledger_backup(const char *path, const char *copy_path, struct err *err);
 
+/* How many records of the range a person has given up. `topic`: the range's. */
+MUST_CHECK bool ledger_skips_count(struct ledger *ledger, const char *topic,
+                                   const struct range *range, int64_t *count_out, struct err *err);
+
 #endif

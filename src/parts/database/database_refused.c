@@ -165,6 +165,42 @@ struct ledger_record database_refused_origin(const struct database_refused *refu
                                   .offset = batch->ranges[0].from};
 }
 
+/* A member's rows have no lasting position, so a person skips a row by its origin. But SQL that
+ * sorts or groups gives the row another origin once more records have come. So each skipped record
+ * of the batch stands for one refused row, unless that record was set aside itself. */
+static bool refused_member_may_go(const struct database_refused *refused,
+                                  const struct ledger_refused_row *row, bool *may_out,
+                                  struct err *err)
+{
+    const struct batch_run *run = stage_last_run(refused->job);
+    const struct ledger_record origin = database_refused_origin(refused, row);
+    struct ledger *ledger = refused->job->runtime.ledger;
+    int64_t unused = 0;
+    bool ok = ledger_is_skipped(ledger, &origin, may_out, err);
+
+    if (!ok || *may_out || refused_is_record(refused, row)) {
+        return ok;
+    }
+    for (size_t i = 0; ok && i < run->batch->range_count; i++) {
+        const struct range *range = &run->batch->ranges[i];
+        int64_t skips = 0;
+
+        ok = ledger_skips_count(ledger, run->batch->definition.inputs[range->input].topic, range,
+                                &skips, err);
+        unused += skips;
+    }
+    for (size_t i = 0; ok && unused > 0 && i < run->aside_count; i++) {
+        const struct ledger_record record = stage_ledger_record(
+            run->batch, run->records, &run->records->items[run->asides[i].record]);
+        bool is_skipped = false;
+
+        ok = ledger_is_skipped(ledger, &record, &is_skipped, err);
+        unused -= is_skipped;
+    }
+    *may_out = (int64_t)refused->count <= unused;
+    return ok;
+}
+
 /* May the row be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool refused_may_go(const struct database_refused *refused,
                            const struct ledger_refused_row *row, bool *may_out, struct err *err)
@@ -179,10 +215,8 @@ static bool refused_may_go(const struct database_refused *refused,
         *may_out = true;
         return true;
     }
-    if (refused->is_member) { /* its rows have no lasting position */
-        const struct ledger_record origin = database_refused_origin(refused, row);
-
-        return ledger_is_skipped(ledger, &origin, may_out, err);
+    if (refused->is_member) {
+        return refused_member_may_go(refused, row, may_out, err);
     }
     if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
         return false;

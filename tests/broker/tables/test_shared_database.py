@@ -177,6 +177,20 @@ def test_skip_needs_no_ledger(new_job, database, way):
     assert recover("skip", job.service.file, "--record", f"{job.name}-in[0]:1", "--reason", "late").code == 64
 
 
+def test_each_skip_lets_one_row_of_sql_that_sorts_go(new_job, database):
+    """Records keep coming, so the SQL has read another one last at each start."""
+    job = new_job("sql", sql="INSERT INTO db.t (id, n) SELECT value ->> 'id', value ->> 'n' FROM batch ORDER BY value",
+                  **{"on.bad.record": "stop"})
+    feed(job, 1, 100, 101)
+    for number, refused in (2, 100), (3, 101):
+        run_anew(job, 77)
+        assert f'"id":"{refused}"' in job.service.log().replace(" ", ""), job.service.log_tail()
+        do_as_logged(job, r"skip \S+ --record \S+ --reason \w+")
+        feed(job, number)
+    run_anew(job)
+    assert ids(database) == [1, 2, 3] and letters(job) == ["100", "101"]
+
+
 def test_a_restored_database_is_filled_again(new_job, database):
     job = new_job()
     feed(job, 1)
