@@ -30,8 +30,8 @@ void members_leave(struct job *job);
 /* ── shared_stage.c: a member's staged batch ─────────────────────────────────────────────────── */
 
 /* `err` has ended the work between two batches, or a batch of which Kafka has got nothing. True: it
- * was a transient error of the database. The batch is given up, and the partitions are taken over
- * again (M6, reacquire). */
+ * was a transient error of the database, or an input was deleted. The batch is given up, and the
+ * partitions are taken over again (M6, reacquire). */
 MUST_CHECK bool members_reacquire(struct job *job, struct err *err);
 
 /* The reason, if members_reacquire keeps being needed; else NULL. */

@@ -137,7 +137,9 @@ bool members_subscribe(struct recovery *recovery, struct err *err)
  * orphans until the group has had time to assign them. */
 static bool subscription_renew(struct job *job, struct err *err)
 {
-    if (patterns_are_due(&job->topics) && !start_refresh(job, err)) {
+    bool is_due = job->topics.counted_ms == 0 || patterns_are_due(&job->topics);
+
+    if (is_due && !start_refresh(job, err)) {
         return false;
     }
     if (membership_is_subscribed(job->delivery.membership)) {
@@ -287,13 +289,14 @@ bool members_step(struct job *job, bool *idle_out, struct err *err)
         return true;
     }
     /* The producer first: nothing of a tainted one may be open when partitions are given back. */
-    if (!keeper_group_ready(&job->recovery, err) || !rebalance_serve(job, err)) {
+    if (!keeper_group_ready(&job->recovery, err) || !rebalance_serve(job, err) ||
+        !subscription_renew(job, err)) {
         return false;
     }
     if (group_assignment_any(assignment, PARTITION_ASSIGNED) && !take_over_assigned(job, err)) {
         return false;
     }
-    if (!subscription_renew(job, err) || !group_check(job, err)) {
+    if (!group_check(job, err)) {
         return false;
     }
     if (job->database != NULL && !database_poll(job->database, err)) {

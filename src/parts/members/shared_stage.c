@@ -1,7 +1,7 @@
 /* A member's staged batch is all or nothing (G10, the batch in memory), so a batch that can't be
  * finished is given up:
  *
- *     trouble with the database ─────────────────────────────┐
+ *     trouble with the database, or an input is deleted ─────┐
  *     a new producer finds that others have gone on ─────────┼─► given up ─► all partitions are
  *     its transaction has expired: the next ones are smaller ┘               taken over again */
 #include "parts/members/members.h"
@@ -10,6 +10,7 @@
 #include "base/wait.h"
 #include "core/job_internal.h"
 #include "core/keeper.h"
+#include "kafka/client.h"
 
 #include <inttypes.h>
 
@@ -19,11 +20,24 @@ enum {
     RECORDS_UNLIMITED = 1 << 24,
 };
 
+/* An input was deleted after the job had counted its partitions. The next count leaves it out, or
+ * stops a job that can't do without it. */
+static bool input_is_gone(const struct topics *topics, const struct err *err)
+{
+    return err->kind == ERR_DECISION && client_errors_is_missing((rd_kafka_resp_err_t)err->cause) &&
+           !topics->needs_all && definition_find_input(&topics->definition, err->topic) >= 0;
+}
+
 bool members_reacquire(struct job *job, struct err *err)
 {
     enum batch_phase phase = job->active.phase;
 
-    if (!job->topics.keeper->shares_inputs || job->database == NULL || err->kind != ERR_TEMPORARY) {
+    if (!job->topics.keeper->shares_inputs) {
+        return false;
+    }
+    if (input_is_gone(&job->topics, err)) {
+        topics_recheck_soon(&job->topics);
+    } else if (job->database == NULL || err->kind != ERR_TEMPORARY) {
         return false;
     }
     if (phase != PHASE_IDLE && phase != PHASE_PLANNED && phase != PHASE_STAGED) {

@@ -60,7 +60,8 @@ static void list_assigned(struct takeover_run *run)
 
         if (group_assignment_state(&topics->assignment, input->topic, input->partition) ==
                 PARTITION_ASSIGNED &&
-            definition_find_input(&topics->definition, input->topic) >= 0) {
+            definition_find_input(&topics->definition, input->topic) >= 0 &&
+            topics_has_input(topics, input)) {
             run->items[run->count] =
                 (struct group_offset){.topic = input->topic, .partition = input->partition};
             run->inputs[run->count++] = i;
@@ -139,14 +140,36 @@ static bool end_owners(struct takeover_run *run, struct err *err)
 
 /* ---- where to begin (G3, reading after that) ---- */
 
+/* Kafka deletes a topic's offsets with the topic. They aren't forgotten then, and there is nothing
+ * to take over. */
+static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
+{
+    struct topics *topics = run->recovery->topics;
+    struct patience patience = loop_patience(&run->recovery->runtime->loop, -1);
+    bool lacks_offset = false;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < run->count; i++) {
+        lacks_offset |= run->items[i].offset < 0;
+    }
+    if (lacks_offset && !topic_sides_refresh(&topics->metadata, &patience, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < run->count; i++) {
+        if (topics_has_input(topics, input_of(run, i))) {
+            run->items[kept] = run->items[i];
+            run->inputs[kept++] = run->inputs[i];
+        }
+    }
+    run->count = kept;
+    return true;
+}
+
 /* Afterwards each item has the offset that is claimed. */
 static bool find_start_offsets(struct takeover_run *run, struct err *err)
 {
     struct recovery *recovery = run->recovery;
 
-    if (!takeover_read_marks(run, OFFSETS_STABLE, err)) {
-        return false;
-    }
     if (recovery->database != NULL) {
         return database_acquire(recovery->database, run->items, run->count, err);
     }
@@ -355,8 +378,14 @@ static bool takeover_perform(struct takeover_run *run, bool *ours_out, struct er
     if (run->needs_producer) {
         return true;
     }
-    if (!end_owners(run, err) || !find_start_offsets(run, err) ||
-        !failpoint("takeover-before-claim", err) ||
+    if (!end_owners(run, err) || !takeover_read_marks(run, OFFSETS_STABLE, err) ||
+        !takeover_drop_deleted(run, err)) {
+        return false;
+    }
+    if (run->count == 0) {
+        return true;
+    }
+    if (!find_start_offsets(run, err) || !failpoint("takeover-before-claim", err) ||
         !marks_commit(run->recovery, run->items, run->count, MARK_HELD, -1, &answer, err)) {
         return false;
     }

@@ -1,15 +1,20 @@
 """A shared job whose topics a pattern finds (G12). crash/test_debezium_kills.py has the kills."""
 
+import itertools
+import random
 import re
 import shlex
 import subprocess
+import time
 
 import pytest
 
+from full import in_full_size
 from manual import blocks
 from recover import recover
 from service import program
 from shared_sql import POD, Crew, group_offsets, holders, lose_ledger
+from sql_case import encoded
 
 ALONE = {"group.share": "false", "group.leave.on.stop": "false"}
 HOUR_MS = 3_600_000
@@ -115,6 +120,42 @@ def test_the_last_topic_is_deleted_and_another_one_comes(new_scene, topics):
         scene.add("b", 3, 4)
         scene.await_ids(crew, 4)
         crew.stop()
+
+
+@in_full_size
+@pytest.mark.parametrize("way", WAYS)
+def test_topics_come_and_go_while_they_are_read(new_scene, topics, way):
+    """A deletion meets members in a batch, in a takeover, or while they ask where a new topic begins."""
+    scene = new_scene(way, **{"batch.interval.ms": 0})
+    numbers, sent = itertools.count(), {}
+
+    def feed_all():
+        records = [(topic, next(numbers)) for topic in sent for _ in range(2)]
+        topics("produce", records=[{"topic": f"{scene.name}-{topic}", "partition": number % 2, "key": None,
+                                    "value": encoded({"id": number})} for topic, number in records])
+        for topic, number in records:
+            sent[topic].add(number)
+    scene.add("stays")
+    sent["stays"] = set()
+    with Crew(scene.service, 3) as crew:
+        for number, member in enumerate(crew.services):
+            member.settings["topics.refresh.interval.ms"] = 1000 + 1500 * number
+        crew.start()
+        crew.await_true("it has begun", lambda: holders(topics, scene.service))
+        for turn in range(14):
+            scene.add(f"t{turn}")
+            sent[f"t{turn}"] = set()
+            for _ in range(random.randint(5, 40)):
+                feed_all()
+                time.sleep(0.05)
+            if len(sent) > 3:
+                gone = random.choice(list(sent)[1:])
+                topics("delete_topics", topics=[f"{scene.name}-{gone}"])
+                del sent[gone]
+        feed_all()
+        crew.await_true("what is left has arrived", lambda: set().union(*sent.values()) <= set(scene.ids()), pause_s=1)
+        crew.stop()
+    assert len(scene.ids()) == len(set(scene.ids()))
 
 
 @pytest.mark.parametrize("way", ["table", "copy"])
