@@ -118,7 +118,7 @@ def test_a_plan_for_a_small_table_is_not_kept_while_the_table_grows(new_table, d
 
 def test_a_merge_updates_the_row_that_another_transaction_inserts_at_the_same_moment(new_table, database):
     """The first key fails both rows together. The second one fails a row that is tried by itself."""
-    case = new_table("id int PRIMARY KEY, shop text, cents int", **{"output.table.upsert": "merge"})
+    case = new_table("id int PRIMARY KEY, shop text, cents int", **{"output.table.upsert": "merge", "on.bad.record": "set-aside"})
     case.feed(("1", {"cents": 5}), ("2", {"cents": 5}))
     with contextlib.ExitStack() as stack:
         others = [stack.enter_context(subprocess.Popen(database.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
