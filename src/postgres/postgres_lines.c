@@ -274,6 +274,24 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
     round_row_set_rank(writer, planned, slot->column, value, is_text);
 }
 
+/* False: round_row_add_value would find nothing that counts. A row without a key overwrites no
+ * other one, so only its flags do. PostgreSQL is idle until all rows have been looked at. */
+static bool writer_needs_values(const struct postgres_writer *writer, struct bytes line)
+{
+    const char *end = line.at + line.size;
+
+    if (writer->is_keyed || writer->knows_unique || writer->nulls_are_defaults) {
+        return true;
+    }
+    for (const char *at = line.at; at < end && (at = memchr(at, '\\', (size_t)(end - at))) != NULL;
+         at += 2) {
+        if (at[1] >= 'A' && at[1] <= 'Z' && at[1] != 'N' && at[1] != ROWS_TEXT) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void round_row_init(struct postgres_writer *writer, struct round_row *planned, size_t row)
 {
     struct bytes rest = writer->lines[row];
@@ -290,9 +308,11 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
         .is_guarded = writer->is_guarded,
         .has_rank = true};
     writer->unescaped.size = 0;
-    (void)rows_take_value(&rest); /* where it comes from */
-    for (size_t i = 0; i < writer->width; i++) {
-        round_row_add_value(writer, planned, i, rows_take_value(&rest));
+    if (writer_needs_values(writer, rest)) {
+        (void)rows_take_value(&rest); /* where it comes from */
+        for (size_t i = 0; i < writer->width; i++) {
+            round_row_add_value(writer, planned, i, rows_take_value(&rest));
+        }
     }
     if (writer->is_keyed) {
         planned->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
