@@ -41,16 +41,29 @@ static const struct foreign_form EXTENDED = {
 static const struct foreign_form COCKROACH = {
     "CockroachDB's changefeeds", {"after"}, IN_SQL, false};
 
+static bool form_may_be_envelope(yyjson_val *value)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(value);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (yyjson_equals_str(name, "after") || yyjson_equals_str(name, "data") ||
+            yyjson_equals_str(name, "before")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* NULL: the value is an ordinary row, or an event that the job reads. */
 static const struct foreign_form *form_find(const struct change *change)
 {
     yyjson_val *value = change->event == NULL ? change->row.json : NULL;
-    yyjson_val *after = yyjson_obj_get(value, "after");
+    yyjson_val *after;
 
-    if (after == NULL && yyjson_obj_get(value, "data") == NULL &&
-        yyjson_obj_get(value, "before") == NULL) {
+    if (!form_may_be_envelope(value)) {
         return NULL;
     }
+    after = yyjson_obj_get(value, "after");
     for (size_t i = 0; i < sizeof(FORMS) / sizeof(FORMS[0]); i++) {
         bool has_all = true;
 
