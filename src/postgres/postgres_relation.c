@@ -52,14 +52,14 @@ bool postgres_server_ask(struct postgres *postgres, struct postgres_server *serv
 /* A renamed label of an enum changes rows, though it touches no table. A failover changes nothing
  * here, but a connection that has got to a standby must be noticed. */
 #define FINGERPRINT_SQL                                                                            \
-    "md5(concat(pg_is_in_recovery(),"                                                              \
+    "concat(pg_is_in_recovery(),"                                                                  \
     " ARRAY (SELECT (oid, relfilenode) FROM pg_class WHERE oid = ANY (family) ORDER BY oid),"      \
     " ARRAY (SELECT (attnum, attname, atttypid, atttypmod, attnotnull, attgenerated,"              \
     "  ARRAY (SELECT enumlabel FROM pg_enum, pg_type t WHERE t.oid = atttypid AND"                 \
     "   enumtypid IN (t.oid, typelem, typbasetype) ORDER BY enumsortorder))"                       \
     "  FROM pg_attribute WHERE " LIVE_COLUMNS " ORDER BY attnum),"                                 \
     " ARRAY (SELECT indkey::text FROM pg_index WHERE indrelid = c.oid AND indisunique AND"         \
-    "  indisvalid ORDER BY 1), fires, deletes, updates, filters))"
+    "  indisvalid ORDER BY 1), fires, deletes, updates, filters)"
 
 /* As a replica, the session neither follows foreign keys nor runs ordinary triggers. */
 #define FIRES "IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")"

@@ -134,7 +134,7 @@ struct postgres_table {
  * null where that depends on more than the table's own rows in the catalog: on partitions, on
  * policies, or on types that users have made, whose oids begin at 16384. */
 #define FINGERPRINT_SQL                                                                            \
-    "CASE WHEN c.relkind = 'r' AND NOT c.relispartition AND NOT c.relrowsecurity THEN md5("        \
+    "CASE WHEN c.relkind = 'r' AND NOT c.relispartition AND NOT c.relrowsecurity THEN"             \
     " (SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid"                    \
     "  HAVING max(atttypid) < 16384) || (c.oid, c.oid::regclass, c.xmin, c.relhassubclass,"        \
     " has_table_privilege(c.oid, 'SELECT'), current_setting('TimeZone'),"                          \
@@ -143,7 +143,7 @@ struct postgres_table {
     " ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),"                     \
     " ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),"                              \
     " ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid),"                                  \
-    " ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid))::text) END"
+    " ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid))::text END"
 
 /* A row for each name of the array, with its table c if there is one. */
 #define ASKED_SQL                                                                                  \

@@ -254,7 +254,8 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
 }
 
 /* A COPY takes round trips of its own, which a small part of the batch isn't worth. But only a free
- * table is known to have no rules, which an INSERT follows and a COPY doesn't. */
+ * table is known to have no rules, which an INSERT follows and a COPY doesn't. An INSERT also names
+ * types, and may fail for want of a permission that a COPY doesn't need. */
 static bool writer_copies(const struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
@@ -262,7 +263,8 @@ static bool writer_copies(const struct postgres_writer *writer)
     if (writer->is_keyed || !writer->only_writes || writer->has_flags || !def->takes_copy) {
         return false;
     }
-    return def->order == ORDER_KEPT || (def->order == ORDER_FREE && !writer->from->is_small);
+    return def->order == ORDER_KEPT ||
+           (def->order == ORDER_FREE && (!writer->from->is_small || writer->from->has_failed));
 }
 
 static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)

@@ -48,13 +48,12 @@ bool database_publish_sources(struct database *database, struct err *err)
     ok = postgres_source_begin(database->postgres, config->job_name, err) &&
          postgres_source_read(database->postgres, config->job_name, &found, err);
     for (size_t i = 0; ok && i < targets->topic_count; i++) {
-        ok = targets->topics[i]->is_published ||
-             source_publish_topic(database, targets->topics[i], &found, err);
+        struct topic_target *topic = targets->topics[i]; /* a wait may add the next batch's */
+
+        ok = topic->is_published || source_publish_topic(database, topic, &found, err);
+        topic->is_published = true; /* after a failure the caller unpublishes all */
     }
     ok = ok && postgres_run(database->postgres, mem_text("COMMIT"), err);
-    for (size_t i = 0; ok && i < targets->topic_count; i++) {
-        targets->topics[i]->is_published = true;
-    }
     source_topics_deinit(&found);
     return ok;
 }

@@ -152,3 +152,16 @@ def test_the_cheap_question_to_the_catalog_notices_more_than_columns(new_table, 
         case.await_rows("SELECT sum(records) FROM batches WHERE state = 'settled'", [(number + 1,)])
         assert case.service.log().count("the columns of the table t have changed") == number, change
     case.service.stop()
+
+
+def test_a_small_table_needs_no_permission_that_a_copy_does_without(new_case, database):
+    """Its rows go by INSERT, which names the type in a schema that the role may not use."""
+    role = f"{database.name}_loader".replace("-", "_")
+    database.run(f"CREATE SCHEMA types; CREATE TYPE types.mood AS ENUM ('fine'); CREATE ROLE {role} LOGIN PASSWORD 'p';"
+                 "CREATE TABLE large (mood text); CREATE TABLE small (mood types.mood);"
+                 f"GRANT CREATE ON SCHEMA public TO {role}; GRANT SELECT, INSERT ON large, small TO {role}")
+    case = new_case({"db.public.large": 1, "db.public.small": 1}, **TO_TABLES, **{"output.database": database.address_for(f"{role}:p")})
+    case.feed(*[(None, {"mood": "fine"})] * 30, topic="db.public.large")
+    case.feed(*[(None, {"mood": "fine"})] * 3, topic="db.public.small")
+    case.until_end()
+    assert database.rows("SELECT (SELECT count(*) FROM large) AS large, count(*) FROM small") == [(30, 3)]
