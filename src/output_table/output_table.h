@@ -36,10 +36,15 @@ struct targets *output_table_targets(const struct output_table *table);
 /* Some table has a column that would get Connect's schema in each row, such as kafka_value. */
 bool output_table_stores_schemas(const struct output_table *table);
 
-/* Gives the target PostgreSQL's definition of its table (table_def.h); NULL = the table is missing.
- * The ledger stores the JSON, in a transaction of its own. */
+/* Before output_table_define: the ledger stores the definitions that are new, in one transaction of
+ * its own. jsons[i] is that of targets[i]. */
+MUST_CHECK bool output_table_store_defs(struct output_table *table, struct target *const *targets,
+                                        const char *const *jsons, size_t count, int64_t wall_ms,
+                                        struct err *err);
+
+/* Gives the target PostgreSQL's definition of its table (table_def.h). NULL = it is missing. */
 MUST_CHECK bool output_table_define(struct output_table *table, struct target *target,
-                                    const char *json, int64_t wall_ms, struct err *err);
+                                    const char *json, struct err *err);
 
 /* The last run has failed because tables or columns are missing, or too narrow: see each target's
  * `needs_ddl`. Accepts NULL. */

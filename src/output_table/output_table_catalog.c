@@ -81,27 +81,42 @@ bool output_table_load(struct output_table *table, struct target *target, struct
     return ok && catalog_define(table, target, def, err);
 }
 
-bool output_table_define(struct output_table *table, struct target *target, const char *json,
-                         int64_t wall_ms, struct err *err)
+static bool catalog_is_new(const struct target *target, const char *json)
+{
+    return json != NULL && (target->def == NULL || strcmp(target->def->text, json) != 0);
+}
+
+bool output_table_store_defs(struct output_table *table, struct target *const *targets,
+                             const char *const *jsons, size_t count, int64_t wall_ms,
+                             struct err *err)
 {
     struct ledger *ledger = table->ledger;
-    bool ok;
+    bool has_begun = false;
+    bool ok = true;
 
+    for (size_t i = 0; ok && i < count; i++) {
+        if (!catalog_is_new(targets[i], jsons[i])) {
+            continue;
+        }
+        ok = (has_begun || ledger_begin(ledger, err)) &&
+             ledger_answer_put(ledger, KEPT_AS, targets[i]->name, jsons[i], wall_ms, err);
+        has_begun = true;
+        /* A table that the job has just created gets today's rules, even if an earlier release has
+         * filled a table of that name. */
+        if (ok && targets[i]->needs_ddl && targets[i]->def == NULL) {
+            ok = ledger_origin_forget(ledger, targets[i]->name, true, err);
+        }
+    }
+    return !has_begun || ledger_finish(ledger, ok, err);
+}
+
+bool output_table_define(struct output_table *table, struct target *target, const char *json,
+                         struct err *err)
+{
     if (json == NULL) {
         return catalog_define(table, target, NULL, err);
     }
-    if (target->def != NULL && strcmp(target->def->text, json) == 0) {
-        return true;
-    }
-    ok = ledger_begin(ledger, err) &&
-         ledger_answer_put(ledger, KEPT_AS, target->name, json, wall_ms, err);
-    /* A table that the job has just created gets today's rules, even if an earlier release has
-     * filled a table of that name. */
-    if (ok && target->needs_ddl && target->def == NULL) {
-        ok = ledger_origin_forget(ledger, target->name, true, err);
-    }
-    return ledger_finish(ledger, ok, err) &&
-           catalog_define(table, target, table_def_new(json), err);
+    return !catalog_is_new(target, json) || catalog_define(table, target, table_def_new(json), err);
 }
 
 bool output_table_stores_schemas(const struct output_table *table)

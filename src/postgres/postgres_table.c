@@ -42,12 +42,12 @@ struct postgres_table {
     " 'cast', format_type(coalesce(nullif(list, 0), type),"                                        \
     "  CASE WHEN typcategory IN ('S', 'V') THEN -1 WHEN list <> 0 THEN list_typmod"                \
     "  ELSE typmod END),"                                                                          \
-    " 'default', coalesce((SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef"                     \
-    "  WHERE adrelid = c.oid AND adnum = a.attnum), fallback), 'required', required,"              \
+    " 'default', coalesce((SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE atthasdef"     \
+    "  AND adrelid = c.oid AND adnum = a.attnum), fallback), 'required', required,"                \
     " 'made', CASE WHEN attgenerated <> '' THEN 'generated' WHEN attidentity = 'a' THEN 'always'"  \
     "  WHEN attidentity = 'd' THEN 'by default' END,"                                              \
-    " 'checked', EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'c' AND"   \
-    "  a.attnum = ANY (conkey)),"                                                                  \
+    " 'checked', c.relchecks > 0 AND EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND" \
+    "  contype = 'c' AND a.attnum = ANY (conkey)),"                                                \
     " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND"                                \
     "  (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation))"                   \
     " ORDER BY a.attnum) "                                                                         \
@@ -85,7 +85,7 @@ struct postgres_table {
 /* For table_def.has_row_checks. */
 #define ROW_CHECKS_SQL                                                                             \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
-    " (SELECT FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND"                               \
+    " (SELECT FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND attnum > 0 AND"                \
     "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
     "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
     "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)"
@@ -96,17 +96,18 @@ struct postgres_table {
     "SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class WHERE "               \
     "oid = ANY (family) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1"
 
-/* For table/alter.h: the primary key's name, the columns of domains, and the labels of enums. */
+/* For table/alter.h: the primary key's name, the columns of domains, and the labels of enums. Types
+ * with oids below 10000 are built in, and are neither. */
 #define ALTER_SQL                                                                                  \
     "'primary', (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),"     \
     " 'domains', (SELECT json_object_agg(attname, true ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
-    "  WHERE attrelid = c.oid AND"                                                                 \
+    "  WHERE attrelid = c.oid AND atttypid >= 10000 AND"                                           \
     "  (typtype = 'd' OR (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))),"             \
     " 'labels', (SELECT json_object_agg(attname, ARRAY (SELECT enumlabel FROM pg_enum"             \
     "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
     "  JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"                                        \
     "  THEN t.oid WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                      \
-    "  WHERE attrelid = c.oid AND e.typtype = 'e'), " EVENTS_SQL
+    "  WHERE attrelid = c.oid AND atttypid >= 10000 AND e.typtype = 'e'), " EVENTS_SQL
 
 /* The columns that the table is partitioned by, and the parents whose deletes change its rows. */
 #define EVENTS_SQL                                                                                 \

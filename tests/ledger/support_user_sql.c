@@ -155,7 +155,7 @@ static void run_ahead(struct output_table *table, struct batch_run run, const ch
     output_table_finish(table);
     batch_run_drop_asides(&run);
     if (later_def != NULL) {
-        must(output_table_define(table, output_table_targets(table)->items[0], later_def, 0, &err));
+        must(output_table_define(table, output_table_targets(table)->items[0], later_def, &err));
     }
 }
 
@@ -180,7 +180,7 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
     }
     for (size_t i = 0; i < 2 && job->defs[i] != NULL; i++) {
         must(output_table_define(pipeline->table, output_table_targets(pipeline->table)->items[i],
-                                 job->defs[i], 0, &err));
+                                 job->defs[i], &err));
     }
     do {
         struct records records = {0};

@@ -41,7 +41,7 @@ static bool columns_define_target(const struct database_columns *columns, struct
                     target->name);
     }
     if (!output_table_define(columns->pipeline->table, target, def == NULL ? NULL : def->text,
-                             columns->wall_ms, err)) {
+                             err)) {
         return false;
     }
     if (columns->is_shared && target->def != NULL && target->def->release != RELEASE_NONE) {
@@ -60,6 +60,7 @@ static bool columns_load_list(const struct database_columns *columns, struct tar
                               size_t count, struct err *err)
 {
     const char **names = mem_array(count, sizeof(*names));
+    const char **jsons = mem_array(count, sizeof(*jsons));
     bool ok;
 
     for (size_t i = 0; i < count; i++) {
@@ -67,9 +68,17 @@ static bool columns_load_list(const struct database_columns *columns, struct tar
     }
     ok = postgres_tables_read(columns->tables, columns->postgres, names, count, err);
     for (size_t i = 0; ok && i < count; i++) {
+        const struct table_def *def = postgres_tables_peek(columns->tables, names[i]);
+
+        jsons[i] = def == NULL ? NULL : def->text;
+    }
+    ok = ok && output_table_store_defs(columns->pipeline->table, list, jsons, count,
+                                       columns->wall_ms, err);
+    for (size_t i = 0; ok && i < count; i++) {
         ok = columns_define_target(columns, list[i], err);
     }
     free((void *)names);
+    free((void *)jsons);
     return ok;
 }
 
@@ -433,6 +442,13 @@ bool database_columns_learn(const struct config *config, struct pipeline *pipeli
     return ok;
 }
 
+static bool columns_assume(struct pipeline *pipeline, struct target *target, const char *json,
+                           struct err *err)
+{
+    return output_table_store_defs(pipeline->table, &target, &json, 1, 0, err) &&
+           output_table_define(pipeline->table, target, json, err);
+}
+
 static bool columns_assume_altered(struct pipeline *pipeline, struct target *target,
                                    struct err *err)
 {
@@ -446,7 +462,7 @@ static bool columns_assume_altered(struct pipeline *pipeline, struct target *tar
             alter_give_up(alter, target->def, &alter->items[i], NULL);
         }
     }
-    ok = output_table_define(pipeline->table, target, json, 0, err);
+    ok = columns_assume(pipeline, target, json, err);
     free(json);
     return ok;
 }
@@ -476,8 +492,8 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
         free(text);
         text = ddl_assume_done(&target->ddl, target->def,
                                target->def != NULL ? target->def->name : target->sql_name);
-        ok = output_table_define(pipeline->table, target, text, 0, err) &&
-             target_check_created(target, err) && target_check(targets, target, err);
+        ok = columns_assume(pipeline, target, text, err) && target_check_created(target, err) &&
+             target_check(targets, target, err);
         free(text);
     }
     return ok;
