@@ -10,12 +10,14 @@ shared-… the same as the only member of a shared job
 
 JSON orders of 190 bytes in 3 partitions, four columns, batches of 20,000, by turns. The time is that from the first
 batch's beginning to the last one's end. The first round isn't counted. Both tables must be the same afterwards.
+The CPU times show who holds the rate.
 Exit 1 when a ratio is below its goal, or a job has had more than 64 MiB.
 """
 
 import argparse
 import os
 import pathlib
+import resource
 import statistics
 import subprocess
 import sys
@@ -50,6 +52,13 @@ class Bench:
         self.topics, self.database, self.folder, self.records = topics, database, folder, records
         self.runs = 0
         self.peak_mib = 0.0
+        self.cpu_us: list[tuple[float, float]] = []     # for a row, in each of our runs: the job's, and PostgreSQL's
+
+    def cpu_s(self) -> tuple[float, float]:
+        """Of the programs and of the server's sessions that have ended."""
+        children = resource.getrusage(resource.RUSAGE_CHILDREN)
+        server = pathlib.Path(f"/proc/{self.database.server.process.pid}/stat").read_text().rpartition(")")[2].split()
+        return children.ru_utime + children.ru_stime, (int(server[13]) + int(server[14])) / os.sysconf("SC_CLK_TCK")
 
     def ours(self, kind: str, table: str) -> int:
         service = Service(self.folder / table, {
@@ -57,7 +66,7 @@ class Bench:
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
             "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
             "on.bad.record": "set-aside" if kind == "bad" else "stop", **(SHARED if kind.startswith("shared-") else {})})
-        deadline = time.monotonic() + 600
+        deadline, before = time.monotonic() + 600, self.cpu_s()
         service.start("--until-end", ready=False)
         while service.running() and time.monotonic() < deadline:
             self.peak_mib = max(self.peak_mib, (status_kib(service.pid, "VmHWM") or 0) / 1024)
@@ -65,6 +74,9 @@ class Bench:
         assert service.wait() == 0, service.log_tail()
         ms, = service.one("SELECT max(ended_ms) - min(started_ms) FROM oncesink_batch")
         service.close()
+        time.sleep(0.2)     # its session ends
+        job_us, server_us = ((end - start) / self.records * 1e6 for start, end in zip(before, self.cpu_s()))
+        self.cpu_us.append((job_us, server_us))
         return int(ms)
 
     def plain(self, kind: str, table: str) -> int:
@@ -110,12 +122,14 @@ def main() -> int:
         topics("feed_orders", topic="orders", partitions=PARTITIONS, count=asked.records, keys=KEYS)
         bench = Bench(topics, server.create("shop"), pathlib.Path(folder), asked.records)
         for kind in asked.kinds or KINDS:
-            bench.peak_mib = 0
+            bench.peak_mib, bench.cpu_us = 0, []
             ours, other = zip(*[bench.pair(kind, number % 2 == 1) for number in range(1 + asked.rounds)][1:])
             ratio = ratio_of_pairs(ours, other)
+            job_us, server_us = map(statistics.median, zip(*bench.cpu_us))
             print(f"{kind:13} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
                   f"{bench.beside(kind)[0]}; {statistics.median(ours) / 1000:.0f} and "
-                  f"{statistics.median(other) / 1000:.0f} k/s; {bench.peak_mib:.0f} MiB"
+                  f"{statistics.median(other) / 1000:.0f} k/s; {bench.peak_mib:.0f} MiB; "
+                  f"µs a row: {1e6 / statistics.median(ours):.1f} in all, CPU {job_us:.1f} in the job and {server_us:.1f} in PostgreSQL"
                   + (f"; goal {GOALS[kind]}" if kind in GOALS else ""), flush=True)
             missed |= ratio["median"] < GOALS.get(kind, 0) or bench.peak_mib > PEAK_MIB_MAX
     peer.close()
