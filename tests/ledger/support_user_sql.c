@@ -146,16 +146,23 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
     return true;
 }
 
-static void run_ahead(struct output_table *table, struct batch_run run, const char *later_def)
+static void define_table(struct output_table *table, size_t index, const char *def)
 {
+    struct target *target = output_table_targets(table)->items[index];
     struct err err;
 
+    must(output_table_store_defs(table, &target, &def, 1, 0, &err));
+    must(output_table_define(table, target, def, &err));
+}
+
+static void run_ahead(struct output_table *table, struct batch_run run, const char *later_def)
+{
     run.outbox = NULL;
     output_table_begin(table, &run);
     output_table_finish(table);
     batch_run_drop_asides(&run);
     if (later_def != NULL) {
-        must(output_table_define(table, output_table_targets(table)->items[0], later_def, &err));
+        define_table(table, 0, later_def);
     }
 }
 
@@ -179,8 +186,7 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
         return answer;
     }
     for (size_t i = 0; i < 2 && job->defs[i] != NULL; i++) {
-        must(output_table_define(pipeline->table, output_table_targets(pipeline->table)->items[i],
-                                 job->defs[i], &err));
+        define_table(pipeline->table, i, job->defs[i]);
     }
     do {
         struct records records = {0};
