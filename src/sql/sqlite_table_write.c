@@ -460,6 +460,16 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
     return code == SQLITE_ROW || code == SQLITE_DONE;
 }
 
+static bool row_has_doubts(const struct row *row, const struct table_def *def)
+{
+    for (size_t i = 0; row->key != NULL && i < def->count; i++) {
+        if (row->cells[i].is_doubtful && !was_warned(def->columns[i].warned, WARN_OF_NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
  * unchanged looks the row up first, and uses UPDATE if it exists. */
 static bool writer_write(const struct sqlite_writer *writer, struct row *row, struct err *err)
@@ -468,7 +478,6 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     const struct column *unavailable = NULL;
     bool is_partial = false;
     bool may_lose = false;
-    bool has_doubts = false;
     bool is_there = false;
     bool needs_lookup;
 
@@ -478,12 +487,11 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
         may_lose |= kind == CELL_MISSING && !was_warned(def->columns[i].warned, WARN_OF_DEFAULT);
-        has_doubts |=
-            row->cells[i].is_doubtful && !was_warned(def->columns[i].warned, WARN_OF_NULL);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
     /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
-    needs_lookup = is_partial || has_doubts || (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
+    needs_lookup = is_partial || row_has_doubts(row, def) ||
+                   (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
     if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
         return false;
     }
@@ -537,7 +545,9 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
     case ROW_WRITE:
         return writer_write(&writer, row, err);
     case ROW_DELETE:
-        return writer_delete(&writer, row, row->cells, err);
+        return (!row_has_doubts(row, target->def) ||
+                writer_find_row(&writer, row->cells, &(bool){false}, err)) &&
+               writer_delete(&writer, row, row->cells, err);
     case ROW_TRUNCATE:
         return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err);
     case ROW_MOVE:

@@ -505,9 +505,11 @@ static bool make_deletion(struct row_builder *builder)
         if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
             row_builder_fill_deletion(builder, row->others)) {
             row->op = ROW_MOVE;
-            row_builder_doubt_before(builder);
         }
         row->fault[0] = '\0';
+    }
+    if (change->new_key.json != NULL) {
+        row_builder_doubt_before(builder);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);
 }

@@ -46,7 +46,8 @@ bool row_builder_doubts_null(const struct row_builder *builder, const struct col
            change_old_key(change->record).size >= 0;
 }
 
-/* PostgreSQL's rows are looked up before a batch is written, when they still have their old key. */
+/* For the delete of a change of a key. Its insert may find no old row to compare with: the row
+ * isn't moved, or PostgreSQL's rows are looked up before the batch is written. */
 void row_builder_doubt_before(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;

@@ -112,8 +112,11 @@ static void a_repeated_change_of_a_key_is_warned_of(void **state)
 
 #define TEN       "1,2,3,4,5,6,7,8,9,10"
 #define LONG_LIST "[" TEN "," TEN "," TEN "," TEN "," TEN "," TEN "]"
-#define LIST_OF(item)                                                                              \
-    "{'type':'struct','field':'after','fields':[{'field':'v','type':'array','items':" item "}]}"
+#define LIST_IN(image, item)                                                                       \
+    "{'type':'struct','field':'" image "','fields':[{'field':'v','type':'array','items':" item "}" \
+                                                                                               "]" \
+                                                                                               "}"
+#define LIST_OF(item)         LIST_IN("after", item)
 #define WITH_LIST(op, old, v) "1 " TYPED(LIST_OF("{'type':'float'}"), AT(1, op, old, "{'v':" v "}"))
 #define LISTS                 "(id INT PRIMARY KEY, v)"
 
@@ -126,6 +129,13 @@ static void a_null_that_may_stand_for_a_large_value_is_warned_of(void **state)
          .rows = "1|NULL");
     PLAY(LISTS, .records = {WITH_LIST("c", "null", "[1]"), WITH_LIST("u", "null", "null")},
          .rows = "1|NULL");
+    /* The insert of this change of a key is in another partition, so the row isn't moved. */
+    PLAY(LISTS, .has_partitions = true,
+         .records = {WITH_LIST("c", "null", LONG_LIST),
+                     "1 " TYPED(
+                         LIST_IN("before", "{'type':'float'}"),
+                         AT(2, "d", "{'id':1,'v':null}", "null")) " __debezium.newkey={'id':2}"},
+         .rows = "", .warnings = {"REPLICA IDENTITY FULL"});
 }
 
 /* The placeholder's character codes, each as a decimal in base64. */

@@ -103,7 +103,7 @@ def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured
     await_copied(machine, at, 2 * COUNT)
 
     # Everything lies where the manual says.
-    places = dict(re.findall(r"^\| (\w+) \| `([^`]+)` \|$", (CHECKOUT / f"src/man/{PAGE}.md").read_text(), re.M))
+    places = dict(re.findall(r"^\| (\w+) \| `([^`]+)`[^|]*\|$", (CHECKOUT / f"src/man/{PAGE}.md").read_text(), re.M))
     assert machine.run(f"oncesink-recover verify {places['ledger']}").stdout == "sound\n"
     metrics = prometheus_text.parse(machine.path(places["metrics"]).read_text())
     assert prometheus_text.value(metrics, "oncesink_up", job_name="orders") == 1

@@ -144,7 +144,8 @@ def test_the_recipes_of_the_guide_fill_a_history_and_an_inbox(source, new_captur
                "INSERT INTO orders VALUES (1, 12.50, '2026-03-01')")
     database.run(history_table + inbox_table)
     capture = new_capture(source, settings={
-        **guide_connector(name, source), **dict(re.findall(r"(\S+) += (\S+)", router.replace("shop", name))),
+        **guide_connector(name, source), "slot.name": name,
+        **dict(re.findall(r"(\S+) += (\S+)", router.replace("shop", name))),
         "transforms.outbox.route.topic.replacement": name + ".outbox.event.${routedByValue}"})
     capture.catch_up()
     message = "0b7e3f0e-5c1a-4d0b-9a55-3f6a1d2c9e10"
