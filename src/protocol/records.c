@@ -98,8 +98,11 @@ void records_add_short(struct records *records, const struct input_record *recor
 {
     uint32_t *schema = records_last_schema(records, record->range);
     struct input_record rest = *record;
-    struct bytes begin = *schema == 0 ? (struct bytes){0} : records->schemas[*schema - 1];
+    struct bytes begin = {0};
 
+    if (*schema != 0) {
+        begin = records->schemas[*schema - 1];
+    }
     if (begin.size == 0 || begin.size >= record->value.size ||
         memcmp(begin.at, record->value.at, (size_t)begin.size) != 0) {
         begin = value_schema(record->value);

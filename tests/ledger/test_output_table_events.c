@@ -110,12 +110,10 @@ static void a_repeated_change_of_a_key_is_warned_of(void **state)
 
 /* ---- stand-ins ---- */
 
-#define TEN       "1,2,3,4,5,6,7,8,9,10"
-#define LONG_LIST "[" TEN "," TEN "," TEN "," TEN "," TEN "," TEN "]"
-#define LIST_IN(image, item)                                                                       \
-    "{'type':'struct','field':'" image "','fields':[{'field':'v','type':'array','items':" item "}" \
-                                                                                               "]" \
-                                                                                               "}"
+#define TEN                   "1,2,3,4,5,6,7,8,9,10"
+#define LONG_LIST             "[" TEN "," TEN "," TEN "," TEN "," TEN "," TEN "]"
+#define V_LIST(item)          "'fields':[{'field':'v','type':'array','items':" item "}]"
+#define LIST_IN(image, item)  "{'type':'struct','field':'" image "'," V_LIST(item) "}"
 #define LIST_OF(item)         LIST_IN("after", item)
 #define WITH_LIST(op, old, v) "1 " TYPED(LIST_OF("{'type':'float'}"), AT(1, op, old, "{'v':" v "}"))
 #define LISTS                 "(id INT PRIMARY KEY, v)"
