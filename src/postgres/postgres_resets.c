@@ -23,7 +23,15 @@ static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
     return false;
 }
 
-/* True: the row has a doubtful null. Warns if the batch itself brings the value that it erases. */
+static bool value_is_null(struct bytes value)
+{
+    enum rows_flag flag = rows_take_flag(&value);
+
+    return value.size < 0 && (flag == ROWS_NO_FLAG || flag == ROWS_DOUBTFUL);
+}
+
+/* True: a doubtful null of the row may erase a value of the table. Warns if the batch itself brings
+ * the value that it erases. */
 static bool writer_check_doubts(struct postgres_writer *writer, const struct round_row *planned)
 {
     struct bytes line = writer->lines[planned->row];
@@ -34,13 +42,13 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
     (void)rows_take_value(&earlier);
     for (size_t i = 0; i < writer->width; i++) {
         struct bytes value = rows_take_value(&line);
-        bool was_large = rows_take_value(&earlier).size >= ROW_LARGE_BYTES;
+        struct bytes old = rows_take_value(&earlier);
 
         if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
             continue;
         }
-        has_doubts = true;
-        if (was_large) {
+        has_doubts |= planned->earlier == NULL || !value_is_null(old);
+        if (old.size >= ROW_LARGE_BYTES) {
             row_warn_of_null(writer->def, writer->slots[i].column);
         }
     }

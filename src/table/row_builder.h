@@ -40,7 +40,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
 bool row_builder_doubts_null(const struct row_builder *builder, const struct column *column,
                              const struct field_type *type);
 
-/* For a ROW_MOVE: marks the cells for which `before` has such a null. */
+/* For the delete of a change of a key: marks the cells for which `before` has such a null. */
 void row_builder_doubt_before(struct row_builder *builder);
 
 /* The key that identifies the event's row in the source, if `key` has only been widened by the

@@ -2,7 +2,8 @@
  * events then have stand-ins that look like values:
  *
  *     `after` of an update     null for an unchanged large value whose type has no placeholder
- *     `before` of an update    null
+ *     `before` of an update    null; or as that of a delete, if the update has changed a column of
+ *                              the index that REPLICA IDENTITY names
  *     `before` of a delete     null, zero, "" or the default for each column outside the key
  *     the key of a delete      the same, if REPLICA IDENTITY names an index without its columns */
 #include "table/row_builder.h"
@@ -38,8 +39,9 @@ bool row_builder_doubts_null(const struct row_builder *builder, const struct col
 {
     const struct change *change = builder->change;
 
-    if (builder->row->key == NULL || change->before.json != NULL ||
-        !type_may_lack_placeholder(column, type) || !change_is_from_postgres(change)) {
+    if (builder->row->key == NULL || !type_may_lack_placeholder(column, type) ||
+        row_part_field(builder->def, &change->before, column).json != NULL ||
+        !change_is_from_postgres(change)) {
         return false;
     }
     return change->op == CHANGE_UPDATE || change->event == NULL ||
@@ -144,7 +146,7 @@ static bool builder_may_lack_old_value(const struct row_builder *builder,
     struct field old = row_part_field(builder->def, &change->before, column);
 
     if (change->op == CHANGE_UPDATE) {
-        return change->before.json == NULL;
+        return old.json == NULL || json_is_zero(old.json);
     }
     return json_is_zero(old.json) || (old.type != NULL && old.type->has_default);
 }

@@ -125,6 +125,10 @@ static void a_null_that_may_stand_for_a_large_value_is_warned_of(void **state)
          .rows = "1|NULL", .warnings = {"REPLICA IDENTITY FULL"});
     PLAY(LISTS, .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "{'v':[1]}", "null")},
          .rows = "1|NULL");
+    /* The update has changed a column of the index that REPLICA IDENTITY names. */
+    PLAY(LISTS,
+         .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "{'u':1,'v':null}", "null")},
+         .rows = "1|NULL", .warnings = {"REPLICA IDENTITY FULL"});
     PLAY(LISTS, .records = {WITH_LIST("c", "null", "[1]"), WITH_LIST("u", "null", "null")},
          .rows = "1|NULL");
     /* The insert of this change of a key is in another partition, so the row isn't moved. */
@@ -156,6 +160,8 @@ static void an_array_of_decimals_has_a_placeholder_too(void **state)
 static void a_key_column_whose_old_value_is_unknown_is_warned_of(void **state)
 {
     (void)state;
+    PLAY(WIDE, .records = {"{'id':1} " AT(1, "u", "{'id':1,'day':0}", "{'id':1,'day':8}")},
+         .rows = "1|7; 1|8", .warnings = {"has the column day, which the records' key lacks"});
     PLAY(WIDE, .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':0}", "null")}, .rows = "1|7",
          .warnings = {"has the column day, which the records' key lacks"});
     PLAY(WIDE, .settings.key = TABLE_KEY_VALUE,
