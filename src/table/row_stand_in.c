@@ -173,8 +173,10 @@ bool row_builder_check_key(struct row_builder *builder)
             continue;
         }
         field = source == NULL ? NULL : source_table_field(source, column->name);
+        /* A zero in an update's `before` is more likely true, from REPLICA IDENTITY FULL. */
         if (field != NULL && field->has_left_key &&
-            builder->source->settings->key == TABLE_KEY_KEY) {
+            builder->source->settings->key == TABLE_KEY_KEY &&
+            (change->op == CHANGE_DELETE || change->before.json == NULL)) {
             return row_builder_refuse(builder, column->name,
                                       "a column of the table's key that the record's key has lost. "
                                       "Give the table the primary key that its source has now");
