@@ -309,10 +309,22 @@ static bool deliver_with_one_producer(struct job *job, struct err *err)
     return delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err);
 }
 
+/* M4, Kafka follows. A transaction takes three requests, while PostgreSQL is idle. That matters only
+ * with a backlog, and a commit that fails may cost the member its partitions. */
+static bool skips_transaction(const struct job *job)
+{
+    return job->topics.keeper->shares_inputs && job->database != NULL &&
+           job->active.outbox.count == 0 && job->active.plan.range_count > 0 &&
+           job->next.plan.range_count > 0 && !membership_is_rebalancing(job->delivery.membership);
+}
+
 /* Until every record is acknowledged, through as many producers as that takes. */
 static bool deliver_batch(struct job *job, struct err *err)
 {
     if (job->active.outbox.rows.stamp[0] != '\0' && !database_deliver(job, err)) {
+        return false;
+    }
+    if (skips_transaction(job) && !members_commit_offsets(&job->recovery, err)) {
         return false;
     }
     for (;;) {

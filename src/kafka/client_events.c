@@ -190,6 +190,34 @@ static rd_kafka_resp_err_t on_new(rd_kafka_t *client, const rd_kafka_conf_t *con
     return rd_kafka_interceptor_add_on_response_received(client, "oncesink", on_response, opaque);
 }
 
+static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *broker,
+                                      int32_t broker_id, int16_t api, int16_t version,
+                                      int32_t correlation, size_t size, void *joining)
+{
+    enum { JOIN_GROUP = 11, HEARTBEAT = 12 };
+
+    (void)client;
+    (void)fd;
+    (void)broker;
+    (void)broker_id;
+    (void)version;
+    (void)correlation;
+    (void)size;
+    if (api == JOIN_GROUP || api == HEARTBEAT) {
+        atomic_store((atomic_bool *)joining, api == JOIN_GROUP);
+    }
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+static rd_kafka_resp_err_t on_new_member(rd_kafka_t *client, const rd_kafka_conf_t *conf,
+                                         void *joining, char *text, size_t size)
+{
+    (void)conf;
+    (void)text;
+    (void)size;
+    return rd_kafka_interceptor_add_on_request_sent(client, "oncesink", on_request, joining);
+}
+
 void client_events_listen(rd_kafka_conf_t *conf, const struct client_options *options)
 {
     rd_kafka_conf_set_log_cb(conf, options->hear != NULL ? options->hear : client_log);
@@ -197,6 +225,10 @@ void client_events_listen(rd_kafka_conf_t *conf, const struct client_options *op
     rd_kafka_conf_set_ssl_cert_verify_cb(conf, on_certificate);
     if (options->tainted != NULL) {
         rd_kafka_conf_interceptor_add_on_new(conf, "oncesink", on_new, options->tainted);
+    }
+    if (options->joining != NULL) {
+        rd_kafka_conf_interceptor_add_on_new(conf, "oncesink member", on_new_member,
+                                             options->joining);
     }
 }
 

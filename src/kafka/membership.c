@@ -171,7 +171,8 @@ static bool join(struct membership *membership, struct err *err)
     static const uint64_t ONE = 1;
     const struct client_options options = {.purpose = CLIENT_MEMBER,
                                            .instance = membership->instance,
-                                           .tainted = &membership->tainted};
+                                           .tainted = &membership->tainted,
+                                           .joining = &membership->joining};
 
     atomic_store(&membership->tainted, false);
     membership->fenced = false;
@@ -319,6 +320,11 @@ bool membership_is_there(const struct membership *membership)
         rd_kafka_consumer_group_metadata_destroy(metadata);
     }
     return is_there;
+}
+
+bool membership_is_rebalancing(const struct membership *membership)
+{
+    return membership->change != MEMBERSHIP_SAME || atomic_load(&membership->joining);
 }
 
 static void keep_id(struct membership *membership)

@@ -95,6 +95,9 @@ void membership_step_aside(struct membership *membership);
 /* This process is in the group, with the partitions that it was given. */
 bool membership_is_there(const struct membership *membership);
 
+/* A commit may have an old generation now, and its refusal may cost all partitions. */
+bool membership_is_rebalancing(const struct membership *membership);
+
 /* Readable when membership_step has something to do. */
 int membership_fd(const struct membership *membership);
 

@@ -15,6 +15,7 @@ struct membership {
     rd_kafka_queue_t *queue;   /* the client's events */
     int fd;
     atomic_bool tainted; /* an OffsetCommit got no clean answer (G5, joining anew) */
+    atomic_bool joining; /* our generation may be over */
     bool fenced;         /* another member took the client's place */
     int64_t fenced_ms;   /* CLOCK_MONOTONIC: when that last happened; 0 = never */
     char *id;            /* our member id when the first of `held` was given to us; NULL = none */

@@ -25,7 +25,7 @@
  *   M3 -DNO_OWNER  -DNO_OFFSET (that half of the check is missing)  -DONE_ROW (only the first partition is checked)
  *      -DNO_COUNT (a retry doesn't look whether its entries are still wanted)
  *   M4 -DKAFKA_FIRST  -DCLAIM_AHEAD (the claim has the database's offset)  -DSEND_ALL (also those below the group's offset)
- *      -DNO_FENCE (no G2)
+ *      -DNO_FENCE (no G2)  -DNO_GENERATION (a commit without a transaction needs no membership)
  *   M5 -DNOTE_FIRST (`kept` before Kafka's commit)  -DNO_NOTE (never `kept`)  -DNOTE_ANY (without M3's check)
  *      -DSKIP_UNSENT (without a group offset, the claim has the database's)  -DRETRY_UNSENT (`retry` takes `unsent` ones, too)
  *   M6 -DASSUME (a COMMIT without an answer counts as written)  -DNO_TIMEOUT (a lock is waited for without end)
@@ -101,6 +101,13 @@ bool happened, saved;
 #define ALL_WANTED true
 #else
 #define ALL_WANTED ((retried & ~db.wanted) == 0)
+#endif
+
+#define FOLLOWS (sent[0] == next[0] && sent[1] == next[1])
+#ifdef NO_GENERATION
+#define IS_MEMBER true
+#else
+#define IS_MEMBER (!stale[me])
 #endif
 
 #define MAY_DIE if :: atomic { faults < FAULTS -> faults++; goto trouble } :: true fi
@@ -276,8 +283,9 @@ follow:                                       /* M4 */
     MAY_DIE;
     atomic {
         if
-        :: batch == 0 && sent[0] == next[0] && sent[1] == next[1]
-        :: else -> if :: fenced[me] -> goto trouble :: else -> send(batch) fi
+        :: batch == 0 && FOLLOWS
+        :: batch == 0 && !FOLLOWS && IS_MEMBER -> send(0)                                  /* without a transaction */
+        :: batch != 0 || !FOLLOWS -> if :: fenced[me] -> goto trouble :: else -> send(batch) fi
         fi;
         batch = 0 };
     MAY_DIE;

@@ -63,6 +63,11 @@ MUST_CHECK bool members_subscribe(struct recovery *recovery, struct err *err);
  * ERR_DECISION: a person has moved an offset, or the job ran in another way. */
 MUST_CHECK bool members_take_over(struct recovery *recovery, struct err *err);
 
+/* The database has the batch under way, which has nothing else for Kafka. Tries to commit its
+ * offsets without a transaction; then the batch is `complete`. ERR_TEMPORARY: the answer was
+ * unclear, and no partition is ours any more (G5, joining anew). */
+MUST_CHECK bool members_commit_offsets(struct recovery *recovery, struct err *err);
+
 /* This ledger's last process was a member, and this one runs alone. For a member the group's
  * offsets lead (G7, going on from the group), so the ledger may be behind them. Aborts what that
  * process has left open, reads `items` again, and brings the ledger up to date. */

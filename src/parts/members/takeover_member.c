@@ -458,3 +458,32 @@ bool takeover_member_release(struct recovery *recovery,
     free(items);
     return ok;
 }
+
+/* M4, Kafka follows. After any refusal the transaction is tried, which knows what to do about it. */
+bool members_commit_offsets(struct recovery *recovery, struct err *err)
+{
+    struct active_batch *active = recovery->active;
+    const struct batch *batch = &active->plan;
+    struct group_offset *items = mem_array(batch->range_count, sizeof(*items));
+    enum membership_answer answer;
+    bool ok;
+
+    assert(recovery->database != NULL && active->outbox.count == 0);
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+
+        items[i] = (struct group_offset){.topic = batch->definition.inputs[range->input].topic,
+                                         .partition = range->partition,
+                                         .offset = range->until,
+                                         .ours = true,
+                                         .text = {.batch = batch->number, .slice = 1, .slices = 1}};
+        memcpy(items[i].text.uuid, recovery->runtime->identity->uuid, UUID_SIZE);
+    }
+    ok = marks_commit(recovery, items, batch->range_count, MARK_HELD, -1, &answer, err);
+    free(items);
+    active->complete = answer == MEMBERSHIP_WRITTEN;
+    if (answer != MEMBERSHIP_UNCLEAR) {
+        return true;
+    }
+    return ok && err_set(err, ERR_TEMPORARY, 0, "the group may not have the batch's offsets");
+}
