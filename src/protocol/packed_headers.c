@@ -1,28 +1,21 @@
 #include "protocol/packed_headers.h"
 
-#include "base/mem.h"
-
 #include <arpa/inet.h>
 #include <string.h>
 
 /* The size −1 stands for null, as all bits. */
-static void put(char **block, size_t *size, const struct bytes *piece)
+static void put(struct buffer *block, struct bytes piece)
 {
-    uint32_t big = htonl(piece->size < 0 ? UINT32_MAX : (uint32_t)piece->size);
-    size_t count = piece->size < 0 ? 0 : (size_t)piece->size;
+    uint32_t big = htonl(piece.size < 0 ? UINT32_MAX : (uint32_t)piece.size);
 
-    *block = mem_grow(*block, *size + sizeof(big) + count, 1);
-    memcpy(*block + *size, &big, sizeof(big));
-    if (count > 0) {
-        memcpy(*block + *size + sizeof(big), piece->at, count);
-    }
-    *size += sizeof(big) + count;
+    buffer_put(block, &big, sizeof(big));
+    buffer_put(block, piece.at, piece.size < 0 ? 0 : (size_t)piece.size);
 }
 
-void packed_headers_add(char **block, size_t *size, struct bytes name, struct bytes value)
+void packed_headers_add(struct buffer *block, struct bytes name, struct bytes value)
 {
-    put(block, size, &name);
-    put(block, size, &value);
+    put(block, name);
+    put(block, value);
 }
 
 static bool take(struct bytes *rest, struct bytes *piece_out)

@@ -10,10 +10,11 @@
 #ifndef PACKED_HEADERS_H
 #define PACKED_HEADERS_H
 
+#include "base/buffer.h"
 #include "protocol/records.h"
 
-/* Adds a header at the end. *block and *size are 0 at first; the block is the caller's to free. */
-void packed_headers_add(char **block, size_t *size, struct bytes name, struct bytes value);
+/* Adds a header at the end. */
+void packed_headers_add(struct buffer *block, struct bytes name, struct bytes value);
 
 /* Takes the next header from *rest, which moves behind it. False: there is none, or that is no such
  * block. */

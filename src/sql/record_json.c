@@ -188,21 +188,20 @@ static struct bytes take_item(const char **at)
 static bool read_headers(struct record_json *json, const char *list, struct bytes *headers_out,
                          struct err *err)
 {
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
     bool ok = true;
 
     for (struct bytes name; ok && (name = take_item(&list)).size > 0;) {
         struct bytes value = take_item(&list);
 
         ok = value.size > 0;
-        packed_headers_add(&block, &size, json_value(json, name), json_value(json, value));
+        packed_headers_add(&block, json_value(json, name), json_value(json, value));
     }
-    if (size > 0) {
-        *headers_out =
-            (struct bytes){.at = arena_copy(&json->bytes, block, size), .size = (int64_t)size};
+    if (block.size > 0) {
+        *headers_out = (struct bytes){.at = arena_copy(&json->bytes, block.at, block.size),
+                                      .size = (int64_t)block.size};
     }
-    free(block);
+    buffer_deinit(&block);
     return ok || err_set(err, ERR_FAILED, 0,
                          "a header without a value: names and values take turns in `headers`");
 }

@@ -14,7 +14,7 @@
 
 /* ---- an object of JSON ---- */
 
-static void header_add_field(char **block, size_t *size, yyjson_val *name, yyjson_val *field)
+static void header_add_field(struct buffer *block, yyjson_val *name, yyjson_val *field)
 {
     struct bytes value = {.size = -1};
     char *written = NULL;
@@ -27,13 +27,13 @@ static void header_add_field(char **block, size_t *size, yyjson_val *name, yyjso
             (struct bytes){.at = written, .size = written == NULL ? -1 : (int64_t)strlen(written)};
     }
     packed_headers_add(
-        block, size,
-        (struct bytes){.at = yyjson_get_str(name), .size = (int64_t)yyjson_get_len(name)}, value);
+        block, (struct bytes){.at = yyjson_get_str(name), .size = (int64_t)yyjson_get_len(name)},
+        value);
     free(written);
 }
 
 /* False: it is none. */
-static bool pack_object(struct bytes text, char **block_out, size_t *size_out)
+static bool pack_object(struct bytes text, struct buffer *block)
 {
     yyjson_doc *doc = yyjson_read(text.at, (size_t)text.size, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_val *object = yyjson_doc_get_root(doc);
@@ -41,7 +41,7 @@ static bool pack_object(struct bytes text, char **block_out, size_t *size_out)
     bool ok = yyjson_is_obj(object);
 
     for (yyjson_val *name; ok && (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        header_add_field(block_out, size_out, name, yyjson_obj_iter_get_val(name));
+        header_add_field(block, name, yyjson_obj_iter_get_val(name));
     }
     yyjson_doc_free(doc);
     return ok;
@@ -59,16 +59,17 @@ static bool is_block(struct bytes bytes)
 
 bool user_sql_headers_read(struct bytes *headers, char **made_out)
 {
-    size_t size = 0;
+    struct buffer block = {0};
 
     *made_out = NULL;
     if (is_block(*headers)) {
         return true;
     }
-    if (!pack_object(*headers, made_out, &size)) {
+    if (!pack_object(*headers, &block)) {
         return false;
     }
-    *headers = (struct bytes){.at = *made_out, .size = *made_out == NULL ? -1 : (int64_t)size};
+    *made_out = block.at;
+    *headers = (struct bytes){.at = block.at, .size = block.at == NULL ? -1 : (int64_t)block.size};
     return true;
 }
 
@@ -128,8 +129,7 @@ static void set_header_function(sqlite3_context *context, int argc, sqlite3_valu
     struct bytes name;
     struct bytes value;
     char *made = NULL;
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
 
     if (argc < 3 || argc % 2 == 0 || !user_sql_headers_read(&rest, &made)) {
         sqlite3_result_error(
@@ -139,18 +139,18 @@ static void set_header_function(sqlite3_context *context, int argc, sqlite3_valu
     }
     while (packed_headers_take(&rest, &name, &value)) {
         if (!header_is_set(argc, argv, name)) {
-            packed_headers_add(&block, &size, name, value);
+            packed_headers_add(&block, name, value);
         }
     }
     for (int i = 1; i < argc; i += 2) {
         value = user_sql_bytes(argv[i + 1]);
         if (value.size >= 0) {
-            packed_headers_add(&block, &size, user_sql_bytes(argv[i]), value);
+            packed_headers_add(&block, user_sql_bytes(argv[i]), value);
         }
     }
     free(made);
-    if (block != NULL) {
-        sqlite3_result_blob64(context, block, size, free);
+    if (block.at != NULL) {
+        sqlite3_result_blob64(context, block.at, block.size, free);
     }
 }
 

@@ -95,7 +95,7 @@ static struct sql_input input_read(char *line, char **headers_out)
     const char *value = strsep(&line, " ");
     struct sql_input input = {.key = strcmp(key, "-") == 0 ? NULL : key,
                               .value = strcmp(value, "-") == 0 ? NULL : value};
-    size_t size = 0;
+    struct buffer block = {0};
 
     for (char *word; (word = strsep(&line, " ")) != NULL;) {
         const char *name = strsep(&word, "=");
@@ -103,10 +103,11 @@ static struct sql_input input_read(char *line, char **headers_out)
         if (strcmp(name, "@1") == 0) {
             input.range = ORDERS_1;
         } else {
-            packed_headers_add(headers_out, &size, bytes_of(name), bytes_of(word));
+            packed_headers_add(&block, bytes_of(name), bytes_of(word));
         }
     }
-    input.headers = (struct bytes){.at = *headers_out, .size = (int64_t)size};
+    *headers_out = block.at;
+    input.headers = (struct bytes){.at = block.at, .size = (int64_t)block.size};
     return input;
 }
 

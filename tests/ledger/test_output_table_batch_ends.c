@@ -88,12 +88,11 @@ static void draw_record(uint64_t *random, struct story *story, size_t at, bool h
                  kind < 30 ? 'c' : 'u', id, row);
     }
     if (kind >= 7 && kind < 10 && story->job.is_one_partition) {
-        char *block = NULL;
-        size_t size = 0;
+        struct buffer block = {0};
 
-        packed_headers_add(&block, &size, (struct bytes){.at = "__debezium.newkey", .size = 17},
+        packed_headers_add(&block, (struct bytes){.at = "__debezium.newkey", .size = 17},
                            (struct bytes){.at = "{\"id\":1}", .size = 8});
-        input->headers = (struct bytes){.at = block, .size = (int64_t)size};
+        input->headers = (struct bytes){.at = block.at, .size = (int64_t)block.size};
     }
 }
 

@@ -135,28 +135,26 @@ static void an_output_shows_what_was_given(void **state)
                                    .headers.size = -1,
                                    .partition = 3,
                                    .timestamp_ms = 5};
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
     char *text = written(&record);
 
     (void)state;
     assert_string_equal(
         text, "{\"topic\":\"out\",\"partition\":3,\"ts\":5,\"key\":null,\"payload\":\"v\"}\n");
     free(text);
-    packed_headers_add(&block, &size, (struct bytes){.at = "a", .size = 1},
-                       (struct bytes){.size = -1});
-    packed_headers_add(&block, &size, (struct bytes){.at = "oncesink", .size = 8},
+    packed_headers_add(&block, (struct bytes){.at = "a", .size = 1}, (struct bytes){.size = -1});
+    packed_headers_add(&block, (struct bytes){.at = "oncesink", .size = 8},
                        (struct bytes){.at = "1/x", .size = 3});
-    packed_headers_add(&block, &size, (struct bytes){.at = "oncesink.input", .size = 14},
+    packed_headers_add(&block, (struct bytes){.at = "oncesink.input", .size = 14},
                        (struct bytes){.at = "a[0]:1", .size = 6});
-    record.headers = (struct bytes){.at = block, .size = (int64_t)size};
+    record.headers = (struct bytes){.at = block.at, .size = (int64_t)block.size};
     record.reason = "no \"value\"";
     text = written(&record);
     assert_string_equal(text, "{\"topic\":\"out\",\"ts\":5,\"headers\":[\"a\",null,"
                               "\"oncesink.error\",\"no \\\"value\\\"\"],"
                               "\"key\":null,\"payload\":\"v\"}\n");
     free(text);
-    free(block);
+    buffer_deinit(&block);
 }
 
 static void what_is_no_record_is_refused(void **state)

@@ -114,15 +114,15 @@ static void output_takes_what_batch_gives(void **state)
         .file = "p.sql",
         .text = "INSERT INTO output (partition, key, value, headers, timestamp) "
                 "SELECT partition, key, value, headers, timestamp FROM batch"};
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
 
     (void)state;
-    packed_headers_add(&block, &size, (struct bytes){.at = "h", .size = 1},
-                       (struct bytes){.size = -1});
+    packed_headers_add(&block, (struct bytes){.at = "h", .size = 1}, (struct bytes){.size = -1});
     {
         const struct sql_input inputs[] = {
-            {.key = "plain", .value = "1", .headers = {.at = block, .size = (int64_t)size}},
+            {.key = "plain",
+             .value = "1",
+             .headers = {.at = block.at, .size = (int64_t)block.size}},
             {.key = "", .value = "", .headers = {.at = "", .size = 0}},
             {.is_timeless = true},
             {.key = "\xff", .value = "\xc3", .range = ORDERS_1},
@@ -133,7 +133,7 @@ static void output_takes_what_batch_gives(void **state)
                                                                "out NULL=NULL timeless\n"
                                                                "out \xff*=\xc3*\n");
     }
-    free(block);
+    buffer_deinit(&block);
 }
 
 static void headers_are_set_added_and_removed(void **state)
@@ -151,17 +151,16 @@ static void headers_are_set_added_and_removed(void **state)
          "é [1.50] NULL"},
         {"set_header('{}', 'd', 1)", "NULL NULL NULL"},
     };
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
 
     (void)state;
-    packed_headers_add(&block, &size, (struct bytes){.at = "a", .size = 1},
+    packed_headers_add(&block, (struct bytes){.at = "a", .size = 1},
                        (struct bytes){.at = "1", .size = 1});
-    packed_headers_add(&block, &size, (struct bytes){.at = "a", .size = 1},
+    packed_headers_add(&block, (struct bytes){.at = "a", .size = 1},
                        (struct bytes){.at = "2", .size = 1});
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
         const struct sql_input input = {
-            .key = "k", .value = "v", .headers = {.at = block, .size = (int64_t)size}};
+            .key = "k", .value = "v", .headers = {.at = block.at, .size = (int64_t)block.size}};
         char sql[400];
         struct user_sql_text text = {.file = "p.sql", .text = sql};
 
@@ -172,7 +171,7 @@ static void headers_are_set_added_and_removed(void **state)
                  CASES[i].headers);
         assert_says(run_sql(ledger, &text, &input, 1), CASES[i].expected);
     }
-    free(block);
+    buffer_deinit(&block);
 }
 
 static void lists_are_taken_apart(void **state)

@@ -26,19 +26,18 @@ static void assert_bytes(struct bytes bytes, const char *value)
 static void headers_come_back_in_order(void **state)
 {
     static const char LAYOUT[] = "\0\0\0\1a\0\0\0\2xy\0\0\0\0\xff\xff\xff\xff\0\0\0\1b\0\0\0\0";
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
     struct bytes rest;
     struct bytes name;
     struct bytes value;
 
     (void)state;
-    packed_headers_add(&block, &size, text("a"), text("xy"));
-    packed_headers_add(&block, &size, text(""), text(NULL));
-    packed_headers_add(&block, &size, text("b"), text(""));
-    assert_int_equal(size, sizeof(LAYOUT) - 1);
-    assert_memory_equal(block, LAYOUT, size);
-    rest = (struct bytes){.at = block, .size = (int64_t)size};
+    packed_headers_add(&block, text("a"), text("xy"));
+    packed_headers_add(&block, text(""), text(NULL));
+    packed_headers_add(&block, text("b"), text(""));
+    assert_int_equal(block.size, sizeof(LAYOUT) - 1);
+    assert_memory_equal(block.at, LAYOUT, block.size);
+    rest = (struct bytes){.at = block.at, .size = (int64_t)block.size};
     assert_true(packed_headers_take(&rest, &name, &value));
     assert_bytes(name, "a");
     assert_bytes(value, "xy");
@@ -49,27 +48,26 @@ static void headers_come_back_in_order(void **state)
     assert_bytes(name, "b");
     assert_bytes(value, "");
     assert_false(packed_headers_take(&rest, &name, &value));
-    free(block);
+    buffer_deinit(&block);
 }
 
 static void what_is_cut_short_ends_there(void **state)
 {
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
 
     (void)state;
-    packed_headers_add(&block, &size, text("name"), text("value"));
-    for (size_t cut = 0; cut < size; cut++) {
+    packed_headers_add(&block, text("name"), text("value"));
+    for (size_t cut = 0; cut < block.size; cut++) {
         char *copy = malloc(cut == 0 ? 1 : cut); /* a sanitizer sees a byte too much */
         struct bytes rest = {.at = copy, .size = (int64_t)cut};
         struct bytes name;
         struct bytes value;
 
-        memcpy(copy, block, cut);
+        memcpy(copy, block.at, cut);
         assert_false(packed_headers_take(&rest, &name, &value));
         free(copy);
     }
-    free(block);
+    buffer_deinit(&block);
 }
 
 static void a_header_without_a_name_is_none(void **state)

@@ -370,18 +370,18 @@ static void drop_header(struct outbox_record *record, const char *name, char **m
     struct bytes rest = record->headers;
     struct bytes found;
     struct bytes value;
-    char *block = NULL;
-    size_t size = 0;
+    struct buffer block = {0};
 
     while (packed_headers_take(&rest, &found, &value)) {
         if (found.size != (int64_t)strlen(name) ||
             memcmp(found.at, name, (size_t)found.size) != 0) {
-            packed_headers_add(&block, &size, found, value);
+            packed_headers_add(&block, found, value);
         }
     }
     free(*made);
-    *made = block;
-    record->headers = (struct bytes){.at = block, .size = size == 0 ? -1 : (int64_t)size};
+    *made = block.at;
+    record->headers =
+        (struct bytes){.at = block.at, .size = block.size == 0 ? -1 : (int64_t)block.size};
     record->same &= ~(unsigned)OUTBOX_HEADERS;
 }
 

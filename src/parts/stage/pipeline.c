@@ -182,17 +182,14 @@ struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_
 {
     struct provenance origin = {.partition = partition, .offset = offset};
     char text[PROVENANCE_TEXT_SIZE];
-    size_t size = headers.size < 0 ? 0 : (size_t)headers.size;
-    char *block = mem_array(1, size);
+    struct buffer block = {0};
 
     memcpy(origin.topic, topic, strlen(topic));
-    if (size > 0) {
-        memcpy(block, headers.at, size);
-    }
+    buffer_put(&block, headers.at, headers.size < 0 ? 0 : (size_t)headers.size);
     packed_headers_add(
-        &block, &size, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
+        &block, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
         (struct bytes){.at = text, .size = (int64_t)provenance_write_input(&origin, text)});
-    return (struct bytes){.at = block, .size = (int64_t)size};
+    return (struct bytes){.at = block.at, .size = (int64_t)block.size};
 }
 
 /* A record that is set aside goes to its dead-letter topic as it is, with the reason. A sample's
