@@ -363,6 +363,13 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     guard = version_guard_for_write(&writer->guard, "s");
     writer->is_guarded = guard != NULL;
     free(guard);
+    return true;
+}
+
+void postgres_writer_read_rows(struct postgres_writer *writer)
+{
+    const struct rows_table *rows = writer->from->rows;
+
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {
@@ -374,7 +381,6 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
             round_row_init(writer, &writer->rows[writer->count++], row);
         }
     }
-    return true;
 }
 
 void postgres_writer_deinit(struct postgres_writer *writer)
@@ -475,32 +481,51 @@ bool postgres_writer_send(struct postgres_writer *writer, enum statement stateme
                          err);
 }
 
+/* True: PostgreSQL gets the staged value as it is. */
+static bool slot_keeps(const struct slot *slot, struct bytes staged)
+{
+    if (staged.size > 0 && staged.at[0] == '\\') { /* perhaps a flag */
+        return false;
+    }
+    return slot->skips_coercion || coerce_keeps(slot->column, staged);
+}
+
+/* Puts a value, and a tab. `staged`: the value with its flag and its escapes. */
+static void writer_put_for_copy(struct postgres_writer *writer, const struct slot *slot,
+                                struct bytes staged, struct buffer *text)
+{
+    char flag;
+    struct bytes value = postgres_writer_take_value(writer, slot, &staged, &flag);
+
+    if (value.size < 0) {
+        buffer_put(text, "\\N", 2);
+    } else {
+        rows_escape(text, value.at, (size_t)value.size);
+    }
+    buffer_put(text, "\t", 1);
+}
+
+/* A line has the escapes and the tabs of COPY, so most values are copied together. */
 void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes line,
                                  struct buffer *text)
 {
-    (void)rows_take_value(&line);
+    struct bytes origin = rows_take_raw(&line);
+    const char *from = origin.at + origin.size + 1; /* what isn't put yet */
+    const char *until = from;
+
     for (size_t i = 0; i < writer->width; i++) {
         const struct slot *slot = &writer->slots[i];
-        struct bytes value;
-        char flag;
+        struct bytes staged = rows_take_raw(&line);
 
-        if (slot->skips_coercion) { /* its escapes are those of COPY */
-            value = rows_take_value(&line);
-            (void)rows_take_flag(&value);
-        } else {
-            value = postgres_writer_take_value(writer, slot, &line, &flag);
+        until = staged.at + staged.size + 1;
+        if (slot->column == NULL || !slot_keeps(slot, staged)) {
+            buffer_put(text, from, (size_t)(staged.at - from));
+            from = until;
+            if (slot->column != NULL) {
+                writer_put_for_copy(writer, slot, staged, text);
+            }
         }
-        if (slot->column == NULL) {
-            continue;
-        }
-        if (value.size < 0) {
-            buffer_put(text, "\\N", 2);
-        } else if (slot->skips_coercion) {
-            buffer_put(text, value.at, (size_t)value.size);
-        } else {
-            rows_escape(text, value.at, (size_t)value.size);
-        }
-        buffer_put(text, "\t", 1);
     }
+    buffer_put(text, from, (size_t)(until - from));
     text->at[text->size - 1] = '\n';
 }

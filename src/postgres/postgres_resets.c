@@ -57,6 +57,9 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
 
 bool postgres_resets_collect(struct postgres_writer *writer)
 {
+    if (!writer->has_doubts && !writer->has_flags) {
+        return false;
+    }
     if (writer->has_doubts) { /* for each row's `earlier` */
         free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
     }

@@ -475,6 +475,9 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
     struct chunk chunk = {.writer = &writer};
     bool ok = postgres_writer_init(&writer, err);
 
+    if (ok) {
+        postgres_writer_read_rows(&writer);
+    }
     if (ok && rows->rows->count == 0) {
         ok = writer_try_statements(&writer, err);
     } else if (ok) {
@@ -500,20 +503,33 @@ struct ahead {
     size_t at; /* the table that the answers have come to */
 };
 
+/* False: the rows are left to postgres_write. Before they are read, writer_copies tells whether they
+ * may go by COPY. Many such rows aren't read here: PostgreSQL would be idle for both readings. */
+static bool writer_goes_ahead(struct postgres_writer *writer)
+{
+    struct err ignored; /* postgres_write reports it */
+
+    if (!postgres_writer_init(writer, &ignored) ||
+        (writer_copies(writer) && !writer->from->is_small)) {
+        return false;
+    }
+    postgres_writer_read_rows(writer);
+    return !writer_copies(writer);
+}
+
 /* Sends the next table's rows, unless they need postgres_write. */
 static bool ahead_send(struct ahead *ahead, struct err *err)
 {
     const struct postgres_rows *table = &ahead->tables[ahead->count];
     struct postgres_writer writer = {.postgres = ahead->postgres, .def = table->def, .from = table};
     struct chunk *chunk = &ahead->chunk;
-    struct err ignored; /* postgres_write reports it */
     bool ok = true;
 
     if (table->def == NULL) {
         return true;
     }
     chunk->writer = &writer;
-    if (postgres_writer_init(&writer, &ignored) && !writer_copies(&writer)) {
+    if (writer_goes_ahead(&writer)) {
         struct ahead_span *span = &ahead->spans[ahead->count++];
 
         ok = chunk_send_savepoint(chunk, err);

@@ -91,10 +91,12 @@ struct postgres_writer {
 
 /* ---- postgres_lines.c ---- */
 
-/* Fills all but the first three members, which the caller has set. ERR_SETTINGS as
- * postgres_write. */
+/* Finds the columns. The caller has set the first three members. ERR_SETTINGS as postgres_write. */
 MUST_CHECK bool postgres_writer_init(struct postgres_writer *writer, struct err *err);
 void postgres_writer_deinit(struct postgres_writer *writer);
+
+/* After that: fills `rows`, and all that depends on their values. */
+void postgres_writer_read_rows(struct postgres_writer *writer);
 
 /* Removes the slot's value from the rest of a line, and returns it as PostgreSQL gets it. It is
  * valid until the next call. */

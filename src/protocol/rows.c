@@ -57,7 +57,8 @@ void rows_begin(struct rows *rows, const struct rows *shape)
 
 bool rows_follow_topic(const struct rows_table *table)
 {
-    return strcmp(table->columns[table->column_count - 1], ROWS_DELETES) == 0;
+    return table->roles != NULL ||
+           strcmp(table->columns[table->column_count - 1], ROWS_DELETES) == 0;
 }
 
 size_t rows_count(const struct rows *rows)
@@ -286,9 +287,14 @@ struct bytes *rows_lines(const struct rows_table *table)
     return lines;
 }
 
+struct bytes rows_take_raw(struct bytes *rest)
+{
+    return rows_take_until(rest, '\t');
+}
+
 struct bytes rows_take_value(struct bytes *rest)
 {
-    struct bytes value = rows_take_until(rest, '\t');
+    struct bytes value = rows_take_raw(rest);
 
     if (value.size == 2 && value.at[0] == '\\' && value.at[1] == 'N') {
         value.size = -1;

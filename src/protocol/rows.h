@@ -142,6 +142,7 @@ struct bytes *rows_lines(const struct rows_table *table);
 
 /* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
 struct bytes rows_take_value(struct bytes *rest);
+struct bytes rows_take_raw(struct bytes *rest); /* the same, but null stays \N */
 
 /* Takes the flag off such a value. Behind any flag but ROWS_TEXT, the value is null. */
 static inline enum rows_flag rows_take_flag(struct bytes *value)

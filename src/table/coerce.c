@@ -191,6 +191,12 @@ static struct bytes convert_bytes(struct bytes value, struct buffer *room)
 
 /* ---- one value, or one item of an array ---- */
 
+bool coerce_keeps(const struct column *column, struct bytes value)
+{
+    return column->kind == COLUMN_INTEGER && !column->is_list &&
+           without_zero_fraction(value).size == value.size;
+}
+
 static struct bytes convert_one(const struct coercion *coercion, struct buffer *room)
 {
     enum column_kind kind = coercion->column->kind;

@@ -18,6 +18,9 @@
 /* coerce_value may change the column's values, or warn of them. */
 bool coerce_applies_to(const struct column *column);
 
+/* For a column of these: coerce_value surely has nothing to do for that value. */
+bool coerce_keeps(const struct column *column, struct bytes value);
+
 /* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
  * even if it looks like a number. Warns once for each column where PostgreSQL may assume the wrong
