@@ -97,6 +97,9 @@ char *output_table_explain(struct output_table *table, struct batch_run *run,
  * an event for each sign of drift (table/drift.h), and what they need altered (table/alter.h). */
 MUST_CHECK bool output_table_store(struct output_table *table, int64_t wall_ms, struct err *err);
 
+/* True: the next run begins by reading the ledger. */
+bool output_table_reads_ledger(const struct output_table *table);
+
 /* After that transaction is committed: logs the signs. Accepts NULL. */
 void output_table_committed(struct output_table *table);
 

@@ -33,6 +33,18 @@ bool output_table_load_alter(struct output_table *table, struct target *target, 
     return true;
 }
 
+bool output_table_reads_ledger(const struct output_table *table)
+{
+    for (size_t i = 0; i < table->targets->topic_count; i++) {
+        const struct topic_target *topic = table->targets->topics[i];
+
+        if (!topic->is_loaded || topic->drift.has_changed || topic->repeats.has_changed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool output_table_load_sources(struct output_table *table, struct err *err)
 {
     for (size_t i = 0; i < table->targets->topic_count; i++) {

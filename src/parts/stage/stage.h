@@ -95,7 +95,7 @@ struct next_batch {
     struct batch plan;           /* without ranges = there is none */
     struct tick tick_before;     /* the plan took the tick */
     uint64_t assignment_changes; /* when it was made: it is for the partitions of that time */
-    int read_ms;                 /* so long after a reading that found nothing comes the next one */
+    int waited_ms;               /* for records, since the last ones came */
     struct batch_run run;        /* in which its rows are made; without records = not yet */
     int32_t *partitions;         /* for that run */
 };

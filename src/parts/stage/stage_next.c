@@ -13,7 +13,6 @@
 
 enum {
     PLAN_WAIT_MS = 200,
-    READ_MS = 2, /* so soon there may be more records; later if there are none then */
     SYNC_MS = 1,
     REST_MS = 20,
 };
@@ -85,12 +84,13 @@ void stage_plan_next(struct job *job)
     records_reserve(&job->ahead.records, job->active.records.count + SOURCE_TAKE_MAX);
 }
 
-/* No record was there: how long to wait for the next ones. */
+/* No record was there: how long to wait for the next ones. A fetch takes a few milliseconds, and
+ * sleeping on should add only a quarter to that. */
 static int next_wait_longer(struct next_batch *next)
 {
-    int wait_ms = next->read_ms < READ_MS ? READ_MS : next->read_ms;
+    int wait_ms = next->waited_ms / 4 + 1;
 
-    next->read_ms = 2 * wait_ms < REST_MS ? 2 * wait_ms : REST_MS;
+    next->waited_ms += wait_ms < REST_MS ? wait_ms : 0;
     return wait_ms;
 }
 
@@ -107,7 +107,8 @@ static int next_make_rows(struct job *job)
     }
     if (next->run.records == NULL) {
         /* While the ledger is synced, reading it would wait, and PostgreSQL would get no rows. */
-        if (!ledger_synced(job->runtime.ledger, false, &is_synced, &met_again) || !is_synced) {
+        if (output_table_reads_ledger(job->pipeline->table) &&
+            (!ledger_synced(job->runtime.ledger, false, &is_synced, &met_again) || !is_synced)) {
             return SYNC_MS;
         }
         records_sort(records, next->plan.range_count);
@@ -129,7 +130,7 @@ int stage_step_next(struct job *job)
         return REST_MS;
     }
     if (read_ahead_step(&job->ahead)) {
-        job->next.read_ms = 0;
+        job->next.waited_ms = 0;
         return 0;
     }
     if (job->ahead.needs_schema) {
