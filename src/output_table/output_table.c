@@ -408,7 +408,9 @@ static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
     const uint32_t *later = &table_run->order[table_run->taken];
 
     if (table_run->taken + 2 * (size_t)RECORDS_AHEAD < table_run->count) {
-        __builtin_prefetch(&items[later[2 * (size_t)RECORDS_AHEAD]]);
+        bytes_prefetch((struct bytes){.at = (const char *)&items[later[2 * (size_t)RECORDS_AHEAD]],
+                                      .size = sizeof(*items)});
+        __builtin_prefetch(items[later[RECORDS_AHEAD]].key.at);
         bytes_prefetch(items[later[RECORDS_AHEAD]].value);
     }
 }

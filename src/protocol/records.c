@@ -52,6 +52,8 @@ void records_add(struct records *records, const struct input_record *record)
     if (records->count == records->room) {
         records_reserve(records, ROOM_FIRST + 2 * records->room);
     }
+    records->is_unsorted |=
+        records->count > 0 && records->items[records->count - 1].range > record->range;
     records->items[records->count++] = (struct input_record){
         .key = copy(records, &record->key),
         .value = copy(records, &record->value),
@@ -191,22 +193,12 @@ struct raw_bytes records_raw(const struct records *records, const struct input_r
 
 /* ---- all records ---- */
 
-static bool records_are_sorted(const struct records *records)
-{
-    for (size_t i = 1; i < records->count; i++) {
-        if (records->items[i - 1].range > records->items[i].range) {
-            return false;
-        }
-    }
-    return true;
-}
-
 void records_sort(struct records *records, size_t ranges)
 {
     size_t *next; /* where the range's next record goes */
     struct input_record *sorted;
 
-    if (records_are_sorted(records)) {
+    if (!records->is_unsorted) {
         return;
     }
     next = mem_array(ranges + 1, sizeof(*next));
@@ -226,6 +218,7 @@ void records_sort(struct records *records, size_t ranges)
     free(records->items);
     records->items = sorted;
     records->room = records->count;
+    records->is_unsorted = false;
 }
 
 void records_prefetch(const struct records *records, size_t index)

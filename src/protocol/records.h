@@ -85,6 +85,7 @@ struct records {
     struct input_record *items; /* by range and offset, once they are sorted */
     size_t count;
     size_t room;
+    bool is_unsorted;
     struct raw_bytes *raw; /* of the items that have some */
     size_t raw_count, raw_room;
     size_t faults;         /* so many can't be read */

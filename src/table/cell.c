@@ -323,8 +323,8 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     return logical_type_by_column(column, field.json, is_from_mysql, room) ? room : type;
 }
 
-const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
-                      bool in_key, struct field field)
+static const char *cell_convert(struct cell *cell, const struct cell_rules *rules,
+                                struct column *column, bool in_key, struct field field)
 {
     static const enum cell_kind KINDS[] = {[LOGICAL_TEXT] = CELL_TEXT,
                                            [LOGICAL_NUMBER] = CELL_NUMBER,
@@ -383,5 +383,32 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
     } else {
         cell_take_room(cell, KINDS[form]);
     }
+    return cell_check(cell, rules->def, column, in_key);
+}
+
+/* Most fields are texts and integers that need neither a conversion nor a warning. */
+static bool field_is_plain(const struct cell_rules *rules, const struct column *column,
+                           struct field field)
+{
+    enum field_kind kind = field.type == NULL ? FIELD_TEXT : field.type->kind;
+
+    if ((column->kind != COLUMN_TEXT && column->kind != COLUMN_INTEGER) || column->is_list ||
+        rules->settings->types == TABLE_TYPES_DEBEZIUM) {
+        return false;
+    }
+    if (kind != FIELD_TEXT && kind != FIELD_INT16 && kind != FIELD_INT32 && kind != FIELD_INT64) {
+        return false;
+    }
+    return yyjson_is_raw(field.json) ||
+           (yyjson_is_str(field.json) && !is_placeholder(field.json, NULL));
+}
+
+const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
+                      bool in_key, struct field field)
+{
+    if (!field_is_plain(rules, column, field)) {
+        return cell_convert(cell, rules, column, in_key, field);
+    }
+    cell_take_scalar(cell, field.json);
     return cell_check(cell, rules->def, column, in_key);
 }

@@ -26,6 +26,11 @@ static yyjson_val *change_keep(struct change *change, yyjson_doc *doc)
     return yyjson_doc_get_root(doc);
 }
 
+static struct bytes bytes_after(struct bytes bytes, size_t size)
+{
+    return (struct bytes){.at = bytes.at + size, .size = bytes.size - (int64_t)size};
+}
+
 static const char *skip_blanks(const char *at)
 {
     while (*at == ' ' || *at == '\t' || *at == '\r' || *at == '\n') {
@@ -113,6 +118,13 @@ static struct known_schema *known_schema_new(struct bytes text)
     return schema;
 }
 
+static void change_schemas_put_first(struct change_schemas *schemas, struct known_schema *schema,
+                                     size_t from)
+{
+    memmove(schemas->items + 1, schemas->items, from * sizeof(*schemas->items));
+    schemas->items[0] = schema;
+}
+
 static const struct known_schema *change_schemas_find(struct change_schemas *schemas,
                                                       struct bytes text)
 {
@@ -138,9 +150,23 @@ static const struct known_schema *change_schemas_find(struct change_schemas *sch
         at = ++schemas->count;
         schemas->items = mem_grow(schemas->items, at, sizeof(*schemas->items));
     }
-    memmove(schemas->items + 1, schemas->items, (at - 1) * sizeof(*schemas->items));
-    schemas->items[0] = found;
+    change_schemas_put_first(schemas, found, at - 1);
     return found;
+}
+
+/* `rest`: all after the schema's head. False: that isn't one value and a brace. */
+static bool part_read_payload(struct change *change, const struct known_schema *schema,
+                              struct bytes rest, struct change_part *part_out)
+{
+    yyjson_doc *doc = read_first_value(rest.at, (size_t)rest.size);
+
+    if (doc == NULL || yyjson_doc_get_read_size(doc) + 1 != (size_t)rest.size ||
+        rest.at[rest.size - 1] != '}') {
+        yyjson_doc_free(doc);
+        return false;
+    }
+    *part_out = part_inside(change, change_keep(change, doc), &schema->type);
+    return true;
 }
 
 /* False: the text isn't byte for byte as Connect's JsonConverter writes it. */
@@ -148,21 +174,36 @@ static bool part_read_known(struct change *change, struct change_schemas *schema
                             struct bytes text, struct change_part *part_out)
 {
     const struct known_schema *schema;
-    yyjson_doc *doc;
-    size_t size;
 
-    if (text.size <= 0 || strncmp(text.at, SCHEMA_BEGIN "{", strlen(SCHEMA_BEGIN) + 1) != 0 ||
+    if (text.size <= (int64_t)strlen(SCHEMA_BEGIN) ||
+        memcmp(text.at, SCHEMA_BEGIN "{", strlen(SCHEMA_BEGIN) + 1) != 0 ||
         (schema = change_schemas_find(schemas, text)) == NULL) {
         return false;
     }
-    size = (size_t)text.size - schema->size;
-    doc = read_first_value(text.at + schema->size, size);
-    if (doc == NULL || yyjson_doc_get_read_size(doc) + 1 != size || text.at[text.size - 1] != '}') {
-        yyjson_doc_free(doc);
-        return false;
+    return part_read_payload(change, schema, bytes_after(text, schema->size), part_out);
+}
+
+/* True: the value lacks its schema (records_add_short), which is known. So the value has been read
+ * without putting it together. */
+static bool change_read_short(struct change *change, struct change_schemas *schemas)
+{
+    const struct input_record *record = change->record;
+    const size_t end_size = strlen(SCHEMA_END);
+
+    for (size_t i = 0; record->schema != 0 && schemas != NULL && i < schemas->count; i++) {
+        struct known_schema *schema = schemas->items[i];
+        struct bytes begin = change->records->schemas[record->schema - 1];
+
+        if (schema->size == (size_t)begin.size + end_size &&
+            memcmp(schema->head, begin.at, (size_t)begin.size) == 0) {
+            change_schemas_put_first(schemas, schema, i);
+            change->value_schema = schema->number;
+            return strncmp(record->value.at, SCHEMA_END, end_size) == 0 &&
+                   part_read_payload(change, schema, bytes_after(record->value, end_size),
+                                     &change->row);
+        }
     }
-    *part_out = part_inside(change, change_keep(change, doc), &schema->type);
-    return true;
+    return false;
 }
 
 /* An ordinary row may have just the fields `schema` and `payload`, too. We take it for a row if
@@ -275,7 +316,7 @@ static void change_open_event(struct change *change, char op)
 static bool find_header(struct bytes headers, const char *name, struct bytes *value_out)
 {
     const size_t prefix = strlen(HEADER_PREFIX);
-    const size_t size = strlen(name);
+    const size_t size = headers.size > 0 ? strlen(name) : 0;
     struct bytes found;
 
     while (headers.size > 0 && packed_headers_take(&headers, &found, value_out)) {
@@ -341,6 +382,17 @@ static void change_read_new_key(struct change *change)
 
 /* ---- a record ---- */
 
+struct bytes change_value(struct change *change)
+{
+    if (change->record->schema == 0) {
+        return change->record->value;
+    }
+    if (change->value.at == NULL) {
+        change->value = records_whole_value(change->records, change->record);
+    }
+    return change->value;
+}
+
 void change_read(struct change *change, struct change_schemas *schemas, const struct batch *batch,
                  const struct records *records, size_t index)
 {
@@ -354,15 +406,15 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
                               .before = NULL_PART,
                               .new_key = NULL_PART,
                               .record = record,
-                              .value = record->schema == 0 ? record->value
-                                                           : records_whole_value(records, record),
-                              .owns_value = record->schema != 0,
+                              .records = records,
                               .topic = batch->definition.inputs[range->input].topic,
                               .partition = range->partition};
     change->key = part_read(change, schemas, record->key, raw.key_type, true);
     change->key.is_string |= raw.key_is_unquoted;
     change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;
-    change->row = part_read(change, schemas, change->value, raw.value_type, false);
+    if (!change_read_short(change, schemas)) {
+        change->row = part_read(change, schemas, change_value(change), raw.value_type, false);
+    }
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;
     }
@@ -382,10 +434,8 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
 
 void change_deinit(struct change *change)
 {
-    if (change->owns_value) {
-        free((void *)(uintptr_t)change->value.at);
-        change->owns_value = false;
-    }
+    mem_free_rare((void *)(uintptr_t)change->value.at);
+    change->value.at = NULL;
     while (change->doc_count > 0) {
         yyjson_doc_free(change->docs[--change->doc_count]);
     }
@@ -404,7 +454,7 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
         return member;
     }
     if (change->whole == NULL) {
-        change->whole = part_of_text(change, change->value).json;
+        change->whole = part_of_text(change, change_value(change)).json;
     }
     return yyjson_obj_get(change->whole, name);
 }

@@ -51,14 +51,14 @@ struct change {
     uintptr_t key_schema, value_schema;
 
     const struct input_record *record;
-    struct bytes value; /* the record's whole value, which record->value may not be */
     const char *topic;
     int32_t partition;
 
     /* Private to change.c. */
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
     size_t doc_count;
-    bool owns_value;
+    const struct records *records;
+    struct bytes value;       /* put together on demand, if the record has only a part of it */
     struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
     struct field_type types[2];
 };
@@ -78,6 +78,9 @@ void change_schemas_deinit(struct change_schemas *schemas);
 void change_read(struct change *change, struct change_schemas *schemas, const struct batch *batch,
                  const struct records *records, size_t index);
 void change_deinit(struct change *change); /* accepts zero */
+
+/* The record's whole value, which record->value may not be. Valid until change_deinit. */
+struct bytes change_value(struct change *change);
 
 static inline bool change_part_is_null(const struct change_part *part)
 {

@@ -368,11 +368,11 @@ static void drift_observe_snapshot(struct drift *drift, const struct origin *ori
     if (mark == NULL || strcmp(mark, "false") == 0 || strcmp(mark, "incremental") == 0) {
         return;
     }
-    position = (struct source_position){.time_ms = origin_position(origin, change).time_ms,
-                                        .order = number_or(origin->log, 0)};
+    position.time_ms = number_or(origin->time_ms, change->record->timestamp_ms);
     if (position.time_ms <= source->snapshot.time_ms || position.time_ms < source->since.time_ms) {
         return;
     }
+    position.order = number_or(origin->log, 0);
     if (source->snapshot.time_ms != 0 && position.order == source->snapshot.order &&
         strncmp(mark, "first", strlen("first")) != 0) {
         return;

@@ -130,9 +130,9 @@ static void row_builder_match(struct row_builder *builder, const struct change_p
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key)
 {
-    const struct change *change = builder->change;
+    struct change *change = builder->change;
     const char *name = column->name + strlen("kafka_");
-    struct bytes text = column->source == FROM_KEY ? change->record->key : change->value;
+    struct bytes text = change->record->key;
     const char *fault;
 
     switch (column->source) {
@@ -151,8 +151,10 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     case FROM_TOPIC:
         text = (struct bytes){.at = change->topic, .size = (int64_t)strlen(change->topic)};
         break;
-    case FROM_KEY:
     case FROM_VALUE:
+        text = change_value(change);
+        break;
+    case FROM_KEY:
     case FROM_FIELD:
     case COLUMN_SOURCES:
         break;
@@ -187,6 +189,9 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     yyjson_val *json = builder->row->fields[index].json;
     bool is_copy = row_builder_is_copy(builder);
 
+    if (column->generation == GENERATED_NEVER && column->default_expr == NULL) {
+        return false;
+    }
     if (column->generation == GENERATED_STORED) {
         return true;
     }
@@ -404,13 +409,17 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
     }
 }
 
+static bool table_is_log(const struct table_def *def)
+{
+    return def->parts[FROM_VALUE] != NULL || table_def_column(def, "op", 2, 0) != NULL;
+}
+
 static bool make_new_row(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
-    bool is_log = def->parts[FROM_VALUE] != NULL || table_def_column(def, "op", 2, 0) != NULL;
 
     if (builder->change->op != CHANGE_WRITE && builder->source->settings->key == TABLE_KEY_AUTO &&
-        !is_log && warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
+        !table_is_log(def) && warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
         log_warning("%s: an update or a delete became a new row, as the table has no primary key "
                     "that a record's key can fill. For a copy of the source, set output.table.key "
                     "= key; for a log of changes, output.table.key = none",

@@ -78,6 +78,11 @@ static bool column_read(struct column *column, yyjson_val *json, const struct di
     return true;
 }
 
+static uint64_t name_bit(const char *name, size_t size)
+{
+    return UINT64_C(1) << (size == 0 ? 0 : 7 * size + (uint8_t)name[0]) % 64;
+}
+
 static bool key_read(struct table_key *key, yyjson_val *json, const struct table_def *def)
 {
     yyjson_arr_iter names = yyjson_arr_iter_with(yyjson_obj_get(json, "columns"));
@@ -128,6 +133,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
         if (!column_read(column, json, def->dialect)) {
             return false;
         }
+        def->name_bits |= name_bit(column->name, column->name_size);
         column->is_domain = member_is_true(yyjson_obj_get(root, "domains"), column->name);
         column->is_partition_key =
             member_is_true(yyjson_obj_get(root, "partitioned_by"), column->name);
@@ -209,6 +215,9 @@ struct column *table_def_column(const struct table_def *def, const char *name, s
                                 size_t near)
 {
     size = dialect_name_size(def->dialect, name, size);
+    if ((def->name_bits & name_bit(name, size)) == 0) {
+        return NULL;
+    }
     for (size_t left = def->count, at = near; left > 0; left--, at++) {
         if (at >= def->count) {
             at = 0;

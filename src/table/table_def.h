@@ -128,6 +128,7 @@ struct table_def {
     const struct dialect *dialect;
     struct column *columns;
     size_t count;
+    uint64_t name_bits; /* a Bloom filter of the columns' names: many fields have no column */
     struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = there is none */
     struct table_key *keys;               /* the primary key first, if there is one */
     size_t key_count;

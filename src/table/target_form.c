@@ -46,8 +46,11 @@ static bool form_may_be_envelope(yyjson_val *value)
     yyjson_obj_iter names = yyjson_obj_iter_with(value);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (yyjson_equals_str(name, "after") || yyjson_equals_str(name, "data") ||
-            yyjson_equals_str(name, "before")) {
+        char first = change_json_name(name)[0];
+
+        if ((first == 'a' && yyjson_equals_str(name, "after")) ||
+            (first == 'b' && yyjson_equals_str(name, "before")) ||
+            (first == 'd' && yyjson_equals_str(name, "data"))) {
             return true;
         }
     }

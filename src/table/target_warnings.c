@@ -2,10 +2,10 @@
  * dropped. Neither is an error, so users would notice late: the log warns of both. */
 #include "table/target.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "config/config_list.h"
 #include "table/strbuf.h"
-#include "table/rounds.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -62,16 +62,14 @@ static void warnings_extras(struct target *target, const struct change *change,
     struct target_warnings *warnings = &target->warnings;
     struct ddl ddl = {0};
     struct buffer impossible = {0};
-    uint64_t hash = ROUNDS_HASH_FIRST;
+    uint64_t hash = 0;
 
     for (size_t i = 0; i < row->extra_count; i++) {
         yyjson_val *name = row->extras[i];
 
-        /* Hash the name's zero byte too if the field isn't null: only then is its type known. */
-        hash = rounds_hash(hash,
-                           (struct bytes){.at = change_json_name(name),
-                                          .size = (int64_t)yyjson_get_len(name) +
-                                                  !yyjson_is_null(yyjson_obj_iter_get_val(name))});
+        /* Only of a field that isn't null is the type known. */
+        hash = 3 * hash + hash_bytes(change_json_name(name), yyjson_get_len(name)) +
+               !yyjson_is_null(yyjson_obj_iter_get_val(name));
     }
     if (hash == warnings->left_out_hash) {
         return;

@@ -196,37 +196,45 @@ static int64_t source_ms_of(struct change_schemas *schemas, const struct active_
     return source_ms;
 }
 
-/* The last event counts, not the greatest time: one from the future would stay for ever. */
+/* Of the records from `first` to before `limit`. The last event counts, not the greatest time: one
+ * from the future would stay for ever. */
+static int64_t last_source_ms(struct change_schemas *schemas, const struct active_batch *active,
+                              size_t first, size_t limit)
+{
+    const struct input_record *records = active->records.items;
+    int64_t source_ms = 0;
+
+    for (int tries = 0; limit-- > first && tries < EVENT_TRIES_MAX && source_ms == 0;) {
+        if (records[limit].fate == RECORD_IN_BATCH && records[limit].value.size > 0) {
+            source_ms = source_ms_of(schemas, active, limit);
+            tries++;
+        }
+    }
+    return source_ms;
+}
+
 void input_ages_delivered(struct input_ages *ages, const struct topics *topics,
                           struct targets *targets)
 {
     const struct active_batch *active = topics->active;
-    const struct input_record *records = active->records.items;
-    int tries = 0;
 
     if (active->records.count == 0 || active->plan.range_count == 0) {
         return; /* a batch without ranges retries old records */
     }
     ages_follow(ages, &topics->inputs);
-    for (size_t i = active->records.count; i-- > 0;) {
-        const struct range *range = &active->plan.ranges[records[i].range];
+    for (size_t r = 0, first = 0; r < active->plan.range_count; r++) {
+        const struct range *range = &active->plan.ranges[r];
         const char *topic = active->plan.definition.inputs[range->input].topic;
-        int64_t source_ms;
-        int64_t input;
+        size_t limit = first + records_count_range(&active->records, r);
+        int64_t input = ledger_inputs_find(&topics->inputs, topic, range->partition);
+        int64_t source_ms = last_source_ms(targets != NULL ? &targets_find(targets, topic)->schemas
+                                                           : &ages->schemas,
+                                           active, first, limit);
 
-        if (i + 1 == active->records.count || records[i + 1].range != records[i].range) {
-            tries = EVENT_TRIES_MAX;
-        }
-        if (tries == 0 || records[i].fate != RECORD_IN_BATCH || records[i].value.size <= 0) {
-            continue;
-        }
-        source_ms = source_ms_of(
-            targets != NULL ? &targets_find(targets, topic)->schemas : &ages->schemas, active, i);
-        tries = source_ms > 0 ? 0 : tries - 1;
-        input = ledger_inputs_find(&topics->inputs, topic, range->partition);
         if (source_ms > 0 && input >= 0) {
             ages->items[input].source_ms = source_ms;
         }
+        first = limit;
     }
 }
 
