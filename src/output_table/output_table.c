@@ -5,46 +5,17 @@
  *                                              └ its table or a column is missing: the run fails,
  *                                                after noting the columns that all records need
  *
- * So it does for a column that is too narrow (table/alter.h).
- *
- * A run for PostgreSQL may begin before its batch has its turn, and go in steps. It changes only
- * what is in memory, so to drop it is like a rollback. */
+ * So it does for a column that is too narrow (table/alter.h). */
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"
 #include "config/config_list.h"
-#include "ledger/ledger_database.h"
 #include "table/change_order.h"
-#include "table/fk_order.h"
 #include "table/compat.h"
 
 #include <yyjson.h>
 
-enum {
-    VALUE_SHOWN = 200,  /* bytes of it in a message */
-    STEP_RECORDS = 128, /* about a millisecond at most, for which PostgreSQL has work queued */
-};
-
-struct table_run {
-    struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
-    struct batch_run *run;
-    struct targets *targets;
-    struct topic_target **inputs; /* of each input topic */
-    struct row row;
-    struct rows rows; /* the outbox gets them at the run's end */
-    struct fk_order fk_order;
-    struct tombstones tombstones;
-    uint32_t *order;
-    size_t count;
-    size_t taken;    /* of `order` */
-    bool *is_paired; /* as change_order_join_keys gives it */
-    bool needs_ddl;  /* a table or a column is missing, or too narrow */
-
-    /* From the first event on whose key has gained fields: its table, and its record. */
-    struct target *rekeyed;
-    size_t rekeyed_record;
-    size_t *ends; /* as output_table_batch_ends gives them */
-};
+enum { VALUE_SHOWN = 200 }; /* bytes of it in a message */
 
 /* ---- a record ---- */
 
@@ -381,8 +352,7 @@ static void table_run_deinit(struct table_run *table_run)
     free(table_run->ends);
 }
 
-/* All that comes before the first record is taken. */
-static bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err)
+bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err)
 {
     struct targets *targets = table->targets;
     struct table_run *table_run = mem_zero(sizeof(*table_run));
@@ -415,7 +385,7 @@ static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
     }
 }
 
-static bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
+bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
 {
     bool ok = true;
 
@@ -455,7 +425,7 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
     return true;
 }
 
-static void output_table_free_run(struct output_table *table)
+void output_table_free_run(struct output_table *table)
 {
     table_run_deinit(table->run);
     free(table->run);
@@ -490,78 +460,6 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
     return table == NULL ? NULL : table->ends;
-}
-
-/* ---- a run before its batch's turn ---- */
-
-/* The caller loads and checks a batch's definitions only in its turn. */
-static bool output_table_knows_tables(const struct output_table *table, const struct batch *batch)
-{
-    struct err met_again;
-
-    for (size_t i = 0; i < batch->range_count; i++) {
-        struct target *target =
-            targets_find(table->targets, batch->definition.inputs[batch->ranges[i].input].topic);
-
-        if (target->def == NULL || !target_check(table->targets, target, &met_again)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-void output_table_begin(struct output_table *table, struct batch_run *run)
-{
-    struct err met_again;
-
-    assert(table->run == NULL && table->sqlite == NULL);
-    if (run->limit > 0 && run->records->faults == 0 &&
-        output_table_knows_tables(table, run->batch) && !table_run_begin(table, run, &met_again)) {
-        output_table_drop(table);
-    }
-}
-
-bool output_table_step(struct output_table *table)
-{
-    struct table_run *table_run = table->run;
-    struct err met_again;
-
-    if (table_run == NULL) {
-        return false;
-    }
-    if (!table_run_take_some(table_run, STEP_RECORDS, &met_again) || table_run->needs_ddl ||
-        table_run->rekeyed != NULL || table_run->run->aside_count > 0) {
-        output_table_drop(table);
-        return false;
-    }
-    if (table_run->taken < table_run->count) {
-        return true;
-    }
-    fk_order_finish(&table_run->fk_order);
-    if (!table->targets->config->group_share) { /* a member's ledger gets no rows */
-        ledger_database_pack_rows(&table_run->rows);
-    }
-    return false;
-}
-
-void output_table_finish(struct output_table *table)
-{
-    while (output_table_step(table)) {
-    }
-    if (table->run != NULL) {
-        table->run->run = NULL;
-    }
-}
-
-void output_table_drop(struct output_table *table)
-{
-    if (table == NULL || table->run == NULL) {
-        return;
-    }
-    output_table_free_run(table);
-    for (size_t i = 0; i < table->targets->count; i++) {
-        target_begin_run(table->targets->items[i]);
-    }
 }
 
 /* ---- for messages ---- */

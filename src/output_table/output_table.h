@@ -65,6 +65,18 @@ MUST_CHECK bool output_table_print_sql(struct output_table *table, char **text_o
 MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
                                  struct err *err);
 
+/* After a run that has failed: the batch must end earlier, as a table's key changes. For each range
+ * the index of the first record to leave out; SIZE_MAX = none. NULL = the run had another reason.
+ * Accepts NULL. */
+const size_t *output_table_batch_ends(const struct output_table *table);
+
+/* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
+ * 7.5". The caller frees the text. */
+char *output_table_explain(struct output_table *table, struct batch_run *run,
+                           const struct batch_aside *aside);
+
+/* ---- output_table_steps.c ---- */
+
 /* The rows for PostgreSQL can be made in steps, before their batch has its turn:
  *
  *     output_table_begin → output_table_step… → output_table_finish → output_table_run
@@ -80,16 +92,6 @@ void output_table_begin(struct output_table *table, struct batch_run *run);
 bool output_table_step(struct output_table *table); /* true: records are left */
 void output_table_finish(struct output_table *table);
 void output_table_drop(struct output_table *table); /* accepts NULL */
-
-/* After a run that has failed: the batch must end earlier, as a table's key changes. For each range
- * the index of the first record to leave out; SIZE_MAX = none. NULL = the run had another reason.
- * Accepts NULL. */
-const size_t *output_table_batch_ends(const struct output_table *table);
-
-/* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
- * 7.5". The caller frees the text. */
-char *output_table_explain(struct output_table *table, struct batch_run *run,
-                           const struct batch_aside *aside);
 
 /* ---- output_table_source.c ---- */
 

@@ -4,6 +4,7 @@
 
 #include "output_table/output_table.h"
 #include "sql/sqlite_table.h"
+#include "table/fk_order.h"
 
 struct output_table {
     struct ledger *ledger;
@@ -12,6 +13,33 @@ struct output_table {
     struct table_run *run;        /* between two calls: one of output_table_begin, or NULL */
     size_t *ends;                 /* for output_table_batch_ends */
 };
+
+struct table_run {
+    struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
+    struct batch_run *run;
+    struct targets *targets;
+    struct topic_target **inputs; /* of each input topic */
+    struct row row;
+    struct rows rows; /* the outbox gets them at the run's end */
+    struct fk_order fk_order;
+    struct tombstones tombstones;
+    uint32_t *order;
+    size_t count;
+    size_t taken;    /* of `order` */
+    bool *is_paired; /* as change_order_join_keys gives it */
+    bool needs_ddl;  /* a table or a column is missing, or too narrow */
+
+    /* From the first event on whose key has gained fields: its table, and its record. */
+    struct target *rekeyed;
+    size_t rekeyed_record;
+    size_t *ends; /* as output_table_batch_ends gives them */
+};
+
+/* Makes table->run, and does all that comes before the first record is taken. Also after a failure
+ * the caller frees the run. */
+MUST_CHECK bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err);
+MUST_CHECK bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err);
+void output_table_free_run(struct output_table *table);
 
 /* Loads the target's definition from the ledger: from SQLite's catalog, or the stored copy of
  * PostgreSQL's last answer. */
