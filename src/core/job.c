@@ -309,8 +309,8 @@ static bool deliver_with_one_producer(struct job *job, struct err *err)
     return delivery_begin(&job->delivery, err) && delivery_run(&job->delivery, err);
 }
 
-/* M4, Kafka follows. A transaction takes three requests, while PostgreSQL is idle. That matters only
- * with a backlog, and a commit that fails may cost the member its partitions. */
+/* M4, Kafka follows. A transaction takes three requests, while PostgreSQL is idle. That matters
+ * only with a backlog, and a commit that fails may cost the member its partitions. */
 static bool skips_transaction(const struct job *job)
 {
     return job->topics.keeper->shares_inputs && job->database != NULL &&

@@ -503,8 +503,8 @@ struct ahead {
     size_t at; /* the table that the answers have come to */
 };
 
-/* False: the rows are left to postgres_write. Before they are read, writer_copies tells whether they
- * may go by COPY. Many such rows aren't read here: PostgreSQL would be idle for both readings. */
+/* False: the rows are left to postgres_write. Before they are read, writer_copies tells whether
+ * they may go by COPY. Many such rows aren't read here: PostgreSQL would idle for two readings. */
 static bool writer_goes_ahead(struct postgres_writer *writer)
 {
     struct err ignored; /* postgres_write reports it */

@@ -459,7 +459,7 @@ bool takeover_member_release(struct recovery *recovery,
     return ok;
 }
 
-/* M4, Kafka follows. After any refusal the transaction is tried, which knows what to do about it. */
+/* M4, Kafka follows. After a refusal the transaction is tried, which knows what to do then. */
 bool members_commit_offsets(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
