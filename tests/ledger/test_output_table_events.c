@@ -178,6 +178,11 @@ static void an_update_after_the_key_has_lost_a_column_is_refused(void **state)
                      "{'id':1} " AT(2, "u", "null", "{'id':1,'day':8}")},
          .rows = "1|7",
          .refused = "day: a column of the table's key that the record's key has lost");
+    /* With REPLICA IDENTITY FULL this zero is true. */
+    PLAY(WIDE, .settings.key = TABLE_KEY_KEY,
+         .records = {"{'id':2,'day':0} " AT(1, "c", "null", "{'id':2,'day':0}"),
+                     "{'id':2} " AT(2, "u", "{'id':2,'day':0}", "{'id':2,'day':8}")},
+         .rows = "1|7; 2|8", .warnings = {"has the column day, which the records' key lacks"});
 }
 
 #define DELETE_OF(id, n) "{'id':" #id "} " AT(1, "d", "{'id':" #id ",'n':" #n "}", "null")
