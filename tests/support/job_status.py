@@ -40,12 +40,18 @@ def _await(condition, service, timeout_s, path="/readyz"):
     while not condition(answer := get(service, path)):
         assert time.monotonic() < deadline, f"{answer}\n{service.log_tail()}"
         time.sleep(0.05)
+    return answer
+
+
+def _trouble(service):
+    """The answer is 503 while the ledger is locked for a moment."""
+    return json.loads(_await(lambda answer: answer[0] == 200, service, TOLD_S, "/data.json")[1])["trouble"] or ""
 
 
 def await_told(service, words, ready, timeout_s=TOLD_S, status=True):
     """`status`: the ledger can be read from here."""
     _await(lambda answer: answer[0] == (200 if ready else 503) and words in answer[1], service, timeout_s)
-    assert words in json.loads(get(service, "/data.json")[1])["trouble"]
+    assert words in _trouble(service)
     if status:
         told = recover("status", service.ledger)
         assert re.search(rf"^trouble      .*{re.escape(words)}", told.text, re.M), told
@@ -53,7 +59,7 @@ def await_told(service, words, ready, timeout_s=TOLD_S, status=True):
 
 def await_not_told(service, words, timeout_s=TOLD_S):
     _await(lambda answer: answer[0] == 200 and words not in answer[1], service, timeout_s)
-    assert words not in (json.loads(get(service, "/data.json")[1])["trouble"] or "")
+    assert words not in _trouble(service)
 
 
 def await_past(service, words):

@@ -313,6 +313,7 @@ def test_keys_and_certificates_are_read_again_at_sighup_and_after_a_refusal(secu
     job = new_job("MTLS", settings)
     job.service.start()
     job.await_relayed(COUNT)
+    job.service.await_log("batch 1 settled")    # until then it makes new clients, which read the files
 
     for name, _, _ in RENEWED[how]:
         (tmp_path / name).write_text("half a file")
