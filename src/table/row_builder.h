@@ -30,6 +30,21 @@ bool row_builder_refuse(struct row_builder *builder, const char *subject, const 
 bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
                              const char *name);
 
+/* ---- row_cells.c ---- */
+
+/* Finds each column's field. Fields mostly come in the order of the columns and of their schema. */
+void row_builder_match(struct row_builder *builder, const struct change_part *part);
+
+/* Fills the cells of a write, except those of its key. row_builder_match must have run. */
+bool row_builder_fill_values(struct row_builder *builder);
+
+/* Fills the cells of a delete, except those of its key. */
+bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells);
+
+/* Fills the cells that identify a row without a key, from the event's `before`. A column that
+ * `before` has no value for gets CELL_KEPT, and isn't compared. */
+bool row_builder_fill_before(struct row_builder *builder, struct cell *cells);
+
 /* Fills the cell of a kafka_* column, such as kafka_offset. */
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key);

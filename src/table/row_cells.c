@@ -1,0 +1,303 @@
+/* Fills a row's cells from a change's fields, and from the record itself. */
+#include "table/row_builder.h"
+
+#include "base/log.h"
+#include "table/compat.h"
+
+#include <yyjson.h>
+
+void row_builder_match(struct row_builder *builder, const struct change_part *part)
+{
+    struct row *row = builder->row;
+    const struct field_type *type = part->type;
+    yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
+    size_t near = 0;
+
+    memset(row->fields, 0, builder->def->count * sizeof(*row->fields));
+    row->extra_count = 0;
+    if (row->extra_room < names.max) {
+        row->extra_room = names.max;
+        row->extras = mem_grow(row->extras, names.max, sizeof(*row->extras));
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        struct column *column = table_def_column(builder->def, text, yyjson_get_len(name), near);
+        const struct field_type *member =
+            type != NULL && names.idx <= type->count ? &type->members[names.idx - 1] : NULL;
+
+        if (column == NULL) {
+            row->extras[row->extra_count++] = name;
+            continue;
+        }
+        if (member == NULL || member->name == NULL || strcmp(member->name, text) != 0) {
+            member = field_type_member(type, text);
+        }
+        near = (size_t)(column - builder->def->columns);
+        if (row->fields[near].json == NULL) { /* of two with one name, the first counts */
+            row->fields[near] =
+                (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
+        }
+        if (column->source != FROM_FIELD && warn_once(&column->warned, WARN_OF_NAME)) {
+            log_warning("%s: the column %s gets a part of the record itself, and not the field of "
+                        "that name. To keep that field, rename it in the source",
+                        builder->def->name, column->name);
+        }
+        cell_note_field_name(builder->def, column,
+                             (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
+        column->has_field = true;
+        near++;
+    }
+}
+
+bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
+                           const struct column *column, bool in_key)
+{
+    struct change *change = builder->change;
+    const char *name = column->name + strlen("kafka_");
+    struct bytes text = change->record->key;
+    const char *fault;
+
+    switch (column->source) {
+    case FROM_PARTITION:
+        cell_fill_integer(cell, change->partition);
+        return true;
+    case FROM_OFFSET:
+        cell_fill_integer(cell, change->record->offset);
+        return true;
+    case FROM_TIMESTAMP:
+        cell_fill_integer(cell, change->record->timestamp_ms);
+        return true;
+    case FROM_DELETED: /* 1 and 0 suit a column of numbers, too */
+        cell_fill_integer(cell, 0);
+        return true;
+    case FROM_TOPIC:
+        text = (struct bytes){.at = change->topic, .size = (int64_t)strlen(change->topic)};
+        break;
+    case FROM_VALUE:
+        text = change_value(change);
+        break;
+    case FROM_KEY:
+    case FROM_FIELD:
+    case COLUMN_SOURCES:
+        break;
+    }
+    if (text.size < 0) {
+        bool is_needed = in_key || (!builder->def->dialect->checks_values && column->is_required &&
+                                    column->default_expr == NULL && builder->row->op == ROW_WRITE);
+
+        cell->kind = CELL_DEFAULT;
+        return !is_needed || row_builder_refuse(builder, name, "missing");
+    }
+    fault = cell_fill_text(cell, builder->def, column, in_key, text);
+    if (!builder->def->dialect->is_ledger && column->kind == COLUMN_BYTES) {
+        cell->kind = CELL_BYTES;
+    }
+    return fault == NULL || row_builder_refuse(builder, name, fault);
+}
+
+/* True: output.table.key says that the table is a copy of a source table. */
+static bool row_builder_is_copy(const struct row_builder *builder)
+{
+    enum table_key_setting setting = builder->source->settings->key;
+
+    return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
+}
+
+/* True: the column isn't written, because the database generates its value. */
+static bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
+{
+    const struct column *column = &builder->def->columns[index];
+    enum table_key_setting setting = builder->source->settings->key;
+    yyjson_val *json = builder->row->fields[index].json;
+    bool is_copy = row_builder_is_copy(builder);
+
+    if (column->generation == GENERATED_NEVER && column->default_expr == NULL) {
+        return false;
+    }
+    if (column->generation == GENERATED_STORED) {
+        return true;
+    }
+    if (column->source != FROM_FIELD) {
+        return false; /* kafka_offset and the like always come from the record */
+    }
+    /* Unless the table is a copy, the database fills a primary key that it can generate. */
+    if (!is_copy && table_key_has(table_def_primary(builder->def), index)) {
+        return column->generation != GENERATED_NEVER ||
+               (setting == TABLE_KEY_NONE && column->default_expr != NULL);
+    }
+    if (column->generation == GENERATED_NEVER) {
+        return false;
+    }
+    /* An identity column takes the field only if the record is a row of a source table. */
+    if (json == NULL || yyjson_is_null(json)) {
+        return true;
+    }
+    return !is_copy && !(builder->change->is_debezium && compat_fills_identity(builder->def));
+}
+
+/* The cell for a field that is null. The column's default replaces the null, unless the record
+ * explicitly asks for NULL and the column allows it. */
+static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
+{
+    bool is_explicit =
+        builder->change->is_debezium || builder->source->settings->upsert == TABLE_UPSERT_MERGE;
+
+    if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
+        return CELL_NULL;
+    }
+    if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
+        log_warning("%s: a null became the default of the column %s. %s", builder->def->name,
+                    column->name,
+                    column->is_required ? "It is NOT NULL"
+                                        : "With output.table.upsert = merge it would be NULL");
+    }
+    return CELL_DEFAULT;
+}
+
+/* The cell for a column whose field is missing. */
+static enum cell_kind row_builder_missing(const struct row_builder *builder)
+{
+    if (builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) {
+        return CELL_DEFAULT;
+    }
+    if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
+        return CELL_KEPT;
+    }
+    return CELL_MISSING;
+}
+
+static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
+                                   struct column *column, struct field field)
+{
+    const char *version = builder->source->settings->version;
+    bool is_version = version != NULL && strcmp(version, column->name) == 0;
+    const char *fault = NULL;
+
+    /* A column such as `op` or `source` gets that member of the envelope. In a copy only the
+     * version column does: any other is a column that the source table has dropped. */
+    if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
+        change_is_envelope_name(column->name, column->name_size)) {
+        field.json = change_envelope_member(builder->change, column->name);
+    }
+    if (field.json == NULL) {
+        cell->kind = row_builder_missing(builder);
+    } else if (yyjson_is_null(field.json)) {
+        cell->kind = row_builder_null(builder, column);
+        cell->is_doubtful = row_builder_doubts_null(builder, column, field.type);
+    } else {
+        fault = cell_fill(cell, &builder->rules, column, false, field);
+    }
+    if (fault != NULL) {
+        builder->row->culprit = field.json;
+        return row_builder_refuse(builder, column->name, fault);
+    }
+    if (cell->kind >= CELL_TEXT) {
+        return true;
+    }
+    if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
+        return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
+    }
+    builder->row->lacks_values |= cell->kind == CELL_UNAVAILABLE;
+    if (is_version) {
+        return row_builder_refuse(builder, column->name, "missing, and it is output.table.version");
+    }
+    /* NOT NULL. PostgreSQL checks that itself. */
+    if (!builder->def->dialect->checks_values && column->is_required &&
+        column->default_expr == NULL && cell->kind < CELL_KEPT) {
+        return row_builder_refuse(
+            builder, builder->change->row.json == NULL ? "value" : column->name, "missing");
+    }
+    return true;
+}
+
+bool row_builder_fill_values(struct row_builder *builder)
+{
+    const struct change_part *value = &builder->change->row;
+    struct row *row = builder->row;
+    bool has_fields = yyjson_is_obj(value->json) || change_part_is_null(value);
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
+
+        if (table_key_has(row->key, i)) {
+            continue;
+        }
+        if (row_builder_leaves_out(builder, i)) {
+            row->cells[i].kind = CELL_ABSENT;
+        } else if (column->source != FROM_FIELD) {
+            ok = row_builder_fill_part(builder, &row->cells[i], column, false);
+        } else if (!has_fields) {
+            ok = row_builder_refuse_part(builder, value, "value");
+        } else {
+            ok = row_builder_fill_field(builder, &row->cells[i], column, row->fields[i]);
+        }
+    }
+    return ok;
+}
+
+/* Fills kafka_offset and the like for a delete. A soft delete stores them in the row, and a retry
+ * compares them with the row's. */
+static bool row_builder_fill_kafka_columns(struct row_builder *builder, struct cell *cells)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        const struct column *column = &builder->def->columns[i];
+
+        if (column->generation == GENERATED_STORED || table_key_has(builder->row->key, i)) {
+            continue;
+        }
+        if (column->source == FROM_DELETED) {
+            cell_fill_integer(&cells[i], 1);
+        } else if (column->source != FROM_FIELD && column->source <= FROM_KEY) {
+            ok = row_builder_fill_part(builder, &cells[i], column, false);
+        }
+    }
+    return ok;
+}
+
+bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells)
+{
+    for (size_t i = 0; i < builder->def->count; i++) {
+        if (!table_key_has(builder->row->key, i)) {
+            cells[i].kind =
+                builder->def->columns[i].generation == GENERATED_NEVER ? CELL_NULL : CELL_ABSENT;
+        }
+    }
+    return row_builder_fill_kafka_columns(builder, cells);
+}
+
+bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
+{
+    const struct change_part *before = &builder->change->before;
+    bool has_value = false;
+
+    row_builder_match(builder, before);
+    for (size_t i = 0; i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
+        struct field field = builder->row->fields[i];
+        const char *fault = NULL;
+
+        cells[i].kind = row_builder_leaves_out(builder, i) ? CELL_ABSENT : CELL_KEPT;
+        if (field.json == NULL || column->source != FROM_FIELD || cells[i].kind == CELL_ABSENT) {
+            continue;
+        }
+        cells[i].kind = CELL_NULL;
+        if (!yyjson_is_null(field.json)) {
+            fault = cell_fill(&cells[i], &builder->rules, column, false, field);
+        }
+        if (fault != NULL) {
+            builder->row->culprit = field.json;
+            return row_builder_refuse(builder, column->name, fault);
+        }
+        cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;
+        has_value |= cells[i].kind != CELL_KEPT;
+    }
+    if (!has_value) {
+        return row_builder_refuse(builder, "before",
+                                  "missing, and the record has no key: the source's table needs a "
+                                  "primary key, or REPLICA IDENTITY FULL");
+    }
+    return row_builder_fill_kafka_columns(builder, cells);
+}
