@@ -96,8 +96,9 @@ def test_after_a_refused_commit_a_transaction_has_the_offsets(job, proxy, databa
         assert "given up" not in job.service.log()
 
 
-def test_a_rebalance_meets_no_commit_with_an_old_generation(job, proxy, database):
-    """The member learns its new generation late."""
+def test_no_commit_begins_during_a_rebalance(job, proxy, database):
+    """The member learns its new generation four batches late, in each of two rebalances. JoinGroup has a connection of
+    its own, and may overtake the one commit that is under way."""
     job.service.settings["log.level"] = "debug"
     feed(job, range(2500))
     feed(job, range(2500, 5000), partition=1)
@@ -108,4 +109,5 @@ def test_a_rebalance_meets_no_commit_with_an_old_generation(job, proxy, database
         crew[1].await_log("1 input partitions are this process' now")
         finish(crew, job, database, 5000)
         log = job.service.log()
-        assert "wants back 1 input" in log and "refuses our mark" not in log and "has taken away" not in log, crew.stories()
+        assert "wants back 1 input" in log and "has taken away" not in log, crew.stories()
+        assert log.count("refuses our mark") <= 2, crew.stories()
