@@ -26,6 +26,49 @@ static yyjson_val *change_keep(struct change *change, yyjson_doc *doc)
     return yyjson_doc_get_root(doc);
 }
 
+/* yyjson's allocator for change->room. Its own pool costs as much as malloc. */
+static void *room_malloc(void *arg, size_t size)
+{
+    struct change *change = arg;
+    char *block = change->room + change->room_used;
+
+    if (size > sizeof(change->room) - change->room_used) {
+        return NULL;
+    }
+    change->room_used += (size + sizeof(max_align_t) - 1) & ~(sizeof(max_align_t) - 1);
+    return block;
+}
+
+static void *room_realloc(void *arg, void *old, size_t old_size, size_t size)
+{
+    void *block = room_malloc(arg, size);
+
+    if (block != NULL) {
+        memcpy(block, old, old_size < size ? old_size : size);
+    }
+    return block;
+}
+
+static void room_free(void *arg, void *block)
+{
+    (void)arg;
+    (void)block;
+}
+
+/* As yyjson_read. The document is valid only as long as the change is. */
+static yyjson_doc *change_parse(struct change *change, struct bytes text, yyjson_read_flag flags)
+{
+    const yyjson_alc room = {room_malloc, room_realloc, room_free, change};
+    size_t size = (size_t)text.size;
+    yyjson_doc *doc = NULL;
+
+    flags |= YYJSON_READ_NUMBER_AS_RAW;
+    if (size < sizeof(change->room) / 8) { /* a document may take eight times its text */
+        doc = yyjson_read_opts((char *)(uintptr_t)text.at, size, flags, &room, NULL);
+    }
+    return doc != NULL ? doc : yyjson_read(text.at, size, flags);
+}
+
 static struct bytes bytes_after(struct bytes bytes, size_t size)
 {
     return (struct bytes){.at = bytes.at + size, .size = bytes.size - (int64_t)size};
@@ -45,7 +88,9 @@ static struct change_part part_of_text(struct change *change, struct bytes text)
     struct change_part part = {.text = text};
 
     if (text.size > 0 && *skip_blanks(text.at) == '{') {
-        part.json = change_keep(change, change_json_read(text));
+        yyjson_doc *doc = change_parse(change, text, 0);
+
+        part.json = change_keep(change, doc != NULL ? doc : change_json_read(text));
     }
     return part;
 }
@@ -65,12 +110,6 @@ static struct change_part part_inside(struct change *change, yyjson_val *json,
         part.is_string = true;
     }
     return part;
-}
-
-/* The JSON value at the beginning of `text`; NULL: there is none. */
-static yyjson_doc *read_first_value(const char *text, size_t size)
-{
-    return yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_STOP_WHEN_DONE);
 }
 
 /* ---- Kafka Connect's envelope ---- */
@@ -101,7 +140,8 @@ void change_schemas_deinit(struct change_schemas *schemas)
 static struct known_schema *known_schema_new(struct bytes text)
 {
     size_t begin = strlen(SCHEMA_BEGIN);
-    yyjson_doc *doc = read_first_value(text.at + begin, (size_t)text.size - begin);
+    yyjson_doc *doc = yyjson_read(text.at + begin, (size_t)text.size - begin,
+                                  YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_STOP_WHEN_DONE);
     size_t end = begin + yyjson_doc_get_read_size(doc);
     struct known_schema *schema = NULL;
 
@@ -158,7 +198,7 @@ static const struct known_schema *change_schemas_find(struct change_schemas *sch
 static bool part_read_payload(struct change *change, const struct known_schema *schema,
                               struct bytes rest, struct change_part *part_out)
 {
-    yyjson_doc *doc = read_first_value(rest.at, (size_t)rest.size);
+    yyjson_doc *doc = change_parse(change, rest, YYJSON_READ_STOP_WHEN_DONE);
 
     if (doc == NULL || yyjson_doc_get_read_size(doc) + 1 != (size_t)rest.size ||
         rest.at[rest.size - 1] != '}') {
@@ -254,16 +294,10 @@ static struct change_part part_read(struct change *change, struct change_schemas
 
 bool change_is_envelope_name(const char *name, size_t size)
 {
-    static const char *const NAMES[] = {"before", "after", "source",  "op",     "ts_ms",
-                                        "ts_us",  "ts_ns", "payload", "schema", "transaction"};
-
-    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
-        if (size > 0 && NAMES[i][0] == name[0] && strlen(NAMES[i]) == size &&
-            memcmp(NAMES[i], name, size) == 0) {
-            return true;
-        }
-    }
-    return false;
+#define IS(literal) (size == strlen(literal) && memcmp(name, literal, strlen(literal)) == 0)
+    return IS("before") || IS("after") || IS("source") || IS("op") || IS("ts_ms") || IS("ts_us") ||
+           IS("ts_ns") || IS("payload") || IS("schema") || IS("transaction");
+#undef IS
 }
 
 /* The letter in the event's `op`; 0 = the value is no change event. */
@@ -370,7 +404,7 @@ static void change_read_new_key(struct change *change)
     if (!find_header(change->record->headers, "newkey", &text) || text.size <= 0) {
         return;
     }
-    json = change_keep(change, yyjson_read(text.at, (size_t)text.size, YYJSON_READ_NUMBER_AS_RAW));
+    json = change_keep(change, change_parse(change, text, 0));
     if (is_connect_envelope(json, true)) {
         json = yyjson_obj_get(json, "payload");
     }
@@ -402,13 +436,13 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     struct bytes header;
     char op;
 
-    *change = (struct change){.op = CHANGE_WRITE,
-                              .before = NULL_PART,
-                              .new_key = NULL_PART,
-                              .record = record,
-                              .records = records,
-                              .topic = batch->definition.inputs[range->input].topic,
-                              .partition = range->partition};
+    memset(change, 0, offsetof(struct change, docs));
+    change->op = CHANGE_WRITE;
+    change->before = change->new_key = NULL_PART;
+    change->record = record;
+    change->records = records;
+    change->topic = batch->definition.inputs[range->input].topic;
+    change->partition = range->partition;
     change->key = part_read(change, schemas, record->key, raw.key_type, true);
     change->key.is_string |= raw.key_is_unquoted;
     change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;

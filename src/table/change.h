@@ -37,7 +37,7 @@ struct change_part {
     bool is_string;                /* `text` was a JSON string, even if it looks like a number */
 };
 
-enum { CHANGE_DOCS_MAX = 9 };
+enum { CHANGE_DOCS_MAX = 9, CHANGE_ROOM_BYTES = 8 << 10 };
 
 struct change {
     enum change_op op;
@@ -55,12 +55,14 @@ struct change {
     int32_t partition;
 
     /* Private to change.c. */
-    struct yyjson_doc *docs[CHANGE_DOCS_MAX];
-    size_t doc_count;
+    size_t doc_count, room_used;
     const struct records *records;
     struct bytes value;       /* put together on demand, if the record has only a part of it */
     struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
     struct field_type types[2];
+    /* These two come last, and aren't cleared for each record. */
+    struct yyjson_doc *docs[CHANGE_DOCS_MAX];
+    _Alignas(max_align_t) char room[CHANGE_ROOM_BYTES]; /* for the documents of a small record */
 };
 
 /* A cache of Connect's schemas. Each record of a topic repeats the same few kilobytes of schema, so

@@ -50,7 +50,8 @@ bool batch_load_message(const struct batch_loader *loader, size_t range,
                         const rd_kafka_message_t *message, struct err *err)
 {
     add_message(loader, range, message);
-    return serde_read(loader->serde, loader->records, loader->records->count - 1,
+    return loader->serde == NULL ||
+           serde_read(loader->serde, loader->records, loader->records->count - 1,
                       rd_kafka_topic_name(message->rkt), loader->patience, err);
 }
 
