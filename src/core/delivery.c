@@ -54,6 +54,15 @@ static bool release_records(struct delivery *delivery, bool wait, struct err *er
     return !records_wait_for_disk(delivery) || delivery_await_disk(delivery, wait, err);
 }
 
+struct patience delivery_patience(const struct delivery *delivery)
+{
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+
+    patience.meanwhile = delivery->events.meanwhile;
+    patience.meanwhile_arg = delivery->events.arg;
+    return patience;
+}
+
 bool delivery_begin(struct delivery *delivery, struct err *err)
 {
     bool is_staged = delivery->active->plan.is_staged;

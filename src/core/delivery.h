@@ -124,6 +124,9 @@ struct delivery {
     int64_t slice_ms;    /* job clock: when it began */
 };
 
+/* For a wait of the active batch, without a time limit: events.meanwhile is its other work. */
+struct patience delivery_patience(const struct delivery *delivery);
+
 /* The active batch is planned, or read back after a crash: prepares reading and sending what isn't
  * delivered yet. */
 MUST_CHECK bool delivery_begin(struct delivery *delivery, struct err *err);

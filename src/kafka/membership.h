@@ -75,7 +75,8 @@ enum membership_change membership_waiting(const struct membership *membership,
 MUST_CHECK bool membership_accept(struct membership *membership, struct err *err);
 
 /* Commits offsets with their marks as a member (OffsetCommit with member id and generation), and
- * waits for the answer, `patience` permitting. `err` has the reason when it isn't WRITTEN. */
+ * waits for the answer, `patience` permitting, and does its other work meanwhile. `err` has the
+ * reason when it isn't WRITTEN. */
 enum membership_answer membership_commit(struct membership *membership,
                                          const struct group_offset *items, size_t count,
                                          const struct patience *patience, struct err *err);

@@ -56,15 +56,17 @@ static bool await_answer(struct membership *membership, rd_kafka_queue_t *queue,
 {
     rd_kafka_event_t *event;
     struct wait wait;
+    int wait_ms = 0;
 
     wait_init(&wait, patience);
-    while ((event = rd_kafka_queue_poll(queue, WAIT_STEP_MS)) == NULL) {
+    while ((event = rd_kafka_queue_poll(queue, wait_ms)) == NULL) {
         if (atomic_load(&membership->tainted)) {
             return err_set(err, ERR_TEMPORARY, 0, "the answer got lost");
         }
         if (!wait_check(&wait, err)) {
             return false;
         }
+        wait_ms = patience_work(patience);
     }
     *code_out = rd_kafka_event_error(event);
     rd_kafka_event_destroy(event);

@@ -66,12 +66,9 @@ void postgres_free(struct postgres *postgres)
     }
 }
 
-void postgres_wait_with(struct postgres *postgres, struct patience patience,
-                        int (*meanwhile)(void *arg), void *arg)
+void postgres_wait_with(struct postgres *postgres, struct patience patience)
 {
     postgres->patience = patience;
-    postgres->meanwhile = meanwhile;
-    postgres->arg = arg;
 }
 
 /* ---- waiting ---- */
@@ -87,7 +84,7 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
         if (!wait_check(wait, err)) {
             return err->kind == ERR_TEMPORARY && err_wrap(err, "PostgreSQL");
         }
-        wait_ms = postgres->meanwhile != NULL ? postgres->meanwhile(postgres->arg) : WAIT_STEP_MS;
+        wait_ms = patience_work(&postgres->patience);
         if (wait_now_ms() - wait->begun_ms >= WARN_AFTER_MS) {
             wait_tell("%s",
                       pq.PQstatus(postgres->connection) == CONNECTION_OK

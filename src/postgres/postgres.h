@@ -30,10 +30,8 @@ struct postgres *postgres_new(const struct config *config);
 struct postgres *postgres_new_source(const struct config *config);
 void postgres_free(struct postgres *postgres); /* accepts NULL */
 
-/* How each call waits from now on. During a wait, `meanwhile` is called to do a little other work,
- * and returns after how many ms it wants the next call; NULL = there is no such work. */
-void postgres_wait_with(struct postgres *postgres, struct patience patience,
-                        int (*meanwhile)(void *arg), void *arg);
+/* How each call waits from now on. It does the patience's other work meanwhile. */
+void postgres_wait_with(struct postgres *postgres, struct patience patience);
 
 MUST_CHECK bool postgres_connect(struct postgres *postgres, struct err *err);
 void postgres_disconnect(struct postgres *postgres); /* also when it isn't connected */
@@ -86,6 +84,7 @@ bool postgres_may_be_value(const struct postgres *postgres);
 
 /* The last error was a duplicate key. */
 bool postgres_is_duplicate(const struct postgres *postgres);
+bool postgres_has_met_duplicate(const struct postgres *postgres); /* … or any error before it */
 
 /* The last error had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it
  * for transient errors. */

@@ -141,6 +141,7 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     kind = error_kind(result, column[0] != '\0');
     postgres->may_be_transient = strcmp(state, "XX000") == 0;
     postgres->is_duplicate = strcmp(state, "23505") == 0;
+    postgres->has_met_duplicate |= postgres->is_duplicate;
     postgres->may_be_value =
         column[0] == '\0' &&
         (kind == ERR_DECISION || strncmp(state, "22", 2) == 0 || strcmp(state, "42601") == 0);
@@ -170,6 +171,11 @@ bool postgres_may_be_value(const struct postgres *postgres)
 bool postgres_is_duplicate(const struct postgres *postgres)
 {
     return postgres->is_duplicate;
+}
+
+bool postgres_has_met_duplicate(const struct postgres *postgres)
+{
+    return postgres->has_met_duplicate;
 }
 
 bool postgres_may_be_transient(const struct postgres *postgres)

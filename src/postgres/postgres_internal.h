@@ -39,19 +39,18 @@ struct postgres {
     bool is_source; /* the address is source.database */
     struct patience patience;
     int64_t warn_ms; /* CLOCK_MONOTONIC: from when on the log may tell of a long wait again */
-    int (*meanwhile)(void *arg);
-    void *arg;
 
     PGconn *connection; /* NULL = none */
     PGresult *rows;
     size_t refused_line;
-    bool may_be_value;     /* of the last error */
-    bool is_duplicate;     /* of the last error */
-    bool may_be_transient; /* of the last error */
-    bool is_unreplicated;  /* the last statement has committed, but no standby has confirmed it */
-    char *prepared;        /* the text of the last postgres_send; NULL = all are finished */
-    size_t runs;           /* of that text, since it was parsed */
-    size_t unflushed;      /* bytes of parameters since the last flush */
+    bool may_be_value;      /* of the last error */
+    bool is_duplicate;      /* of the last error */
+    bool has_met_duplicate; /* of any error so far */
+    bool may_be_transient;  /* of the last error */
+    bool is_unreplicated;   /* the last statement has committed, but no standby has confirmed it */
+    char *prepared;         /* the text of the last postgres_send; NULL = all are finished */
+    size_t runs;            /* of that text, since it was parsed */
+    size_t unflushed;       /* bytes of parameters since the last flush */
     char name[POSTGRES_NAME_SIZE];
 };
 

@@ -224,7 +224,7 @@ bool database_prepare(struct database *database, struct err *err)
     struct patience patience = stage_patience(database->job);
     char staged[STAMP_SIZE];
 
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    postgres_wait_with(database->postgres, patience);
     database->is_altered_for_staged = true; /* this process stages the batches from now on */
     return database_keep_trying(database, database_load_columns, NULL, &patience, err) &&
            (database->is_shared ||
@@ -244,7 +244,7 @@ bool database_run_ddl(struct job *job, struct err *err)
     struct database *database = job->database;
     struct patience patience = stage_patience(job);
 
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    postgres_wait_with(database->postgres, patience);
     return database->is_shared
                ? database_try(database, database_create, NULL, err)
                : database_keep_trying(database, database_create, NULL, &patience, err);
@@ -277,11 +277,6 @@ static bool database_commit(struct database *database, struct err *err)
     return ok;
 }
 
-int database_read_next(void *job)
-{
-    return stage_step_next(job);
-}
-
 /* An earlier start without output.alter.columns may have staged the batch, and stopped at it. */
 static bool database_alter_for_staged(struct database *database, struct err *err)
 {
@@ -303,14 +298,13 @@ static bool database_write(struct database *database, void *arg, struct err *err
 {
     struct job *job = database->job;
     struct postgres *postgres = database->postgres;
-    struct patience patience = loop_patience(&job->runtime.loop, -1);
     struct database_refused refused;
     struct postgres_job found;
     bool is_there = false;
     bool ok;
 
     (void)arg;
-    postgres_wait_with(postgres, patience, database_read_next, job);
+    postgres_wait_with(postgres, delivery_patience(&job->delivery));
     if (!database_reach(database, err) || !database_alter_for_staged(database, err) ||
         !database_publish_sources(database, err) ||
         !postgres_job_begin(postgres, job->runtime.config->job_name, &database->begun, &found,

@@ -19,7 +19,7 @@ struct database_admin *database_admin_new(const struct config *config, struct pa
 
     admin->config = config;
     admin->postgres = postgres_new(config);
-    postgres_wait_with(admin->postgres, patience, NULL, NULL);
+    postgres_wait_with(admin->postgres, patience);
     return admin;
 }
 

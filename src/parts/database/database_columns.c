@@ -434,7 +434,7 @@ bool database_columns_learn(const struct config *config, struct pipeline *pipeli
         return true;
     }
     columns.postgres = postgres_new(config);
-    postgres_wait_with(columns.postgres, (struct patience){.timeout_ms = ANSWER_MS}, NULL, NULL);
+    postgres_wait_with(columns.postgres, (struct patience){.timeout_ms = ANSWER_MS});
     ok = postgres_connect(columns.postgres, err) ? database_columns_load(&columns, NULL, err)
                                                  : columns_learn_from_0_3(pipeline, err);
     postgres_tables_deinit(&tables);

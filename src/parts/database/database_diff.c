@@ -55,8 +55,7 @@ struct database_diff *database_diff_new(const struct config *config,
     diff->servers[IN_COPY] = postgres_new(config);
     diff->servers[IN_SOURCE] = postgres_new_source(config);
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = ANSWER_MS}, NULL,
-                           NULL);
+        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = ANSWER_MS});
     }
     return diff;
 }

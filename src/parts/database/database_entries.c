@@ -262,7 +262,7 @@ static bool retrying_load(struct retrying *retrying, struct err *err)
 {
     struct database *database = retrying->database;
 
-    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
+    postgres_wait_with(database->postgres, stage_patience(database->job));
     if (!database_try(database, retrying_attempt, retrying, err)) {
         return false;
     }

@@ -229,7 +229,7 @@ bool database_begin_inputs(struct database *database, struct err *err)
     bool ok;
 
     sharing_start_list(&start, &database->job->topics);
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    postgres_wait_with(database->postgres, patience);
     ok = database_keep_trying(database, sharing_start_read_offsets, &start, &patience, err);
     if (ok && sharing_start_is_needed(&start)) {
         ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, start.marks, start.count, err) &&
@@ -380,7 +380,7 @@ bool database_end_sharing(struct database *database, struct err *err)
     struct patience patience = loop_patience(&database->job->runtime.loop, -1);
     bool ok;
 
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    postgres_wait_with(database->postgres, patience);
     ok = database_keep_trying(database, sharing_end_attempt, NULL, &patience, err);
     postgres_disconnect(database->postgres);
     return ok;

@@ -59,9 +59,6 @@ MUST_CHECK bool database_keep_trying(struct database *database, database_attempt
 MUST_CHECK bool database_try(struct database *database, database_attempt *attempt, void *arg,
                              struct err *err);
 
-/* For postgres_wait_with: begins the next batch while PostgreSQL is at work. */
-int database_read_next(void *job);
-
 /* ---- database_rows.c ---- */
 
 /* In the batch's transaction: writes its rows. `refused` is as database_refused_init has left it,

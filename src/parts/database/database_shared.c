@@ -150,7 +150,7 @@ bool database_acquire(struct database *database, struct group_offset *items, siz
         memcpy(row.topic_id, input->topic_id, TOPIC_ID_SIZE);
         (void)shared_offsets_put(&acquiring.wanted, &row);
     }
-    postgres_wait_with(database->postgres, patience, NULL, NULL);
+    postgres_wait_with(database->postgres, patience);
     ok = database_keep_trying(database, acquiring_attempt, &acquiring, &patience, err);
     for (size_t i = 0; ok && i < count; i++) {
         ok = acquiring_hold(database, &acquiring, &items[i], err);
@@ -230,8 +230,7 @@ bool database_ack_sent(struct database *database, struct err *err)
                      PARTITION_OWNED &&
                  group_offset_of(database, range) == range->until;
     }
-    postgres_wait_with(database->postgres, loop_patience(&database->job->runtime.loop, -1),
-                       database_read_next, database->job);
+    postgres_wait_with(database->postgres, delivery_patience(&database->job->delivery));
     ok = !is_due ||
          (failpoint("database-before-note", err) && database_try(database, ack_attempt, sent, err));
     shared_offsets_deinit(sent);
@@ -310,12 +309,13 @@ static bool write_patiently(struct database *database, struct shared_offsets *ra
     int64_t half = batch_planned(&job->active.plan) / 2;
     int64_t began_ms = wait_now_ms();
     int64_t took_ms;
+    struct patience patience = delivery_patience(&job->delivery);
     bool ok;
 
-    postgres_wait_with(
-        database->postgres,
-        (struct patience){.timeout_ms = limit_ms, .stopped = write_is_stopped, .arg = job},
-        database_read_next, job);
+    patience.timeout_ms = limit_ms;
+    patience.stopped = write_is_stopped;
+    patience.arg = job;
+    postgres_wait_with(database->postgres, patience);
     ok = database_try(database, write_attempt, ranges, err);
     took_ms = wait_now_ms() - began_ms;
     if (ok) {
@@ -369,8 +369,7 @@ bool database_deliver_shared(struct database *database, struct err *err)
     struct shared_offsets ranges = {0};
     bool ok;
 
-    postgres_wait_with(database->postgres, loop_patience(&job->runtime.loop, -1),
-                       database_read_next, job);
+    postgres_wait_with(database->postgres, delivery_patience(&job->delivery));
     list_ranges(database, &ranges);
     ok = deliver_ranges(database, &ranges, err);
     database->follows = false;
@@ -459,7 +458,7 @@ bool database_poll(struct database *database, struct err *err)
         return true;
     }
     database->poll_ms = wait_now_ms() + POLL_MS;
-    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
+    postgres_wait_with(database->postgres, stage_patience(database->job));
     database_list_held(database, &held);
     ok = database_try(database, poll_attempt, &held, err);
     if (!ok && held.count == 0 && err->kind == ERR_TEMPORARY) {
@@ -501,7 +500,7 @@ bool database_is_at_end(struct database *database)
     if (!database->is_shared) {
         return true;
     }
-    postgres_wait_with(database->postgres, stage_patience(database->job), NULL, NULL);
+    postgres_wait_with(database->postgres, stage_patience(database->job));
     is_at_end = database_reach(database, &ignored) &&
                 postgres_offset_read(database->postgres, job_name(database), &found, &ignored);
     if (!is_at_end) {

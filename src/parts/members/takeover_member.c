@@ -206,13 +206,10 @@ static struct group_offset *marks_sign(const struct recovery *recovery,
 /* Commits the items with our marks. If the answer is UNCLEAR, the group is joined anew, and no
  * partition is ours any more (G5, joining anew). */
 static bool marks_commit(struct recovery *recovery, const struct group_offset *items, size_t count,
-                         enum mark_hold hold, int64_t timeout_ms,
+                         enum mark_hold hold, struct patience patience,
                          enum membership_answer *answer_out, struct err *err)
 {
     struct membership *membership = recovery->delivery->membership;
-    /* With a time-out it is a goodbye, which a stop mustn't cut short. */
-    struct patience patience = timeout_ms < 0 ? loop_patience(&recovery->runtime->loop, -1)
-                                              : (struct patience){.timeout_ms = timeout_ms};
     struct group_offset *ours = marks_sign(recovery, items, count, hold);
     struct err trouble;
 
@@ -386,7 +383,8 @@ static bool takeover_perform(struct takeover_run *run, bool *ours_out, struct er
         return true;
     }
     if (!find_start_offsets(run, err) || !failpoint("takeover-before-claim", err) ||
-        !marks_commit(run->recovery, run->items, run->count, MARK_HELD, -1, &answer, err)) {
+        !marks_commit(run->recovery, run->items, run->count, MARK_HELD,
+                      loop_patience(&run->recovery->runtime->loop, -1), &answer, err)) {
         return false;
     }
     *ours_out = answer == MEMBERSHIP_WRITTEN;
@@ -453,7 +451,9 @@ bool takeover_member_release(struct recovery *recovery,
                 .topic = input->topic, .partition = input->partition, .offset = input->next_offset};
         }
     }
-    ok = ours == 0 || marks_commit(recovery, items, ours, MARK_FREE, RELEASE_MS, &answer, err);
+    /* A stop mustn't cut a goodbye short. */
+    ok = ours == 0 || marks_commit(recovery, items, ours, MARK_FREE,
+                                   (struct patience){.timeout_ms = RELEASE_MS}, &answer, err);
     *rejoined_out = answer == MEMBERSHIP_UNCLEAR;
     free(items);
     return ok;
@@ -479,7 +479,8 @@ bool members_commit_offsets(struct recovery *recovery, struct err *err)
                                          .text = {.batch = batch->number, .slice = 1, .slices = 1}};
         memcpy(items[i].text.uuid, recovery->runtime->identity->uuid, UUID_SIZE);
     }
-    ok = marks_commit(recovery, items, batch->range_count, MARK_HELD, -1, &answer, err);
+    ok = marks_commit(recovery, items, batch->range_count, MARK_HELD,
+                      delivery_patience(recovery->delivery), &answer, err);
     free(items);
     active->complete = answer == MEMBERSHIP_WRITTEN;
     if (answer != MEMBERSHIP_UNCLEAR) {

@@ -9,6 +9,8 @@
  * turn, and counts only then. */
 #include "parts/stage/stage_internal.h"
 
+#include "core/plan_ends.h"
+
 #include <stdlib.h>
 
 enum {
@@ -168,4 +170,5 @@ void stage_begin_next(struct job *job)
     plan_adopt(&job->planner, plan);
     job->staging = staging_new(job);
     job->staging->is_read_ahead = true;
+    plan_ends_ask(&job->planner); /* for the batch after this one */
 }
