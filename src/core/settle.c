@@ -165,7 +165,7 @@ static bool may_sync_later(const struct settling *settling)
         return true; /* the ledger is only a diary: its next entry waits for this one */
     }
     if (settling->next.range_count == 0) {
-        return false; /* there is nothing to do meanwhile */
+        return settling->job->next.run.records != NULL; /* else there is nothing to do meanwhile */
     }
     /* The next batch waits for the disk: a transaction with its commit (T8, the group leads), an
      * idempotent producer with its first record (R0, the stored definition). */
@@ -189,8 +189,13 @@ static bool commit(struct settling *settling, struct err *err)
     } else if (!runtime_transaction(&job->runtime, settle_steps, settling, err)) {
         return false;
     }
-    if (settling->next.range_count == 0 && !delivery_await_disk(&job->delivery, true, err)) {
-        return false;
+    if (settling->next.range_count == 0) {
+        /* The rest of the next batch's rows is made while the disk works. */
+        while (job->next.run.records != NULL && stage_step_next(job) == 0) {
+        }
+        if (!delivery_await_disk(&job->delivery, true, err)) {
+            return false;
+        }
     }
     return failpoint("settle-after-commit", err);
 }
