@@ -12,6 +12,9 @@
 
 #define MUST_CHECK __attribute__((warn_unused_result))
 
+/* For the long way of a function that each value passes: the short way then gets inlined. */
+#define OUT_OF_LINE __attribute__((noinline))
+
 enum err_kind {
     ERR_NONE,
     ERR_FAILED,   /* a defect, or something that no other kind describes */

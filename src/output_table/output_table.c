@@ -51,7 +51,8 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     return ranges == 1;
 }
 
-static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record)
+static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                               bool is_matched)
 {
     const struct topic_target *topic = table_run_topic(table_run, record);
     const struct row_source source = {
@@ -63,6 +64,7 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
         /* Before the sorting, any record may turn out to be. */
         .is_paired = table_run->order == NULL ||
                      (table_run->is_paired != NULL && table_run->is_paired[record]),
+        .is_matched = is_matched,
     };
 
     return row_make(&table_run->row, topic->target->def, &source, change);
@@ -219,9 +221,10 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     struct row *row = &table_run->row;
     const struct table_settings *settings = &table_run->targets->config->table;
     struct drift *drift = &table_run_topic(table_run, record)->drift;
+    bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
     bool fits;
 
-    if (!target_takes_form(target, settings, change, row)) {
+    if (!is_usual && !target_takes_form(target, settings, change, row)) {
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     change->is_debezium |= target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM;
@@ -233,7 +236,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_note_missing(table_run, target, change, record, err);
     }
     alter_check_types(&target->alter, target->def, change, &drift->source);
-    fits = table_run_make_row(table_run, change, record);
+    fits = table_run_make_row(table_run, change, record, is_usual);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
         output_table_follow_repeats(table_run->targets->config, table_run->run,
@@ -255,6 +258,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     target_warnings_row(target, change, row, record);
+    if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
+        row_keep_usual(row, target->def, change);
+    }
     return true;
 }
 
@@ -285,7 +291,7 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
             table_run_target(table_run, i)->def != NULL) {
             table_run_read(table_run, &change, i);
             if (!table_run_may_alter(table_run, &change) &&
-                !table_run_make_row(table_run, &change, i)) {
+                !table_run_make_row(table_run, &change, i, false)) {
                 ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
             }
             change_deinit(&change);
@@ -479,7 +485,8 @@ static char *table_run_explain(struct table_run *table_run, struct change *chang
         shown = target_field_names(change);
         cause = mem_print("; the record has %s", shown[0] == '\0' ? "no fields" : shown);
     } else if (table_run_target(table_run, record)->def != NULL &&
-               !table_run_make_row(table_run, change, record) && table_run->row.culprit != NULL) {
+               !table_run_make_row(table_run, change, record, false) &&
+               table_run->row.culprit != NULL) {
         shown = change_json_write(table_run->row.culprit, NULL);
         cause = mem_print("; it is %.*s", err_fit(shown, VALUE_SHOWN), shown);
     } else {

@@ -359,6 +359,11 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
         return false;
     }
     writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
+    /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
+     * error in the server's log, so one such error is enough. */
+    writer->omits_conflict = writer->is_keyed && rows->are_inserts && !writer->needs_merge &&
+                             writer->def->order == ORDER_FREE && !writer->from->has_failed &&
+                             !postgres_has_met_duplicate(writer->postgres);
     writer_find_unique(writer);
     guard = version_guard_for_write(&writer->guard, "s");
     writer->is_guarded = guard != NULL;
@@ -370,6 +375,7 @@ void postgres_writer_read_rows(struct postgres_writer *writer)
 {
     const struct rows_table *rows = writer->from->rows;
 
+    writer->count = 0;
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {

@@ -160,23 +160,55 @@ static void add_condition(struct buffer *text, const char *before, char *conditi
     free(condition);
 }
 
+static void add_into(struct buffer *text, const struct postgres_writer *writer,
+                     const struct lists *lists)
+{
+    strbuf_add(text, "INSERT INTO %s AS t (%s)%s SELECT ", writer->def->name, lists->names.at,
+               lists->overrides ? " OVERRIDING SYSTEM VALUE" : "");
+}
+
 static void add_insert(struct buffer *text, const struct postgres_writer *writer,
                        const struct lists *lists)
 {
-    strbuf_add(text, "INSERT INTO %s AS t (%s)%s SELECT %s FROM ", writer->def->name,
-               lists->names.at, lists->overrides ? " OVERRIDING SYSTEM VALUE" : "",
-               lists->values.at);
+    add_into(text, writer, lists);
+    strbuf_add(text, "%s FROM ", lists->values.at);
+}
+
+/* Without subqueries PostgreSQL plans the statement in half the time, which counts with many
+ * tables. That works if each value only needs a cast. */
+static void add_insert_of_all(struct buffer *text, const struct postgres_writer *writer,
+                              const struct lists *lists)
+{
+    struct buffer casts = {0};
+    size_t parameter = 1;
+    bool needs_source = writer->has_flags;
+
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
+
+        if (column != NULL) {
+            needs_source |= column->kind == COLUMN_INTERVAL;
+            strbuf_list(&casts, ", ", "unnest($%zu::text[])::%s", ++parameter, column->cast);
+        }
+    }
+    if (needs_source) {
+        add_insert(text, writer, lists);
+        add_source(text, writer, 1);
+        strbuf_add(text, " s");
+    } else {
+        add_into(text, writer, lists);
+        strbuf_add(text, "%s WHERE $1::text[] IS NOT NULL", casts.at); /* that gives $1 a type */
+    }
+    buffer_deinit(&casts);
 }
 
 static void add_write(struct buffer *text, const struct postgres_writer *writer,
-                      const struct lists *lists)
+                      const struct lists *lists, bool upserts)
 {
-    add_insert(text, writer, lists);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s");
-    if (writer->is_keyed && lists->excluded.size == 0) {
+    add_insert_of_all(text, writer, lists);
+    if (upserts && lists->excluded.size == 0) {
         strbuf_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
-    } else if (writer->is_keyed) {
+    } else if (upserts) {
         strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s", lists->keys.at, lists->excluded.at);
         add_condition(text, "WHERE", version_guard_for_write(&writer->guard, "excluded"));
     }
@@ -343,7 +375,8 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         }
         break;
     case STATEMENT_WRITE:
-        add_write(&text, writer, &lists);
+    case STATEMENT_INSERT:
+        add_write(&text, writer, &lists, writer->is_keyed && statement == STATEMENT_WRITE);
         break;
     case STATEMENT_MERGE:
         add_merge(&text, writer, &lists);

@@ -1,5 +1,5 @@
-/* New rows without defaults go by COPY. All others go by statements with arrays of values, in the
- * rounds of table/rounds.h. These statements are pipelined: none waits for the one before it.
+/* Many new rows without defaults go by COPY. All others go by statements with arrays of values, in
+ * the rounds of table/rounds.h. These statements are pipelined: none waits for the one before it.
  *
  * All rows are tried first, those of many tables in one pipeline. Each table has a savepoint. If
  * PostgreSQL refuses a table's rows, it skips the rest of the pipeline. Then chunks of these rows
@@ -8,18 +8,18 @@
  *     a chunk fails ─► its beginning is tried: up to the row that the error names, or half of it
  *     ─► … ─► a chunk of one row fails: the row is refused ─► the next chunk begins after it
  *
- * So a row is refused only by its own error, with the rows before it in the table. */
+ * So a row is refused only by its own error, with the rows before it in the table. Only the first
+ * attempt may leave ON CONFLICT out, and that one refuses no row. */
 #include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "table/row.h"
 
 enum {
     COPY_BYTES = 64 << 10,       /* are sent at once */
+    COPY_ROWS_MIN = 1000,        /* with a key: fewer don't make up for a COPY's round trips */
     STATEMENT_BYTES = 256 << 10, /* PostgreSQL writes these while the next ones are made */
-    VALUE_SHOWN = 100,           /* bytes of it in a message */
 };
 
 /* One attempt to write a range of the writer's rows. */
@@ -67,9 +67,7 @@ bool postgres_write_anew(struct postgres *postgres, struct err *err)
         err);
 }
 
-/* After an error that may be a row's fault: undoes the chunk. `err` stays, unless this fails. An
- * ERR_DECISION shows whose fault it is once the row is tried by itself. */
-static bool write_roll_back(struct postgres *postgres, struct err *err)
+bool postgres_write_roll_back(struct postgres *postgres, struct err *err)
 {
     struct err trouble;
 
@@ -88,13 +86,18 @@ static bool write_roll_back(struct postgres *postgres, struct err *err)
 static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
+    const struct buffer *all = &writer->from->rows->lines;
+    struct bytes unread = {.at = all->at, .size = (int64_t)all->size};
     struct buffer text = {0};
     char *copy = statement_copy(writer);
     bool ok =
         postgres_run(writer->postgres, mem_print("RELEASE chunk; SAVEPOINT chunk; %s", copy), err);
 
     for (size_t at = from; ok && at < until; at++) {
-        postgres_writer_add_to_copy(writer, writer->lines[writer->rows[at].row], &text);
+        postgres_writer_add_to_copy(writer,
+                                    writer->rows == NULL ? rows_take_line(&unread)
+                                                         : writer->lines[writer->rows[at].row],
+                                    &text);
         if (text.size >= COPY_BYTES || at + 1 == until) {
             ok = postgres_copy_put(writer->postgres, text.at, text.size, err) &&
                  failpoint("database-in-copy", err);
@@ -135,7 +138,9 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
     struct postgres_writer *writer = chunk->writer;
 
     chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
-    return postgres_writer_send(writer, statement, err);
+    return postgres_writer_send(
+        writer,
+        statement == STATEMENT_WRITE && writer->omits_conflict ? STATEMENT_INSERT : statement, err);
 }
 
 /* A truncate, a move to another key, or a row that replaces another one. */
@@ -260,7 +265,11 @@ static bool writer_copies(const struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    if (writer->is_keyed || !writer->only_writes || writer->has_flags || !def->takes_copy) {
+    if (writer->is_keyed &&
+        (!writer->omits_conflict || writer->from->rows->count < COPY_ROWS_MIN)) {
+        return false;
+    }
+    if (!writer->only_writes || writer->has_flags || !def->takes_copy) {
         return false;
     }
     return def->order == ORDER_KEPT ||
@@ -275,101 +284,14 @@ static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err
                                         : chunk_run(chunk, from, until, err);
 }
 
-/* ---- a single row that fails ---- */
-
-static bool writer_name_column(struct postgres_writer *writer, struct bytes line, size_t culprit,
-                               struct err *err)
-{
-    struct bytes value = {.size = -1};
-    char *shown;
-    char flag;
-
-    (void)rows_take_value(&line);
-    for (size_t i = 0; i <= culprit; i++) {
-        value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
-    }
-    shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
-                      value.size < 0 ? "" : value.at);
-    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-             " (column %s: \"%.*s\")", writer->slots[culprit].column->name,
-             err_fit(shown, VALUE_SHOWN), shown);
-    text_clean(err->text, sizeof(err->text));
-    err->kind = ERR_CONTENT;
-    free(shown);
-    return write_roll_back(writer->postgres, err);
-}
-
-/* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
- * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names it and is
- * ERR_CONTENT. False: the values couldn't be tried. */
-static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
-{
-    struct buffer array = {0};
-    struct bytes rest = line;
-    struct err why;
-    bool ok = true;
-
-    (void)rows_take_value(&rest);
-    for (size_t i = 0; ok && i < writer->width; i++) {
-        const struct slot *slot = &writer->slots[i];
-        bool is_there = slot->column != NULL;
-        char *statement = is_there ? statement_try_column(slot->column) : mem_text("");
-        char flag;
-
-        array_begin(&array);
-        array_add(&array, postgres_writer_take_value(writer, slot, &rest, &flag));
-        array_end(&array, 1);
-        ok = postgres_send(writer->postgres, statement, &array, is_there ? 1 : 0, &why);
-        free(statement);
-    }
-    buffer_deinit(&array);
-    if (ok && postgres_finish(writer->postgres, &why)) {
-        return true;
-    }
-    *err = why;
-    return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
-           writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
-}
-
-/* PostgreSQL's message about U+0000 names neither the column nor a remedy: adds both to `err`.
- * False: the error is another one. */
-static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
-{
-    bool is_in_json = strstr(err->text, "\\u0000") != NULL;
-    struct bytes zero = is_in_json ? (struct bytes){.at = "\\u0000", .size = 6}
-                                   : (struct bytes){.at = "", .size = 1};
-
-    if (!is_in_json && strstr(err->text, "0x00") == NULL) {
-        return false;
-    }
-    (void)rows_take_value(&line);
-    for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
-        char flag;
-        struct bytes value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
-
-        if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
-            memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
-            snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-                     " (column %s has U+0000: oncesink-sql(7), batch, tells how to take it out)",
-                     column->name);
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool chunk_refuse(const struct chunk *chunk, const struct round_row *planned,
                          struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
     struct bytes line = writer->lines[planned->row];
 
-    if (!writer_explain_zero(writer, line, err) && chunk->may_be_value &&
-        !writer_find_column(writer, line, err)) {
-        return false;
-    }
-    return err->kind == ERR_CONTENT &&
+    return postgres_bad_value_find(writer, line, chunk->may_be_value, err) &&
+           err->kind == ERR_CONTENT &&
            writer->from->refused(writer->from->arg, planned->row, line, err);
 }
 
@@ -412,8 +334,15 @@ static bool writer_search(struct chunk *chunk, struct err *err)
             search.at = until;
             continue;
         }
-        if (!write_roll_back(writer->postgres, err)) {
+        if (!postgres_write_roll_back(writer->postgres, err)) {
             return false;
+        }
+        if (writer->rows == NULL) {
+            postgres_writer_read_rows(writer);
+        }
+        if (writer->omits_conflict) {
+            writer->omits_conflict = false;
+            continue;
         }
         if (until - search.at > 1) {
             search.fails = until;
@@ -455,7 +384,7 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
     return chunk_send_savepoint(chunk, err) &&
            postgres_writer_send(writer, STATEMENT_OLD_VALUES, err) &&
            (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
-            write_roll_back(writer->postgres, err));
+            postgres_write_roll_back(writer->postgres, err));
 }
 
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
@@ -469,13 +398,24 @@ static bool writer_try_statements(struct postgres_writer *writer, struct err *er
            postgres_finish(writer->postgres, err);
 }
 
+/* PostgreSQL is idle while the rows are read. A COPY of them all needs no reading. */
+static bool writer_copies_unread(const struct postgres_writer *writer)
+{
+    const struct postgres_rows *from = writer->from;
+
+    return from->rows->are_plain && !from->has_failed && writer_copies(writer) &&
+           (from->left_out == NULL || memchr(from->left_out, true, from->rows->count) == NULL);
+}
+
 bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows, struct err *err)
 {
     struct postgres_writer writer = {.postgres = postgres, .def = rows->def, .from = rows};
     struct chunk chunk = {.writer = &writer};
     bool ok = postgres_writer_init(&writer, err);
 
-    if (ok) {
+    if (ok && writer_copies_unread(&writer)) {
+        writer.count = rows->rows->count;
+    } else if (ok) {
         postgres_writer_read_rows(&writer);
     }
     if (ok && rows->rows->count == 0) {
@@ -579,7 +519,7 @@ bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *table
         size_t statement = postgres_refused_line(postgres);
         size_t failed = *written_out = ahead_find(&ahead, statement);
 
-        ok = statement > 0 && failed < ahead.count && write_roll_back(postgres, err);
+        ok = statement > 0 && failed < ahead.count && postgres_write_roll_back(postgres, err);
         if (ok) {
             tables[failed].has_failed = statement > ahead.spans[failed].head;
             tables[failed].named = ahead.chunk.sent[statement - 1];

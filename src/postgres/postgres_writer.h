@@ -1,6 +1,7 @@
 /* Shared by the files that write rows:
  *
  *     postgres_write.c       which rows are refused
+ *     postgres_bad_value.c   which of a row's values is the cause
  *     postgres_resets.c      which old values the rows erase
  *     postgres_lines.c       what the rows are, and their values for PostgreSQL
  *     postgres_statement.c   the SQL
@@ -18,6 +19,7 @@ enum statement {
     STATEMENT_TRY,    /* inserts the rows to check them; the caller rolls that back */
     STATEMENT_DELETE, /* by the key; without one, of a row that equals the values */
     STATEMENT_WRITE,  /* INSERT, with a key … ON CONFLICT */
+    STATEMENT_INSERT, /* the same without ON CONFLICT */
     STATEMENT_MERGE,  /* UPDATE, and INSERT where there is no row */
     STATEMENT_MOVE,
     STATEMENT_TRUNCATE,
@@ -69,6 +71,7 @@ struct postgres_writer {
     size_t width;
     bool is_keyed;
     bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row */
+    bool omits_conflict;     /* the keys should be new, so this attempt does without it */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
     bool has_doubts; /* some null is doubtful, in a column that the log hasn't warned of */
@@ -80,7 +83,7 @@ struct postgres_writer {
     bool is_guarded; /* that has a condition for writes */
 
     struct bytes *lines;    /* of all rows, also those that are left out */
-    struct round_row *rows; /* the rows to write; a chunk is a range of these */
+    struct round_row *rows; /* to write, in chunks; NULL = they aren't read yet */
     size_t count;
     struct arena keys; /* holds the rows' keys */
 
@@ -88,6 +91,19 @@ struct postgres_writer {
     struct arrays arrays;
     struct buffer unescaped, converted, flags;
 };
+
+/* ---- postgres_write.c ---- */
+
+/* After an error that may be a row's fault: undoes the chunk. `err` stays, unless this fails. An
+ * ERR_DECISION shows whose fault it is once the row is tried by itself. */
+MUST_CHECK bool postgres_write_roll_back(struct postgres *postgres, struct err *err);
+
+/* ---- postgres_bad_value.c ---- */
+
+/* `err` has refused the line, and gets its column if that is found. `may_be_value`: as
+ * postgres_may_be_value has told. False: the search has failed, and `err` says why. */
+MUST_CHECK bool postgres_bad_value_find(struct postgres_writer *writer, struct bytes line,
+                                        bool may_be_value, struct err *err);
 
 /* ---- postgres_lines.c ---- */
 

@@ -1,5 +1,6 @@
 #include "protocol/rows.h"
 
+#include "base/err.h"
 #include "base/mem.h"
 #include "formats/json_writer.h"
 
@@ -83,22 +84,23 @@ size_t rows_size(const struct rows *rows)
 
 /* ---- escapes ---- */
 
-/* No byte of the eight is a backslash, or a control letter up to '\r'. Subtracting from a smaller
- * byte sets its highest bit. */
-static bool rows_is_plain_word(uint64_t word)
+/* 0: no byte of the eight is a backslash, or a control letter up to '\r'. Subtracting from a
+ * smaller byte sets its highest bit. */
+static uint64_t rows_mark_specials(uint64_t word)
 {
     const uint64_t each = UINT64_MAX / 255;
     uint64_t apart = word ^ (each * '\\');
 
-    return (((word - each * ('\r' + 1)) | (apart - each)) & ~word & (each * 0x80)) == 0;
+    return ((word - each * ('\r' + 1)) | (apart - each)) & ~word & (each * 0x80);
 }
 
-/* A glance that tells of most texts that nothing needs an escape. The last word overlaps the one
- * before it, and so do the halves of a short text. */
-static bool rows_is_plain(const char *text, size_t size)
+/* Copies a text that needs no escape, as most do. False: it may need one. The last word overlaps
+ * the one before it, and so do the halves of a short text. */
+static bool rows_copy_plain(char *to, const char *text, size_t size)
 {
     enum { WORD = sizeof(uint64_t), HALF = WORD / 2 };
     uint64_t word;
+    uint64_t marks = 0;
     uint32_t first;
     uint32_t last;
 
@@ -106,25 +108,24 @@ static bool rows_is_plain(const char *text, size_t size)
         return false;
     }
     if (size < WORD) {
-        memcpy(&first, text, HALF);
-        memcpy(&last, text + size - HALF, HALF);
-        return rows_is_plain_word((uint64_t)first << 32 | last);
+        memcpy(to, memcpy(&first, text, HALF), HALF);
+        memcpy(to + size - HALF, memcpy(&last, text + size - HALF, HALF), HALF);
+        return rows_mark_specials((uint64_t)first << 32 | last) == 0;
     }
-    for (size_t i = 0; i < size; i += WORD) {
-        memcpy(&word, text + (i + WORD < size ? i : size - WORD), WORD);
-        if (!rows_is_plain_word(word)) {
-            return false;
-        }
+    for (size_t i = 0; i + WORD < size; i += WORD) {
+        memcpy(to + i, memcpy(&word, text + i, WORD), WORD);
+        marks |= rows_mark_specials(word);
     }
-    return true;
+    memcpy(to + size - WORD, memcpy(&word, text + size - WORD, WORD), WORD);
+    return (marks | rows_mark_specials(word)) == 0;
 }
 
 /* A zero byte becomes \000: PostgreSQL then refuses the row in its own words. */
-void rows_escape(struct buffer *out, const char *text, size_t size)
+static OUT_OF_LINE void rows_escape_each(struct buffer *out, const char *text, size_t size)
 {
     size_t plain = 0; /* where the bytes begin that aren't put yet */
 
-    for (size_t i = rows_is_plain(text, size) ? size : 0; i < size; i++) {
+    for (size_t i = 0; i < size; i++) {
         const char *special;
 
         if (((unsigned char)text[i] > '\r' && text[i] != '\\') ||
@@ -142,6 +143,15 @@ void rows_escape(struct buffer *out, const char *text, size_t size)
     }
     if (plain < size) {
         buffer_put(out, text + plain, size - plain);
+    }
+}
+
+void rows_escape(struct buffer *out, const char *text, size_t size)
+{
+    if (rows_copy_plain(buffer_room(out, size), text, size)) {
+        out->size += size;
+    } else {
+        rows_escape_each(out, text, size);
     }
 }
 
@@ -221,6 +231,7 @@ void rows_put_number(struct rows_table *table, struct bytes digits)
 
 void rows_put_flag(struct rows_table *table, enum rows_flag flag)
 {
+    table->are_plain &= flag == ROWS_TEXT;
     buffer_put(&table->lines, (char[]){'\t', '\\', (char)flag}, 3);
 }
 
@@ -250,6 +261,7 @@ void rows_put_blob(struct rows_table *table, struct bytes blob)
 
 void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_table *others)
 {
+    table->are_plain &= op == ROWS_WRITE;
     PUT(&table->lines, "\t");
     if (others != NULL) {
         rows_escape(&table->lines, others->lines.at, others->lines.size);
@@ -276,13 +288,18 @@ static struct bytes rows_take_until(struct bytes *rest, char end)
     return taken;
 }
 
+struct bytes rows_take_line(struct bytes *rest)
+{
+    return rows_take_until(rest, '\n');
+}
+
 struct bytes *rows_lines(const struct rows_table *table)
 {
     struct bytes *lines = mem_grow(NULL, table->count, sizeof(*lines));
     struct bytes rest = {.at = table->lines.at, .size = (int64_t)table->lines.size};
 
     for (size_t i = 0; i < table->count; i++) {
-        lines[i] = rows_take_until(&rest, '\n');
+        lines[i] = rows_take_line(&rest);
     }
     return lines;
 }
@@ -439,7 +456,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
     struct bytes rest = {.at = blob, .size = (int64_t)size};
 
     while (rest.size > 0) {
-        struct bytes line = rows_take_until(&rest, '\n');
+        struct bytes line = rows_take_line(&rest);
         struct rows_table *table = rows_add_table(rows, rows_take_name(&line));
 
         while (line.size >= 0 && (line.size < 2 || memcmp(line.at, ROLES_FLAG, 2) != 0)) {
@@ -449,7 +466,7 @@ bool rows_unpack(const void *blob, size_t size, struct rows *rows)
             !rows_unpack_roles((struct bytes){.at = line.at + 2, .size = line.size - 2}, table)) {
             return false;
         }
-        while (line = rows_take_until(&rest, '\n'), line.size > 0) {
+        while (line = rows_take_line(&rest), line.size > 0) {
             if (rows_count_values(line) != 1 + table->column_count) {
                 return false;
             }

@@ -88,6 +88,10 @@ struct rows_table {
     bool never_deletes;    /* only in the shape of SQL: it gives ROWS_DELETES the constant 0 */
     struct buffer lines;
     size_t count;
+
+    /* What output.table knows of all lines. The ledger doesn't keep it. */
+    bool are_plain;   /* they are writes, with no flag but ROWS_TEXT */
+    bool are_inserts; /* they are Debezium's inserts or snapshot rows: their keys should be new */
 };
 
 /* Zero at first. */
@@ -139,6 +143,7 @@ void rows_close(struct rows_table *table);
 
 /* The table's lines, without their ends; the caller frees the array. */
 struct bytes *rows_lines(const struct rows_table *table);
+struct bytes rows_take_line(struct bytes *rest);
 
 /* Takes the next value from the rest of a line, with its escapes. Null has the size −1. */
 struct bytes rows_take_value(struct bytes *rest);

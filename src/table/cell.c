@@ -55,14 +55,18 @@ static bool is_placeholder_in_numbers(yyjson_val *list, const struct field_type 
     return true;
 }
 
+static bool is_placeholder_text(yyjson_val *json)
+{
+    return IS_TEXT(json, CELL_PLACEHOLDER) || IS_TEXT(json, PLACEHOLDER_BASE64) ||
+           IS_TEXT(json, PLACEHOLDER_HSTORE);
+}
+
 static bool is_placeholder(yyjson_val *json, const struct field_type *item_type)
 {
     yyjson_val *only = yyjson_arr_size(json) == 1 ? yyjson_arr_get_first(json) : json;
 
     if (yyjson_is_str(only)) {
-        return IS_TEXT(only, CELL_PLACEHOLDER) || IS_TEXT(only, PLACEHOLDER_BASE64) ||
-               IS_TEXT(only, PLACEHOLDER_HSTORE) ||
-               (only != json && IS_TEXT(only, PLACEHOLDER_UUID));
+        return is_placeholder_text(only) || (only != json && IS_TEXT(only, PLACEHOLDER_UUID));
     }
     if (yyjson_obj_size(json) == 1) {
         return IS_TEXT(yyjson_obj_get(json, CELL_PLACEHOLDER), CELL_PLACEHOLDER);
@@ -112,18 +116,11 @@ bool cell_read_integer(struct bytes text, int64_t *number_out)
     return true;
 }
 
-/* Checks the cell against an SQLite column's type. Rows are found by their key, so a key column is
- * checked even if the table isn't STRICT. */
-static const char *cell_check(struct cell *cell, const struct table_def *def,
-                              const struct column *column, bool in_key)
+static OUT_OF_LINE const char *cell_check_strictly(struct cell *cell, const struct column *column)
 {
-    bool is_strict = !def->dialect->checks_values && (column->is_strict || in_key);
     int64_t integer;
     double real;
 
-    if (!is_strict || cell->kind == CELL_BOOLEAN) {
-        return NULL;
-    }
     if (column->kind == COLUMN_INTEGER &&
         (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0)) {
         if (!cell_read_integer(cell->text, &integer)) {
@@ -136,6 +133,16 @@ static const char *cell_check(struct cell *cell, const struct table_def *def,
         cell->kind = CELL_BYTES;
     }
     return NULL;
+}
+
+/* Checks the cell against an SQLite column's type. Rows are found by their key, so a key column is
+ * checked even if the table isn't STRICT. */
+static const char *cell_check(struct cell *cell, const struct table_def *def,
+                              const struct column *column, bool in_key)
+{
+    bool is_strict = !def->dialect->checks_values && (column->is_strict || in_key);
+
+    return is_strict && cell->kind != CELL_BOOLEAN ? cell_check_strictly(cell, column) : NULL;
 }
 
 /* In a table that isn't STRICT, a type that SQLite doesn't know has NUMERIC affinity. Keys aren't
@@ -323,8 +330,8 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     return logical_type_by_column(column, field.json, is_from_mysql, room) ? room : type;
 }
 
-static const char *cell_convert(struct cell *cell, const struct cell_rules *rules,
-                                struct column *column, bool in_key, struct field field)
+static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell_rules *rules,
+                                            struct column *column, bool in_key, struct field field)
 {
     static const enum cell_kind KINDS[] = {[LOGICAL_TEXT] = CELL_TEXT,
                                            [LOGICAL_NUMBER] = CELL_NUMBER,
@@ -400,7 +407,7 @@ static bool field_is_plain(const struct cell_rules *rules, const struct column *
         return false;
     }
     return yyjson_is_raw(field.json) ||
-           (yyjson_is_str(field.json) && !is_placeholder(field.json, NULL));
+           (yyjson_is_str(field.json) && !is_placeholder_text(field.json));
 }
 
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,

@@ -18,8 +18,9 @@ struct fk_order_slot {
 
 /* The rows_table that a target's next rows are appended to. */
 struct fk_order_open {
-    size_t index; /* plus 1; 0 = none */
-    char *roles;  /* a rows_role or ABSENT for each of the target's columns */
+    size_t index;                /* plus 1; 0 = none */
+    char *roles;                 /* a rows_role or ABSENT for each of the target's columns */
+    const struct table_key *key; /* of its first row */
 };
 
 struct fk_order_table {
@@ -122,6 +123,7 @@ static struct rows_table *rows_add_with_roles(struct rows *rows, const struct ta
 {
     struct rows_table *table = rows_add_table(rows, mem_text(target->name));
 
+    table->are_plain = table->are_inserts = true;
     table->roles = mem_zero(target->def->count + 1);
     for (size_t i = 0; i < target->def->count; i++) {
         if (roles[i] != ABSENT) {
@@ -151,14 +153,29 @@ static bool open_takes(const struct fk_order_open *open, const struct row *row, 
     return true;
 }
 
+/* True: the row has the same roles as the first one, which is usual. */
+static bool open_is_alike(const struct fk_order_open *open, const struct row *row)
+{
+    bool is_alike = open->key == row->key;
+
+    for (size_t i = 0; open->roles[i] != '\0'; i++) {
+        is_alike &= (open->roles[i] == ABSENT) == (row->cells[i].kind == CELL_ABSENT);
+    }
+    return is_alike;
+}
+
 static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct target *target,
                                         const struct row *row, bool is_late)
 {
     struct fk_order_table *table = &fk_order->tables[target->index];
     struct fk_order_open *open = is_late ? &table->late : &table->early;
-    char *roles = buffer_room(&fk_order->roles, target->def->count + 1);
     size_t index = fk_order->rows->table_count;
+    char *roles;
 
+    if (open_is_current(fk_order, open) && open_is_alike(open, row)) {
+        return &fk_order->rows->tables[open->index - 1];
+    }
+    roles = buffer_room(&fk_order->roles, target->def->count + 1);
     for (size_t i = 0; i < target->def->count; i++) {
         roles[i] = ABSENT;
         if (row->cells[i].kind != CELL_ABSENT) {
@@ -170,7 +187,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
         return &fk_order->rows->tables[open->index - 1];
     }
     free(open->roles);
-    *open = (struct fk_order_open){.index = index + 1, .roles = mem_text(roles)};
+    *open = (struct fk_order_open){.index = index + 1, .roles = mem_text(roles), .key = row->key};
     fk_order->slots = mem_grow(fk_order->slots, index + 1, sizeof(*fk_order->slots));
     fk_order->slots[index] = (struct fk_order_slot){.phase = fk_order->phase,
                                                     .is_late = is_late,
@@ -243,6 +260,7 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     rows = fk_order_open(fk_order, target, row, is_late);
     rows->is_retry = fk_order->is_retry;
     rows->is_one_partition = is_one_partition;
+    rows->are_inserts &= row->is_insert;
     roles = is_late ? table->late.roles : table->early.roles;
     if (has_others) {
         fk_order->others.lines.size = 0;

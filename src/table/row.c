@@ -9,7 +9,7 @@
 
 /* ---- memory ---- */
 
-static void row_reserve(struct row *row, size_t count)
+void row_reserve(struct row *row, size_t count)
 {
     if (count <= row->room) {
         return;
@@ -269,11 +269,15 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row->fault[0] = '\0';
     row->culprit = NULL;
     row->lacks_values = row->delete_follows = false;
+    row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
     for (size_t i = 0; i < def->count; i++) {
         row->cells[i].is_doubtful = false;
     }
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
-    row_builder_match(&builder, &change->row);
+    row->has_usual_fields = source->is_matched;
+    if (!source->is_matched) {
+        row_builder_match(&builder, &change->row);
+    }
     if (!row_builder_choose_key(&builder)) {
         return false;
     }

@@ -27,7 +27,8 @@ struct row_source {
     bool is_one_partition;            /* only one partition fills the table */
     bool is_retry;                    /* the record was set aside earlier */
     const struct source_table *table; /* what the topic's events have told; NULL = nothing */
-    bool is_paired; /* it is one half of a change of a key; the batch has both, the delete first */
+    bool is_paired;  /* it is one half of a change of a key; the batch has both, the delete first */
+    bool is_matched; /* row_match_usual has just returned true for this record */
 };
 
 enum {
@@ -53,6 +54,8 @@ struct row {
     enum row_op op;
     const struct table_key *key; /* NULL = no key identifies the row */
     struct cell *cells, *others; /* one for each of the table's columns */
+    bool has_usual_fields;       /* as source->is_matched */
+    bool is_insert;              /* the source had no row with its key before */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
@@ -78,6 +81,15 @@ void row_deinit(struct row *row);
  * each kind of warning once. */
 bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
               struct change *change);
+
+/* Most records have the same fields, in the same order. All that depends only on their names needs
+ * to be checked once. After that, row_keep_usual notes the names in `def`. It leaves out a record
+ * with a schema, and one that has a null without a column, as that field's type is still unknown.
+ *
+ * row_match_usual returns true if the record has these names. Then it has found each column's
+ * field for row_make. */
+void row_keep_usual(const struct row *row, struct table_def *def, const struct change *change);
+bool row_match_usual(struct row *row, const struct table_def *def, const struct change *change);
 
 /* The table's key that identifies a row, unless a record's key matches another unique index. NULL =
  * each record is a new row. */

@@ -23,6 +23,9 @@ struct row_builder {
 
 /* ---- row.c ---- */
 
+/* Makes room for so many columns. */
+void row_reserve(struct row *row, size_t count);
+
 /* Fills row->fault with "SUBJECT: WHY". Returns false. */
 bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why);
 

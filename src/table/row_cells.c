@@ -6,6 +6,16 @@
 
 #include <yyjson.h>
 
+static void row_forget_fields(struct row *row, const struct table_def *def, size_t field_count)
+{
+    memset(row->fields, 0, def->count * sizeof(*row->fields));
+    row->extra_count = 0;
+    if (row->extra_room < field_count) {
+        row->extra_room = field_count;
+        row->extras = mem_grow(row->extras, field_count, sizeof(*row->extras));
+    }
+}
+
 void row_builder_match(struct row_builder *builder, const struct change_part *part)
 {
     struct row *row = builder->row;
@@ -13,12 +23,7 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
     size_t near = 0;
 
-    memset(row->fields, 0, builder->def->count * sizeof(*row->fields));
-    row->extra_count = 0;
-    if (row->extra_room < names.max) {
-        row->extra_room = names.max;
-        row->extras = mem_grow(row->extras, names.max, sizeof(*row->extras));
-    }
+    row_forget_fields(row, builder->def, names.max);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *text = change_json_name(name);
         struct column *column = table_def_column(builder->def, text, yyjson_get_len(name), near);
@@ -47,6 +52,50 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
         column->has_field = true;
         near++;
     }
+}
+
+void row_keep_usual(const struct row *row, struct table_def *def, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    bool may_keep = change->row.type == NULL;
+
+    table_def_forget_usual(def);
+    for (size_t i = 0; i < row->extra_count; i++) {
+        may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i]));
+    }
+    def->usual_fields = mem_array(names.max, sizeof(*def->usual_fields));
+    for (yyjson_val *name; may_keep && (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        size_t size = yyjson_get_len(name);
+
+        def->usual_fields[def->usual_count++] =
+            (struct usual_field){.name = memcpy(mem_zero(size), text, size),
+                                 .name_size = size,
+                                 .column = table_def_column(def, text, size, names.idx - 1)};
+    }
+}
+
+bool row_match_usual(struct row *row, const struct table_def *def, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    const struct usual_field *usual = def->usual_fields;
+
+    if (names.max == 0 || names.max != def->usual_count || change->row.type != NULL) {
+        return false;
+    }
+    row_reserve(row, def->count + 1);
+    row_forget_fields(row, def, names.max);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL; usual++) {
+        if (!yyjson_equals_strn(name, usual->name, usual->name_size)) {
+            return false;
+        }
+        if (usual->column == NULL) {
+            row->extras[row->extra_count++] = name;
+        } else if (row->fields[usual->column - def->columns].json == NULL) {
+            row->fields[usual->column - def->columns].json = yyjson_obj_iter_get_val(name);
+        }
+    }
+    return true;
 }
 
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,

@@ -167,6 +167,15 @@ struct table_def *table_def_new(const char *json)
     return def;
 }
 
+void table_def_forget_usual(struct table_def *def)
+{
+    while (def->usual_count > 0) {
+        free(def->usual_fields[--def->usual_count].name);
+    }
+    free(def->usual_fields);
+    def->usual_fields = NULL;
+}
+
 void table_def_free(struct table_def *def)
 {
     if (def == NULL) {
@@ -178,6 +187,7 @@ void table_def_free(struct table_def *def)
     for (size_t i = 0; i < def->key_count; i++) {
         free(def->keys[i].columns);
     }
+    table_def_forget_usual(def);
     free(def->columns);
     free(def->keys);
     free(def->source_key.columns);

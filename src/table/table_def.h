@@ -121,6 +121,13 @@ struct serial_key {
     int64_t offset;  /* of its record */
 };
 
+/* A field that most records have at this position, for row_match_usual. */
+struct usual_field {
+    char *name;
+    size_t name_size;
+    const struct column *column; /* NULL = it has none */
+};
+
 struct table_def {
     char *text; /* the JSON */
     struct yyjson_doc *doc;
@@ -160,6 +167,8 @@ struct table_def {
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
     unsigned warned;         /* for warn_once */
     struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* recent keys, for warn_of_serial */
+    struct usual_field *usual_fields;
+    size_t usual_count;
 };
 
 /* Warnings that are logged once for each column, or for each table. */
@@ -202,6 +211,7 @@ static inline bool warn_once(unsigned *warned, enum warning warning)
 /* NULL: the text is no such JSON. */
 struct table_def *table_def_new(const char *json);
 void table_def_free(struct table_def *def); /* accepts NULL */
+void table_def_forget_usual(struct table_def *def);
 
 /* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
  * the table and for each column whose type is unchanged. Either may be NULL. */

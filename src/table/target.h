@@ -121,6 +121,9 @@ char *target_name_in_database(const char *schema, const char *table);
 bool target_takes_form(struct target *target, const struct table_settings *settings,
                        const struct change *change, struct row *row);
 
+/* False: the names of its fields show that the value is no such event. */
+bool target_may_be_envelope(struct yyjson_val *value);
+
 /* ---- target_warnings.c ---- */
 
 /* Notes that the record at `index` has become `row`. Logs new fields that have no column. */

@@ -41,7 +41,7 @@ static const struct foreign_form EXTENDED = {
 static const struct foreign_form COCKROACH = {
     "CockroachDB's changefeeds", {"after"}, IN_SQL, false};
 
-static bool form_may_be_envelope(yyjson_val *value)
+bool target_may_be_envelope(yyjson_val *value)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(value);
 
@@ -63,7 +63,7 @@ static const struct foreign_form *form_find(const struct change *change)
     yyjson_val *value = change->event == NULL ? change->row.json : NULL;
     yyjson_val *after;
 
-    if (!form_may_be_envelope(value)) {
+    if (!target_may_be_envelope(value)) {
         return NULL;
     }
     after = yyjson_obj_get(value, "after");

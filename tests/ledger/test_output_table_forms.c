@@ -54,6 +54,21 @@ static void a_log_of_events_and_an_ordinary_row_get_no_warning(void **state)
          .records = {"1 {'after':null,'op':'x','data':2}"}, .rows = "1|NULL|'x'|2");
 }
 
+/* The first record's names are kept for row_match_usual. */
+static void a_record_that_only_resembles_the_first_one_is_looked_at_anew(void **state)
+{
+    (void)state;
+    PLAY("(a, b)",
+         .records = {"1 {'a':1,'b':2}", "2 {'b':3,'a':4}", "3 {'a':5,'b':6}", "4 {'a':7}"},
+         .rows = "1|2; 4|3; 5|6; 7|NULL");
+    PLAY("(a, ab)", .records = {"1 {'ab':1}", "2 {'a':2}"}, .rows = "NULL|1; 2|NULL");
+    PLAY("(a, b)", .records = {"1 {'a':1,'a':2,'b':3}", "2 {'a':4,'a':5,'b':6}"},
+         .rows = "1|3; 4|6");
+    PLAY(TABLE, .settings.key = TABLE_KEY_KEY,
+         .records = {"1 {'after':1,'source':2,'op':3,'region':4}", "2 " EXTENDED}, .rows = "1|0",
+         .refused = "more members");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -61,6 +76,7 @@ int main(void)
         cmocka_unit_test(a_table_that_has_the_envelopes_goes_on_with_a_warning),
         cmocka_unit_test(the_forms_of_other_tools_are_named_once),
         cmocka_unit_test(a_log_of_events_and_an_ordinary_row_get_no_warning),
+        cmocka_unit_test(a_record_that_only_resembles_the_first_one_is_looked_at_anew),
     };
 
     return cmocka_run_group_tests(tests, scene_setup, scene_teardown);

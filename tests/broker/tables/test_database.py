@@ -176,6 +176,25 @@ def test_a_row_is_in_the_table_or_in_the_error_topic_after_a_kill(new_table, dat
     assert len(case.read("error")) == is_noted
 
 
+def test_a_refused_row_stays_out_after_a_lost_connection(new_table, database):
+    """The first COMMIT ends its session. By then the table would take the row (D4)."""
+    case = new_table("a int", **SET_ASIDE)
+    database.run("""
+        CREATE SEQUENCE commits;
+        CREATE FUNCTION has_tried() RETURNS boolean LANGUAGE sql AS 'SELECT is_called FROM commits';
+        ALTER TABLE t ADD CHECK (a < 10 OR has_tried());
+        CREATE FUNCTION cut() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF nextval('commits') = 1 THEN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10); END IF;
+            RETURN NEW; END $$""")
+    case.feed((None, {"a": 1}))
+    case.until_end()
+    database.run("CREATE TRIGGER cut BEFORE UPDATE OF stamp ON oncesink_job FOR EACH ROW EXECUTE FUNCTION cut()")
+    case.feed((None, {"a": 10}), (None, {"a": 2}))
+    case.until_end()
+    assert database.rows("SELECT last_value FROM commits") == [(2,)]
+    assert database.rows("SELECT a FROM t ORDER BY a") == [(1,), (2,)] and len(case.read("error")) == 1
+
+
 def test_a_database_that_is_away_is_waited_for(new_table, database, postgres):
     case = new_table("a int")
     case.feed((None, {"a": 1}))

@@ -1,6 +1,7 @@
 """What a batch costs in PostgreSQL: round trips, row versions and rows read. These are counted, never timed."""
 
 import contextlib
+import re
 import socket
 import struct
 import subprocess
@@ -165,3 +166,45 @@ def test_a_small_table_needs_no_permission_that_a_copy_does_without(new_case, da
     case.feed(*[(None, {"mood": "fine"})] * 3, topic="db.public.small")
     case.until_end()
     assert database.rows("SELECT (SELECT count(*) FROM large) AS large, count(*) FROM small") == [(30, 3)]
+
+
+def inserts(numbers, v):
+    return [(str(n), {"op": "c", "before": None, "after": {"id": n, "v": v}}) for n in numbers]
+
+
+@pytest.fixture
+def statements(database, postgres):
+    """Gives what the server has logged since this fixture was made, with each statement for this database."""
+    database.run(f'ALTER DATABASE "{database.name}" SET log_statement = mod')
+    begin = postgres.log_path.stat().st_size
+    return lambda: postgres.log_path.read_bytes()[begin:].decode()
+
+
+@pytest.mark.parametrize(("count", "verb"), [(10, "INSERT INTO t "), (1000, "COPY t ")], ids=["insert", "copy"])
+def test_debeziums_inserts_do_without_on_conflict_until_a_key_is_there(new_table, database, statements, count, verb):
+    """Four batches: new keys, then twice with old ones among them, then new keys again."""
+    case = new_table("id int PRIMARY KEY, v int", **{"batch.max.records": count, "output.table.key": "key"})
+    for v, first in enumerate([0, count - 1, count, 2 * count]):
+        case.feed(*inserts(range(first, first + count), v))
+    case.until_end()
+    assert database.rows("SELECT v, count(*) FROM t GROUP BY v ORDER BY v") == [(0, count - 1), (1, 1), (2, count), (3, count)]
+    writes = [line for line in statements().splitlines() if "LOG:" in line and re.search(r"(INSERT INTO|COPY) t ", line)]
+    assert [verb in line and "ON CONFLICT" not in line for line in writes] == [True, True] + [False] * (len(writes) - 2), writes
+    assert statements().count("violates unique constraint") == 1
+
+
+@pytest.mark.parametrize("count", [10, 1000], ids=["insert", "copy"])
+def test_among_inserts_a_bad_row_is_refused_and_a_repeated_one_wins(new_table, database, count):
+    case = new_table("id int PRIMARY KEY, v int CHECK (v >= 0)", **{"on.bad.record": "set-aside", "output.table.key": "key"})
+    case.feed(*inserts([1], -1), *inserts(range(2, count), 1), *inserts([2, count], 2))
+    case.until_end()
+    assert database.rows("SELECT v, count(*), min(id) FROM t GROUP BY v ORDER BY v") == [(1, count - 3, 3), (2, 2, 2)]
+    assert case.rows('SELECT "offset" FROM set_aside_records') == [(0,)]
+
+
+def test_a_field_without_a_column_is_named_when_its_first_value_comes(new_table):
+    """Records with the names of the first one take a shorter way."""
+    case = new_table("a int")
+    case.feed((None, {"a": 1, "x": None}), (None, {"a": 2, "x": 3}))
+    case.until_end()
+    assert "which are left out: x." in case.service.log()

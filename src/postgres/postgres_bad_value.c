@@ -1,0 +1,96 @@
+/* PostgreSQL has refused a single row: finds the column and the value, if its error doesn't name
+ * them. */
+#include "postgres/postgres_writer.h"
+
+#include "base/text.h"
+
+enum { VALUE_SHOWN = 100 }; /* bytes of it in a message */
+
+static bool writer_name_column(struct postgres_writer *writer, struct bytes line, size_t culprit,
+                               struct err *err)
+{
+    struct bytes value = {.size = -1};
+    char *shown;
+    char flag;
+
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i <= culprit; i++) {
+        value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
+    }
+    shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
+                      value.size < 0 ? "" : value.at);
+    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
+             " (column %s: \"%.*s\")", writer->slots[culprit].column->name,
+             err_fit(shown, VALUE_SHOWN), shown);
+    text_clean(err->text, sizeof(err->text));
+    err->kind = ERR_CONTENT;
+    free(shown);
+    return postgres_write_roll_back(writer->postgres, err);
+}
+
+/* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
+ * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names it and is
+ * ERR_CONTENT. False: the values couldn't be tried. */
+static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
+{
+    struct buffer array = {0};
+    struct bytes rest = line;
+    struct err why;
+    bool ok = true;
+
+    (void)rows_take_value(&rest);
+    for (size_t i = 0; ok && i < writer->width; i++) {
+        const struct slot *slot = &writer->slots[i];
+        bool is_there = slot->column != NULL;
+        char *statement = is_there ? statement_try_column(slot->column) : mem_text("");
+        char flag;
+
+        array_begin(&array);
+        array_add(&array, postgres_writer_take_value(writer, slot, &rest, &flag));
+        array_end(&array, 1);
+        ok = postgres_send(writer->postgres, statement, &array, is_there ? 1 : 0, &why);
+        free(statement);
+    }
+    buffer_deinit(&array);
+    if (ok && postgres_finish(writer->postgres, &why)) {
+        return true;
+    }
+    *err = why;
+    return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
+           writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
+}
+
+/* PostgreSQL's message about U+0000 names neither the column nor a remedy: adds both to `err`.
+ * False: the error is another one. */
+static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
+{
+    bool is_in_json = strstr(err->text, "\\u0000") != NULL;
+    struct bytes zero = is_in_json ? (struct bytes){.at = "\\u0000", .size = 6}
+                                   : (struct bytes){.at = "", .size = 1};
+
+    if (!is_in_json && strstr(err->text, "0x00") == NULL) {
+        return false;
+    }
+    (void)rows_take_value(&line);
+    for (size_t i = 0; i < writer->width; i++) {
+        const struct column *column = writer->slots[i].column;
+        char flag;
+        struct bytes value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
+
+        if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
+            memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
+            snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
+                     " (column %s has U+0000: oncesink-sql(7), batch, tells how to take it out)",
+                     column->name);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool postgres_bad_value_find(struct postgres_writer *writer, struct bytes line, bool may_be_value,
+                             struct err *err)
+{
+    return writer_explain_zero(writer, line, err) || !may_be_value ||
+           writer_find_column(writer, line, err);
+}
