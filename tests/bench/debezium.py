@@ -12,7 +12,7 @@ one-far     one table, and PostgreSQL is 2 ms away; only if it is named
 A real Debezium with its defaults writes the snapshot of each table to one partition. An event has some 3 KB, most of
 which is its schema. Then the rows take turns. Each fills empty tables, which must equal their source afterwards.
 The product runs as it comes. The JDBC sink is tuned, and has a new worker each time, with the JVM's usual compiler.
-Four runs before the others aren't counted, as the broker compiles its code then.
+First each set of tables has four runs that aren't counted, as the broker compiles its code then.
 
 Rate and CPU time count from the first row in a table to the last one. The CPU times show who holds the rate; that of
 the bench is for its proxy and its looks at the tables. Memory is the sink's peak. Exit 1 when a goal is missed.
@@ -242,9 +242,8 @@ def main() -> int:
     with Kafka() as kafka, Postgres() as server:
         topics = peer.at(kafka.bootstrap)
         fill_topics(topics, list(sources.values()))
-        fewest = sources[min(sources)]
-        for turn in range(WARM_UPS):
-            run_row(Row(product, fewest.tables, False), kafka, topics, fewest, server.create(f"warm-up-{turn}"))
+        for turn, source in enumerate(list(sources.values()) * WARM_UPS):
+            run_row(Row(product, source.tables, False), kafka, topics, source, server.create(f"warm-up-{turn}"))
         for turn in range(asked.rounds):
             for name, figures in runs.items():
                 row = ROWS[name]
