@@ -404,7 +404,7 @@ static bool writer_copies_unread(const struct postgres_writer *writer)
     const struct postgres_rows *from = writer->from;
 
     return from->rows->are_plain && !from->has_failed && writer_copies(writer) &&
-           (from->left_out == NULL || memchr(from->left_out, true, from->rows->count) == NULL);
+           (from->left_out == NULL || memchr(from->left_out, 1, from->rows->count) == NULL);
 }
 
 bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows, struct err *err)
