@@ -77,15 +77,20 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
                     struct err *err)
 {
     struct pollfd socket = {.fd = pq.PQsocket(postgres->connection), .events = events};
+    int64_t checked_ms = 0;
     int wait_ms = 0;
     bool is_told = false;
 
     while (socket.fd >= 0 && poll(&socket, 1, wait_ms) <= 0) {
-        if (!wait_check(wait, err)) {
+        int64_t now_ms = wait_now_ms();
+
+        /* The check takes a system call, and ten steps of work may fit into a millisecond. */
+        if (now_ms != checked_ms && !wait_check(wait, err)) {
             return err->kind == ERR_TEMPORARY && err_wrap(err, "PostgreSQL");
         }
+        checked_ms = now_ms;
         wait_ms = patience_work(&postgres->patience);
-        if (wait_now_ms() - wait->begun_ms >= WARN_AFTER_MS) {
+        if (now_ms - wait->begun_ms >= WARN_AFTER_MS) {
             wait_tell("%s",
                       pq.PQstatus(postgres->connection) == CONNECTION_OK
                           ? NO_ANSWER

@@ -263,31 +263,31 @@ static bool is_connect_envelope(yyjson_val *json, bool is_key)
            (yyjson_is_str(payload) && *skip_blanks(yyjson_get_str(payload)) == '{');
 }
 
-/* Reads a key or a value, and unwraps Connect's envelope. `type`: from the schema of the record's
+/* Reads the key or the row, and unwraps Connect's envelope. `type`: from the schema of the record's
  * format, such as Avro; NULL = there is none. */
-static struct change_part part_read(struct change *change, struct change_schemas *schemas,
-                                    struct bytes text, const struct field_type *type, bool is_key)
+static void part_read(struct change *change, struct change_schemas *schemas, struct bytes text,
+                      const struct field_type *type, bool is_key)
 {
     uintptr_t *number = is_key ? &change->key_schema : &change->value_schema;
-    struct change_part part;
+    struct change_part *part = is_key ? &change->key : &change->row;
     yyjson_val *schema;
 
-    if (schemas != NULL && part_read_known(change, schemas, text, &part)) {
+    if (schemas != NULL && part_read_known(change, schemas, text, part)) {
         *number = schemas->items[0]->number;
-        return part;
+        return;
     }
-    part = part_of_text(change, text);
-    part.type = type;
-    if (schemas == NULL || !is_connect_envelope(part.json, is_key)) {
+    *part = part_of_text(change, text);
+    part->type = type;
+    if (schemas == NULL || !is_connect_envelope(part->json, is_key)) {
         *number = (uintptr_t)type; /* the serde never frees one */
-        return part;
+        return;
     }
-    schema = yyjson_obj_get(part.json, "schema");
+    schema = yyjson_obj_get(part->json, "schema");
     if (yyjson_is_obj(schema)) {
         field_type_read_connect(&change->types[is_key], schema);
     }
-    return part_inside(change, yyjson_obj_get(part.json, "payload"),
-                       yyjson_is_obj(schema) ? &change->types[is_key] : NULL);
+    *part = part_inside(change, yyjson_obj_get(part->json, "payload"),
+                        yyjson_is_obj(schema) ? &change->types[is_key] : NULL);
 }
 
 /* ---- Debezium's events ---- */
@@ -443,11 +443,11 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     change->records = records;
     change->topic = batch->definition.inputs[range->input].topic;
     change->partition = range->partition;
-    change->key = part_read(change, schemas, record->key, raw.key_type, true);
+    part_read(change, schemas, record->key, raw.key_type, true);
     change->key.is_string |= raw.key_is_unquoted;
     change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;
     if (!change_read_short(change, schemas)) {
-        change->row = part_read(change, schemas, change_value(change), raw.value_type, false);
+        part_read(change, schemas, change_value(change), raw.value_type, false);
     }
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;

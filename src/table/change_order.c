@@ -93,21 +93,22 @@ static uint32_t *records_order(const struct records *records, size_t first, size
     for (size_t i = first; i < limit; i++) {
         const struct input_record *record = &records->items[i];
         const struct entry *before = count > 0 ? &entries[count - 1] : NULL;
-        struct entry entry = {.time_ms = record->timestamp_ms};
+        struct entry *entry = &entries[count];
 
         if (record->fate >= RECORD_SET_ASIDE) {
             continue;
         }
-        entry.is_late = has_partitions && change_old_key(record).size >= 0;
+        *entry = (struct entry){.time_ms = record->timestamp_ms,
+                                .is_late = has_partitions && change_old_key(record).size >= 0};
         if (has_partitions && run != NULL) {
-            entry_read_log(&entry, &schemas, run, i);
+            entry_read_log(entry, &schemas, run, i);
         }
         if (before != NULL && records->items[before->record].range == record->range &&
-            entry_is_after(before, &entry)) {
-            entry = *before;
+            entry_is_after(before, entry)) {
+            *entry = *before;
         }
-        entry.record = (uint32_t)i;
-        entries[count++] = entry;
+        entry->record = (uint32_t)i;
+        count++;
     }
     entries = entries_sort(entries, count);
     order = mem_grow(NULL, count + 1, sizeof(*order));
