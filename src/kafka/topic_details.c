@@ -47,6 +47,23 @@ static void ask_ids(struct topic_metadata *metadata)
     free(names);
 }
 
+/* Those of take_config. All settings of a topic would be four times as many bytes. */
+static void resource_name_configs(rd_kafka_ConfigResource_t *resource)
+{
+    static const char *const NAMES[] = {"max.message.bytes",
+                                        "min.insync.replicas",
+                                        "retention.ms",
+                                        "cleanup.policy",
+                                        "compression.type",
+                                        "message.timestamp.type",
+                                        "message.timestamp.before.max.ms",
+                                        "message.timestamp.after.max.ms"};
+
+    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
+        rd_kafka_ConfigResource_set_config(resource, NAMES[i], ""); /* only the name is sent */
+    }
+}
+
 static void ask_configs(struct topic_metadata *metadata)
 {
     rd_kafka_AdminOptions_t *options =
@@ -56,6 +73,7 @@ static void ask_configs(struct topic_metadata *metadata)
     for (size_t i = 0; i < metadata->count; i++) {
         resources[i] =
             rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, metadata->topics[i].topic);
+        resource_name_configs(resources[i]);
     }
     rd_kafka_DescribeConfigs(metadata->admin, resources, metadata->count, options, metadata->queue);
     rd_kafka_ConfigResource_destroy_array(resources, metadata->count);
