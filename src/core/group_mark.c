@@ -18,9 +18,15 @@ enum {
 void group_mark_write(struct group_mark *mark)
 {
     const struct topics *topics = mark->topics;
-    struct group_offset *offsets = mem_array(topics->inputs.count, sizeof(*offsets));
+    struct group_offset *offsets;
     size_t count = 0;
+    bool is_synced;
+    struct err met_again;
 
+    if (!ledger_synced(mark->runtime->ledger, true, &is_synced, &met_again)) {
+        return;
+    }
+    offsets = mem_array(topics->inputs.count, sizeof(*offsets));
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
 

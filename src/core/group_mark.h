@@ -25,12 +25,12 @@ struct group_mark {
 /* The group may forget the mark soon, or has none by this process (T4, the mark of a slice). */
 bool group_mark_is_old(const struct group_mark *mark);
 
-/* Begins to write the mark of the last settled batch. The writer must be idle. */
+/* Waits until the disk has the last settled batch, and begins to write its mark. The writer must be
+ * idle. */
 void group_mark_write(struct group_mark *mark);
 
 /* The same, if it is owed and no mark is under way: once the last one is 100 ms old, or `at_once`.
- * While consumers are in the group it is tried every 5 s. The settled batch must be on the disk.
- * Call it often. */
+ * While consumers are in the group it is tried every 5 s. Call it often. */
 void group_mark_write_owed(struct group_mark *mark, bool at_once);
 
 /* Idempotent mode begins: writes the first mark, and waits for it (O5, the mark before the mode). A

@@ -125,6 +125,13 @@ static bool prepare_next(struct settling *settling, struct err *err)
     return err->topic[0] != '\0';
 }
 
+/* True: the next batch has its rows already. It is staged at once, and that sync does for both. A
+ * power failure before it is like a kill before the settlement. */
+static bool syncs_with_next(const struct job *job)
+{
+    return job->topics.keeper->stores_plans && job->next.run.records != NULL;
+}
+
 /* Within one transaction of the ledger. */
 static bool settle_steps(void *arg, struct err *err)
 {
@@ -144,6 +151,9 @@ static bool settle_steps(void *arg, struct err *err)
         if (!ok) {
             return false;
         }
+    }
+    if (syncs_with_next(job)) {
+        ledger_defer_sync(runtime->ledger);
     }
     if (!ledger_settle(runtime->ledger, &settling->settlement.row, err)) {
         return false;
@@ -165,7 +175,7 @@ static bool may_sync_later(const struct settling *settling)
         return true; /* the ledger is only a diary: its next entry waits for this one */
     }
     if (settling->next.range_count == 0) {
-        return settling->job->next.run.records != NULL; /* else there is nothing to do meanwhile */
+        return syncs_with_next(settling->job); /* else there is nothing to do meanwhile */
     }
     /* The next batch waits for the disk: a transaction with its commit (T8, the group leads), an
      * idempotent producer with its first record (R0, the stored definition). */
@@ -185,19 +195,12 @@ static bool commit(struct settling *settling, struct err *err)
         if (!runtime_transaction_unsynced(&job->runtime, settle_steps, settling, err)) {
             return false;
         }
-        job->delivery.unsynced |= !is_diary;
+        job->delivery.unsynced |= !is_diary && settling->next.range_count > 0;
     } else if (!runtime_transaction(&job->runtime, settle_steps, settling, err)) {
         return false;
     }
-    if (settling->next.range_count == 0) {
-        /* The rest of the next batch's rows is made while the disk works. */
-        while (job->next.run.records != NULL && stage_step_next(job) == 0) {
-        }
-        if (!delivery_await_disk(&job->delivery, true, err)) {
-            return false;
-        }
-    }
-    return failpoint("settle-after-commit", err);
+    return (settling->next.range_count > 0 || delivery_await_disk(&job->delivery, true, err)) &&
+           failpoint("settle-after-commit", err);
 }
 
 /* ---- what is committed ---- */

@@ -39,7 +39,7 @@ bool ledger_begin(struct ledger *ledger, struct err *err)
         return err_wrap(err, "cannot begin a transaction");
     }
     ledger->identity_before = ledger->identity;
-    ledger->has_savepoint = false;
+    ledger->has_savepoint = ledger->defers_sync = false;
     /* Other threads only read. Who doesn't wait doesn't end what is waited for. */
     if (!ledger->read_only && !ledger->never_waits) {
         wait_over();
@@ -61,6 +61,12 @@ bool ledger_begin_unsynced(struct ledger *ledger, struct err *err)
     return true;
 }
 
+void ledger_defer_sync(struct ledger *ledger)
+{
+    assert(ledger->in_transaction);
+    ledger->defers_sync = true;
+}
+
 bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
 {
     bool ok;
@@ -79,9 +85,12 @@ bool ledger_commit(struct ledger *ledger, struct err *err)
         return err_wrap(err, "cannot commit");
     }
     ledger->in_transaction = false;
-    if (ledger->unsynced) {
+    if (ledger->unsynced && ledger->defers_sync) {
+        ledger->owes_sync = true;
+    } else if (ledger->unsynced) {
         ledger_sync_start(ledger);
     }
+    ledger->unsynced = false;
     return true;
 }
 

@@ -91,7 +91,8 @@ char *output_table_explain(struct output_table *table, struct batch_run *run,
 void output_table_begin(struct output_table *table, struct batch_run *run);
 bool output_table_step(struct output_table *table); /* true: records are left */
 void output_table_finish(struct output_table *table);
-void output_table_drop(struct output_table *table); /* accepts NULL */
+bool output_table_is_finished(const struct output_table *table); /* accepts NULL */
+void output_table_drop(struct output_table *table);              /* accepts NULL */
 
 /* ---- output_table_source.c ---- */
 

@@ -65,6 +65,11 @@ void output_table_finish(struct output_table *table)
     }
 }
 
+bool output_table_is_finished(const struct output_table *table)
+{
+    return table != NULL && table->run != NULL && table->run->run == NULL;
+}
+
 void output_table_drop(struct output_table *table)
 {
     if (table == NULL || table->run == NULL) {

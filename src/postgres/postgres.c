@@ -186,14 +186,48 @@ static void postgres_forget_rows(struct postgres *postgres)
     postgres->rows = NULL;
 }
 
-bool postgres_ask(struct postgres *postgres, char *sql, struct err *err)
+static bool postgres_send_query(struct postgres *postgres, const char *sql, struct err *err)
 {
     bool is_sent = pq.PQsendQuery(postgres->connection, sql) != 0;
 
-    free(sql);
     postgres_forget_rows(postgres);
     postgres->is_unreplicated = false;
     return is_sent ? postgres_flush(postgres, err) : postgres_lost(postgres, err);
+}
+
+/* True, once: postgres_ask_ahead has sent `sql`; NULL = anything. */
+static bool postgres_claim_ahead(struct postgres *postgres, const char *sql)
+{
+    if (postgres->asked_ahead == NULL || (sql != NULL && strcmp(postgres->asked_ahead, sql) != 0)) {
+        return false;
+    }
+    free(postgres->asked_ahead);
+    postgres->asked_ahead = NULL;
+    return true;
+}
+
+static bool postgres_roll_back_ahead(struct postgres *postgres, struct err *err)
+{
+    return !postgres_claim_ahead(postgres, NULL) ||
+           (postgres_read_results(postgres, err) &&
+            postgres_send_query(postgres, "ROLLBACK", err) && postgres_read_results(postgres, err));
+}
+
+bool postgres_ask(struct postgres *postgres, char *sql, struct err *err)
+{
+    bool ok = postgres_claim_ahead(postgres, sql) ||
+              (postgres_roll_back_ahead(postgres, err) && postgres_send_query(postgres, sql, err));
+
+    free(sql);
+    return ok;
+}
+
+bool postgres_ask_ahead(struct postgres *postgres, char *sql, struct err *err)
+{
+    bool ok = postgres_ask(postgres, mem_text(sql), err);
+
+    postgres->asked_ahead = sql;
+    return ok;
 }
 
 bool postgres_take_answer(struct postgres *postgres, struct err *err)
@@ -220,6 +254,7 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
     int *formats = sizes + count;
     bool is_sent = postgres->prepared != NULL || pq.PQenterPipelineMode(connection) != 0;
 
+    assert(postgres->asked_ahead == NULL);
     postgres->refused_line = 0;
     for (size_t i = 0; i < count; i++) {
         values[i] = parameters[i].at;

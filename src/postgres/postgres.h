@@ -53,6 +53,10 @@ bool postgres_is_true(const struct postgres *postgres, int row, int column);
 MUST_CHECK bool postgres_ask(struct postgres *postgres, char *sql, struct err *err);
 MUST_CHECK bool postgres_take_answer(struct postgres *postgres, struct err *err);
 
+/* postgres_ask for statements that begin a transaction. The next postgres_run of the same text only
+ * takes their answer. Any other one first rolls the transaction back. */
+MUST_CHECK bool postgres_ask_ahead(struct postgres *postgres, char *sql, struct err *err);
+
 /* After postgres_run with a COPY … FROM STDIN as its last statement: these send the lines, and end
  * the COPY. */
 MUST_CHECK bool postgres_copy_put(struct postgres *postgres, const char *lines, size_t size,

@@ -374,7 +374,8 @@ void postgres_disconnect(struct postgres *postgres)
         postgres->connection = NULL;
     }
     free(postgres->prepared);
-    postgres->prepared = NULL;
+    free(postgres->asked_ahead);
+    postgres->prepared = postgres->asked_ahead = NULL;
 }
 
 bool postgres_is_connected(const struct postgres *postgres)

@@ -160,16 +160,28 @@ bool postgres_job_run_begin(struct postgres *postgres, char *sql, int columns,
     return ok;
 }
 
+static char *job_begin_sql(const char *job, const char *before, const char *after)
+{
+    char *name = postgres_quote_text(job);
+    char *sql = mem_print(POSTGRES_BEGIN "%s" LOCK_SQL "%s", before, name, after);
+
+    free(name);
+    return sql;
+}
+
+bool postgres_job_begin_ahead(struct postgres *postgres, const char *job, struct err *err)
+{
+    return postgres_ask_ahead(postgres, job_begin_sql(job, "", FOR_BATCH_SQL), err);
+}
+
 bool postgres_job_begin(struct postgres *postgres, const char *job,
                         struct postgres_xact_start *begun_out, struct postgres_job *found_out,
                         struct err *err)
 {
     const char *locks = begun_out == NULL ? POSTGRES_MEMBER_LOCKS : "";
-    char *name = postgres_quote_text(job);
-    bool ok = postgres_job_run_begin(postgres, mem_print(POSTGRES_BEGIN "%s" LOCK_SQL, locks, name),
-                                     WRITTEN_COUNT, begun_out, err);
+    bool ok = postgres_job_run_begin(postgres, job_begin_sql(job, locks, ""), WRITTEN_COUNT,
+                                     begun_out, err);
 
-    free(name);
     if (ok) {
         job_from_row(postgres, found_out);
     }

@@ -74,6 +74,10 @@ MUST_CHECK bool postgres_job_begin(struct postgres *postgres, const char *job,
                                    struct postgres_xact_start *begun_out,
                                    struct postgres_job *found_out, struct err *err);
 
+/* Sends a batch's postgres_job_begin, so that the server works on it until that is called. */
+MUST_CHECK bool postgres_job_begin_ahead(struct postgres *postgres, const char *job,
+                                         struct err *err);
+
 /* For postgres_job_begin and postgres_offset_begin: postgres_run of statements that end with a
  * RETURNING of so many columns. `begun_out` is as there, and takes no further round trip. */
 MUST_CHECK bool postgres_job_run_begin(struct postgres *postgres, char *sql, int columns,

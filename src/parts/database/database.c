@@ -216,7 +216,10 @@ static bool database_load_columns(struct database *database, void *arg, struct e
             database_columns_find_foreign_keys(&columns, database_warn, NULL, err);
         return database->has_warned;
     }
-    return true;
+    /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */
+    return database->is_shared || !output_table_is_finished(database->job->pipeline->table) ||
+           postgres_job_begin_ahead(database->postgres, database->job->runtime.config->job_name,
+                                    err);
 }
 
 bool database_prepare(struct database *database, struct err *err)
