@@ -125,7 +125,7 @@ static bool prepare_next(struct settling *settling, struct err *err)
     return err->topic[0] != '\0';
 }
 
-/* True: the next batch has its rows already. It is staged at once, and that sync does for both. A
+/* True: the next batch's rows are under way. It is staged at once, and that sync does for both. A
  * power failure before it is like a kill before the settlement. */
 static bool syncs_with_next(const struct job *job)
 {

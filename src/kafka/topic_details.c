@@ -47,7 +47,7 @@ static void ask_ids(struct topic_metadata *metadata)
     free(names);
 }
 
-/* Those of take_config. All settings of a topic would be four times as many bytes. */
+/* Those of take_config. All settings of a topic would be three times as many bytes. */
 static void resource_name_configs(rd_kafka_ConfigResource_t *resource)
 {
     static const char *const NAMES[] = {"max.message.bytes",
