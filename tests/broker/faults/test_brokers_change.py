@@ -7,9 +7,10 @@ import types
 import pytest
 
 from kafka import Kafka, free_ports
-from proxy import Api, Proxy, alter, cut_before
+from proxy import Api, Proxy, alter, answer, cut_before
 from service import PATCHED
 from trouble import await_true
+from wire import Error, refusal
 
 COUNT = 300
 FINDING = {Api.API_VERSIONS, Api.METADATA, Api.FIND_COORDINATOR}
@@ -33,6 +34,13 @@ def move(kafka):
     kafka.start()
 
 
+def only_tell_the_way(proxy):
+    """So clients must take the new address. Records are refused as by a broker that doesn't lead: a producer whose
+    connection is cut at each first request has none on which to ask for the leader."""
+    proxy.add(answer(lambda request: refusal(request, Error.NOT_LEADER_OR_FOLLOWER)), api=Api.PRODUCE, times=None)
+    proxy.add(cut_before(), api=set(Api) - FINDING, times=None)
+
+
 def test_a_job_that_waits_finds_moved_brokers_through_bootstrap_servers(peer, new_job):
     """The address in the settings is the broker's own at first, and later leads to it, as a name or a load balancer does."""
     with Kafka() as kafka:
@@ -45,7 +53,7 @@ def test_a_job_that_waits_finds_moved_brokers_through_bootstrap_servers(peer, ne
             move(kafka)
             job.topics = job.outputs_at = peer.at(f"127.0.0.1:{kafka.port}")
             with Proxy([types.SimpleNamespace(proxy_port=first_port, proxied_port=kafka.port)]) as proxy:
-                proxy.add(cut_before(), api=set(Api) - FINDING, times=None)     # so clients must take the new address
+                only_tell_the_way(proxy)
                 job.feed(COUNT, first=moves * COUNT)
                 await_settled(job, (moves + 1) * COUNT)
         job.service.stop()
