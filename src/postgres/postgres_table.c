@@ -19,40 +19,47 @@ struct postgres_table {
 
 /* OFFSET 0 makes the planner look each type up. A join, or an EXISTS without it, may read a whole
  * catalog: then each table would cost as much as all of them. */
-#define WAY_TYPE_SQL "LATERAL (SELECT * FROM pg_type WHERE oid = type OFFSET 0) t"
 #define TYPED_COLUMNS_SQL                                                                          \
     "pg_attribute, LATERAL (SELECT * FROM pg_type WHERE oid = atttypid OFFSET 0) t"
+
+/* What COLUMNS_SQL keeps of a type, so that it looks each one up once. `next`: the type that a
+ * domain or an array is made of; else 0. */
+#define STEP_NAMES "next, next_typmod, is_domain, its_default, its_notnull, category"
+#define STEP_SQL                                                                                   \
+    "CASE WHEN typtype = 'd' THEN typbasetype WHEN typinput = 'array_in'::regproc THEN typelem"    \
+    " ELSE 0 END, typtypmod, typtype = 'd', typdefault, typnotnull, typcategory"
 
 /* Follows each column's type through domains and arrays, down to its base type.
  *
  * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut
- * a value off where an assignment refuses it, so these go without their length. */
+ * a value off where an assignment refuses it, so these go without their length.
+ * Collation 100 is the default one, which is always deterministic. */
 #define COLUMNS_SQL                                                                                \
-    "WITH RECURSIVE way (attnum, type, typmod, list, list_typmod, fallback, required) AS ("        \
-    " SELECT attnum, atttypid, atttypmod, 0::oid, -1, NULL::text COLLATE \"C\", attnotnull"        \
-    " FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped UNION ALL"      \
-    " SELECT attnum, CASE WHEN typtype = 'd' THEN typbasetype ELSE typelem END,"                   \
-    " greatest(typmod, typtypmod), CASE WHEN list = 0 AND typtype <> 'd' THEN type ELSE list END," \
-    " CASE WHEN list = 0 AND typtype <> 'd' THEN typmod ELSE list_typmod END,"                     \
-    " coalesce(fallback, CASE WHEN list = 0 THEN typdefault END),"                                 \
-    " required OR (list = 0 AND typnotnull)"                                                       \
-    " FROM way, " WAY_TYPE_SQL " WHERE typtype = 'd' OR typinput = 'array_in'::regproc) "          \
+    "WITH RECURSIVE way (attnum, attname, hasdef, made, collid, type, typmod, list, list_typmod,"  \
+    " fallback, required, " STEP_NAMES ") AS ("                                                    \
+    " SELECT attnum, attname, atthasdef, CASE WHEN attgenerated <> '' THEN 'generated'"            \
+    " WHEN attidentity = 'a' THEN 'always' WHEN attidentity = 'd' THEN 'by default' END,"          \
+    " attcollation, atttypid, atttypmod, 0::oid, -1, NULL::text COLLATE \"C\", "                   \
+    "attnotnull, " STEP_SQL " FROM " TYPED_COLUMNS_SQL                                             \
+    " WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped UNION ALL"                        \
+    " SELECT attnum, attname, hasdef, made, collid, next, greatest(typmod, next_typmod),"          \
+    " CASE WHEN list = 0 AND NOT is_domain THEN type ELSE list END,"                               \
+    " CASE WHEN list = 0 AND NOT is_domain THEN typmod ELSE list_typmod END,"                      \
+    " coalesce(fallback, CASE WHEN list = 0 THEN its_default END),"                                \
+    " required OR (list = 0 AND its_notnull), " STEP_SQL                                           \
+    " FROM way, LATERAL (SELECT * FROM pg_type WHERE oid = next OFFSET 0) t WHERE next <> 0) "     \
     "SELECT json_agg(json_build_object('name', attname,"                                           \
     " 'type', format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END,"             \
     " 'cast', format_type(coalesce(nullif(list, 0), type),"                                        \
-    "  CASE WHEN typcategory IN ('S', 'V') THEN -1 WHEN list <> 0 THEN list_typmod"                \
-    "  ELSE typmod END),"                                                                          \
-    " 'default', coalesce((SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE atthasdef"     \
-    "  AND adrelid = c.oid AND adnum = a.attnum), fallback), 'required', required,"                \
-    " 'made', CASE WHEN attgenerated <> '' THEN 'generated' WHEN attidentity = 'a' THEN 'always'"  \
-    "  WHEN attidentity = 'd' THEN 'by default' END,"                                              \
+    "  CASE WHEN category IN ('S', 'V') THEN -1 WHEN list <> 0 THEN list_typmod ELSE typmod END)," \
+    " 'default', coalesce(CASE WHEN hasdef THEN (SELECT pg_get_expr(adbin, adrelid)"               \
+    "  FROM pg_attrdef WHERE adrelid = c.oid AND adnum = attnum) END, fallback),"                  \
+    " 'required', required, 'made', made,"                                                         \
     " 'checked', c.relchecks > 0 AND EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND" \
-    "  contype = 'c' AND a.attnum = ANY (conkey)),"                                                \
-    " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND"                                \
-    "  (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation))"                   \
-    " ORDER BY a.attnum) "                                                                         \
-    "FROM way JOIN pg_attribute a ON attrelid = c.oid AND a.attnum = way.attnum, " WAY_TYPE_SQL    \
-    " WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc"
+    "  contype = 'c' AND attnum = ANY (conkey)),"                                                  \
+    " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND (collid = 100 OR"               \
+    "  (SELECT collisdeterministic FROM pg_collation WHERE oid = collid)))"                        \
+    " ORDER BY attnum) FROM way WHERE next = 0"
 
 /* Expression indexes and partial indexes don't count as keys. */
 #define KEYS_SQL                                                                                   \
@@ -82,10 +89,12 @@ struct postgres_table {
     "  (indisexclusion OR indisunique AND (NOT indisvalid OR indexprs IS NOT NULL OR"              \
     "  indpred IS NOT NULL)) OFFSET 0)"
 
-/* For table_def.has_row_checks. */
+/* For table_def.has_row_checks. Most columns need no look at their type: see ALTER_SQL. */
 #define ROW_CHECKS_SQL                                                                             \
     "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
     " (SELECT FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND attnum > 0 AND"                \
+    "  (attgenerated <> '' OR atttypid >= 10000 OR atttypmod >= 0 OR"                              \
+    "  atttypid IN ('bit'::regtype, 'varbit'::regtype)) AND"                                       \
     "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
     "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
     "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)"
