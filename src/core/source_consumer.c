@@ -81,14 +81,14 @@ void source_consumer_free(struct source_consumer *consumer, bool waits)
 
 void source_consumer_expect(struct source_consumer *consumer, const char *topic)
 {
-    rd_kafka_topic_t *handle;
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(consumer->client, topic, NULL);
 
     for (size_t i = 0; i < consumer->topic_count; i++) {
-        if (strcmp(rd_kafka_topic_name(consumer->topics[i]), topic) == 0) {
+        if (consumer->topics[i] == handle) { /* a topic has one handle, which counts its users */
+            rd_kafka_topic_destroy(handle);
             return;
         }
     }
-    handle = rd_kafka_topic_new(consumer->client, topic, NULL);
     if (handle != NULL) {
         consumer->topics =
             mem_grow(consumer->topics, consumer->topic_count + 1, sizeof(consumer->topics[0]));
