@@ -11,16 +11,34 @@ struct postgres_table {
     char *asked;           /* the name that it is found by */
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
-    char *version;         /* VERSION_SQL, as it was then */
+    char *version;         /* of SUMMARY_SQL, as it was then */
     char *fingerprint;     /* FINGERPRINT_SQL, likewise; "" = it has none */
     bool is_listed;        /* it is among those of the query that is being made */
     bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
 
+/* Members of table_def.h's JSON, for concat(). One that is null or false is left out, which
+ * saves half of what PostgreSQL writes, the job parses and the ledger stores. */
+#define MEMBER(name, value)   ", ',\"" name "\":' || to_json(" value ")"
+#define FLAG(name, condition) ", CASE WHEN " condition " THEN ',\"" name "\":true' END"
+
 /* OFFSET 0 makes the planner look each type up. A join, or an EXISTS without it, may read a whole
  * catalog: then each table would cost as much as all of them. */
 #define TYPED_COLUMNS_SQL                                                                          \
     "pg_attribute, LATERAL (SELECT * FROM pg_type WHERE oid = atttypid OFFSET 0) t"
+
+/* What one look at the columns of the table c.oid tells. `version` changes with each change of a
+ * column: that rewrites its row in the catalog. The others spare most tables further looks. */
+#define SUMMARY_SQL                                                                                \
+    "LATERAL (SELECT sum(xmin::text::bigint) AS version, max(atttypid) AS newest_type,"            \
+    " count(*) FILTER (WHERE attisdropped) AS dropped, bool_or(" MAY_CHECK_SQL ") AS may_check"    \
+    " FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0) summary"
+
+/* False: the column surely has no check that only writing a row can test. Types with oids below
+ * 10000 are built in, and are neither domains nor enums. */
+#define MAY_CHECK_SQL                                                                              \
+    "attgenerated <> '' OR atttypid >= 10000 OR atttypmod >= 0 OR"                                 \
+    " atttypid IN ('bit'::regtype, 'varbit'::regtype)"
 
 /* What COLUMNS_SQL keeps of a type, so that it looks each one up once. `next`: the type that a
  * domain or an array is made of; else 0. */
@@ -28,6 +46,8 @@ struct postgres_table {
 #define STEP_SQL                                                                                   \
     "CASE WHEN typtype = 'd' THEN typbasetype WHEN typinput = 'array_in'::regproc THEN typelem"    \
     " ELSE 0 END, typtypmod, typtype = 'd', typdefault, typnotnull, typcategory"
+
+/* clang-format off */
 
 /* Follows each column's type through domains and arrays, down to its base type.
  *
@@ -48,124 +68,144 @@ struct postgres_table {
     " coalesce(fallback, CASE WHEN list = 0 THEN its_default END),"                                \
     " required OR (list = 0 AND its_notnull), " STEP_SQL                                           \
     " FROM way, LATERAL (SELECT * FROM pg_type WHERE oid = next OFFSET 0) t WHERE next <> 0) "     \
-    "SELECT json_agg(json_build_object('name', attname,"                                           \
-    " 'type', format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END,"             \
-    " 'cast', format_type(coalesce(nullif(list, 0), type),"                                        \
-    "  CASE WHEN category IN ('S', 'V') THEN -1 WHEN list <> 0 THEN list_typmod ELSE typmod END)," \
-    " 'default', coalesce(CASE WHEN hasdef THEN (SELECT pg_get_expr(adbin, adrelid)"               \
-    "  FROM pg_attrdef WHERE adrelid = c.oid AND adnum = attnum) END, fallback),"                  \
-    " 'required', required, 'made', made,"                                                         \
-    " 'checked', c.relchecks > 0 AND EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND" \
-    "  contype = 'c' AND attnum = ANY (conkey)),"                                                  \
-    " 'literal', type IN ('text'::regtype, 'varchar'::regtype) AND (collid = 100 OR"               \
-    "  (SELECT collisdeterministic FROM pg_collation WHERE oid = collid)))"                        \
-    " ORDER BY attnum) FROM way WHERE next = 0"
+    "SELECT string_agg(concat('{\"name\":', to_json(attname)"                                      \
+    MEMBER("type", "format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END")       \
+    MEMBER("cast", "CASE WHEN category IN ('S', 'V') AND (list <> 0 OR typmod <> -1) THEN"         \
+                   " format_type(coalesce(nullif(list, 0), type), -1)"                             \
+                   " WHEN list <> 0 THEN format_type(list, list_typmod) END")                      \
+    MEMBER("default", "coalesce(CASE WHEN hasdef THEN (SELECT pg_get_expr(adbin, adrelid) FROM"    \
+                      " pg_attrdef WHERE adrelid = c.oid AND adnum = attnum) END, fallback)")      \
+    MEMBER("made", "made")                                                                         \
+    FLAG("required", "required")                                                                   \
+    FLAG("checked", "c.relchecks > 0 AND EXISTS (SELECT FROM pg_constraint WHERE"                  \
+                    " conrelid = c.oid AND contype = 'c' AND attnum = ANY (conkey))")              \
+    FLAG("literal", "type IN ('text'::regtype, 'varchar'::regtype) AND (collid = 100 OR"           \
+                    " (SELECT collisdeterministic FROM pg_collation WHERE oid = collid))")         \
+    ", '}'), ',' ORDER BY attnum) FROM way WHERE next = 0"
 
-/* Expression indexes and partial indexes don't count as keys. */
-#define KEYS_SQL                                                                                   \
-    "SELECT json_agg(json_build_object('primary', indisprimary, 'deferrable', NOT indimmediate,"   \
-    " 'columns', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute"                      \
-    "  WHERE attrelid = c.oid AND attnum = ANY (indkey[0:indnkeyatts - 1])))"                      \
-    " ORDER BY NOT indisprimary, indexrelid) FROM pg_index "                                       \
-    "WHERE indrelid = c.oid AND indisunique AND indisvalid AND indexprs IS NULL AND indpred IS "   \
-    "NULL"
+/* What one look at the table's indexes tells. Expression indexes and partial indexes don't count as
+ * keys. `has_others`: some other index can refuse a row. */
+#define IS_KEY_SQL "indisunique AND indisvalid AND indexprs IS NULL AND indpred IS NULL"
+#define INDEXES_SQL                                                                                \
+    "LATERAL (SELECT string_agg(concat('{\"columns\":', to_json(ARRAY (SELECT attname FROM"        \
+    " pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey[0:indnkeyatts - 1])"            \
+    " ORDER BY attnum))"                                                                           \
+    FLAG("primary", "indisprimary")                                                                \
+    FLAG("deferrable", "NOT indimmediate")                                                         \
+    ", '}'), ',' ORDER BY NOT indisprimary, indexrelid) FILTER (WHERE " IS_KEY_SQL ") AS keys,"    \
+    " count(*) > 1 AS has_several, bool_or(indisexclusion OR NOT (" IS_KEY_SQL ")) AS has_others"  \
+    " FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) indexes"
 
-/* As a replica, the session neither checks foreign keys nor runs ordinary triggers. A table's
- * partitions may have triggers and indexes of their own. */
-#define TRIGGER_SQL                                                                                \
-    "SELECT FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND "                \
-    "tgenabled IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")"
+/* `family`: the table and its partitions, which may have triggers and indexes of their own. As a
+ * replica, the session neither checks foreign keys nor runs ordinary triggers. */
+#define FAMILY_SQL                                                                                 \
+    "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
+    "LATERAL (SELECT CASE WHEN relkind = 'p' THEN ARRAY (SELECT relid::oid FROM"                   \
+    "  pg_partition_tree(c.oid)) ELSE ARRAY[c.oid] END AS family,"                                 \
+    " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
+    "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f, "                                        \
+    "LATERAL (SELECT CASE WHEN relhastriggers OR relkind = 'p' THEN (SELECT"                       \
+    "  CASE WHEN bool_or(tgtype & 1 = 1) THEN 'single' WHEN count(*) > 0 THEN 'kept' END"          \
+    "  FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND"                      \
+    "  tgenabled IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")) END"              \
+    " AS trigger_order OFFSET 0) triggers"
 
+/* For table_def.order and is_ordered_by_keys, and the tables that its rows depend on. */
 #define ORDER_SQL                                                                                  \
-    "CASE WHEN EXISTS (" TRIGGER_SQL " AND tgtype & 1 = 1) THEN 'single'"                          \
-    " WHEN EXISTS (" TRIGGER_SQL ") OR c.oid = ANY (parents) OR c.relhasrules OR EXISTS"           \
-    " (SELECT FROM pg_index WHERE indrelid = ANY (family) AND (indisunique OR indisexclusion)"     \
-    "  GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END"
+    MEMBER("order", "coalesce(trigger_order, CASE WHEN c.oid = ANY (parents) OR relhasrules OR"    \
+                    " has_several OR relkind = 'p' AND EXISTS (SELECT FROM pg_index WHERE"         \
+                    " indrelid = ANY (family) AND (indisunique OR indisexclusion)"                 \
+                    " GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END)")                    \
+    FLAG("key_order", "relkind = 'r' AND NOT relhasrules AND c.oid <> ALL (parents) AND"           \
+                      " trigger_order IS NULL AND has_others IS NOT TRUE")                         \
+    MEMBER("parents", "nullif(parents, '{}')::bigint[]")                                           \
+    MEMBER("cascades", "CASE WHEN parents <> '{}' THEN ARRAY (SELECT confrelid::bigint FROM"       \
+                       " pg_constraint WHERE conrelid = c.oid AND confrelid = ANY (parents) AND"   \
+                       " confdeltype IN ('c', 'n', 'd') ORDER BY 1) END")                          \
+    MEMBER("bases", "CASE WHEN relispartition OR relkind = 'p' THEN ARRAY (SELECT"                 \
+                    " relid::bigint FROM pg_partition_ancestors(c.oid) ORDER BY 1)"                \
+                    " ELSE nullif(ARRAY (SELECT inhparent::bigint FROM pg_inherits"                \
+                    " WHERE inhrelid = c.oid ORDER BY 1), '{}') END")                              \
+    FLAG("heirs", "relkind = 'r' AND relhassubclass")
 
-/* For table_def.is_ordered_by_keys. */
-#define KEYS_ORDER_SQL                                                                             \
-    "'key_order', relkind = 'r' AND NOT relhasrules AND c.oid <> ALL (parents) AND NOT EXISTS"     \
-    " (" TRIGGER_SQL ") AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND"           \
-    "  (indisexclusion OR indisunique AND (NOT indisvalid OR indexprs IS NOT NULL OR"              \
-    "  indpred IS NOT NULL)) OFFSET 0)"
+/* What writing a row meets. `judges` is table_def.has_row_checks. `limited`: the commands that row
+ * security doesn't allow the role for every row. */
+#define WRITING_SQL                                                                                \
+    FLAG("copy", "relkind IN ('r', 'p') AND NOT relrowsecurity")                                   \
+    FLAG("xmin", "relkind IN ('r', 'p') AND has_table_privilege(c.oid, 'SELECT')")                 \
+    FLAG("utc", "extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                          \
+                " extract(timezone FROM timestamptz '2000-07-01') = 0")                            \
+    FLAG("judges", "relchecks > 0 OR relkind = 'p' OR relispartition OR relrowsecurity OR"         \
+                   " may_check AND EXISTS (SELECT FROM " TYPED_COLUMNS_SQL " WHERE"                \
+                   " attrelid = c.oid AND attnum > 0 AND (" MAY_CHECK_SQL ") AND"                  \
+                   " (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                 \
+                   " (typcategory = 'A' AND atttypmod >= 0) OR"                                    \
+                   " (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)")        \
+    MEMBER("limited", "CASE WHEN relrowsecurity AND row_security_active(c.oid) THEN (SELECT"       \
+                      " string_agg(cmd, '' ORDER BY cmd) FROM unnest('{r,w,d}'::text[]) cmd WHERE" \
+                      " (SELECT bool_or(polpermissive AND is_all) AND"                             \
+                      " bool_and(polpermissive OR is_all) FROM pg_policy,"                         \
+                      " LATERAL (SELECT pg_get_expr(polqual, polrelid) = 'true' AS is_all) q"      \
+                      " WHERE polrelid = c.oid AND polcmd::text IN (cmd, '*') AND EXISTS (SELECT"  \
+                      " FROM unnest(polroles) r WHERE r = 0 OR pg_has_role(r, 'USAGE')))"          \
+                      " IS NOT TRUE) END")
 
-/* For table_def.has_row_checks. Most columns need no look at their type: see ALTER_SQL. */
-#define ROW_CHECKS_SQL                                                                             \
-    "c.relchecks > 0 OR c.relkind = 'p' OR c.relispartition OR c.relrowsecurity OR EXISTS"         \
-    " (SELECT FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND attnum > 0 AND"                \
-    "  (attgenerated <> '' OR atttypid >= 10000 OR atttypmod >= 0 OR"                              \
-    "  atttypid IN ('bit'::regtype, 'varbit'::regtype)) AND"                                       \
-    "  (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                               \
-    "  (typcategory = 'A' AND atttypmod >= 0) OR"                                                  \
-    "  (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)"
+/* For table/alter.h: the primary key's name, the columns of domains, the labels of enums, and the
+ * columns that the table is partitioned by. */
+#define ALTER_SQL                                                                                  \
+    MEMBER("primary", "(SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND"              \
+                      " contype = 'p')")                                                           \
+    MEMBER("domains", "CASE WHEN newest_type >= 10000 THEN (SELECT json_object_agg(attname, true"  \
+                      " ORDER BY attnum) FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND"    \
+                      " atttypid >= 10000 AND (typtype = 'd' OR"                                   \
+                      " (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))) END")          \
+    MEMBER("labels", "CASE WHEN newest_type >= 10000 THEN (SELECT json_object_agg(attname, ARRAY"  \
+                     " (SELECT enumlabel FROM pg_enum WHERE enumtypid = e.oid"                     \
+                     " ORDER BY enumsortorder) ORDER BY attnum) FROM " TYPED_COLUMNS_SQL           \
+                     " JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e' THEN t.oid"             \
+                     " WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                 \
+                     " WHERE attrelid = c.oid AND atttypid >= 10000 AND e.typtype = 'e') END")     \
+    MEMBER("partitioned_by", "CASE WHEN relkind = 'p' THEN (SELECT json_object_agg(attname, true"  \
+                             " ORDER BY attname) FROM pg_partitioned_table JOIN pg_attribute ON"   \
+                             " attrelid = partrelid AND attnum = ANY (partattrs)"                  \
+                             " WHERE partrelid = ANY (family)) END")                               \
+    MEMBER("dropped", "nullif(dropped, 0)")
+
+/* clang-format on */
 
 /* The table or a partition of it, if it is UNLOGGED or foreign: after a crash its rows may not
  * agree with oncesink_job. */
 #define UNSAFE_SQL                                                                                 \
-    "SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class WHERE "               \
-    "oid = ANY (family) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1"
-
-/* For table/alter.h: the primary key's name, the columns of domains, and the labels of enums. Types
- * with oids below 10000 are built in, and are neither. */
-#define ALTER_SQL                                                                                  \
-    "'primary', (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),"     \
-    " 'domains', (SELECT json_object_agg(attname, true ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
-    "  WHERE attrelid = c.oid AND atttypid >= 10000 AND"                                           \
-    "  (typtype = 'd' OR (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))),"             \
-    " 'labels', (SELECT json_object_agg(attname, ARRAY (SELECT enumlabel FROM pg_enum"             \
-    "  WHERE enumtypid = e.oid ORDER BY enumsortorder) ORDER BY attnum) FROM " TYPED_COLUMNS_SQL   \
-    "  JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e'"                                        \
-    "  THEN t.oid WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                      \
-    "  WHERE attrelid = c.oid AND atttypid >= 10000 AND e.typtype = 'e'), " EVENTS_SQL
-
-/* The columns that the table is partitioned by, and the parents whose deletes change its rows. */
-#define EVENTS_SQL                                                                                 \
-    "'partitioned_by', (SELECT json_object_agg(attname, true ORDER BY attname) FROM"               \
-    "  pg_partitioned_table JOIN pg_attribute ON attrelid = partrelid AND attnum = ANY "           \
-    "(partattrs)"                                                                                  \
-    "  WHERE partrelid = ANY (family)),"                                                           \
-    " 'cascades', ARRAY (SELECT confrelid::bigint FROM pg_constraint WHERE conrelid = c.oid AND"   \
-    "  confrelid = ANY (parents) AND confdeltype IN ('c', 'n', 'd') ORDER BY 1)"
-
-/* `limited`: the commands that row security doesn't allow the role for every row. */
-#define LIMITS_SQL                                                                                 \
-    "'dropped', (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND attisdropped),"      \
-    " 'limited', (SELECT string_agg(cmd, '' ORDER BY cmd) FROM unnest('{r,w,d}'::text[]) cmd"      \
-    "  WHERE c.relrowsecurity AND row_security_active(c.oid) AND"                                  \
-    "  (SELECT bool_or(polpermissive AND is_all) AND bool_and(polpermissive OR is_all)"            \
-    "   FROM pg_policy, LATERAL (SELECT pg_get_expr(polqual, polrelid) = 'true' AS is_all) q"      \
-    "   WHERE polrelid = c.oid AND polcmd::text IN (cmd, '*') AND EXISTS"                          \
-    "   (SELECT FROM unnest(polroles) r WHERE r = 0 OR pg_has_role(r, 'USAGE'))) IS NOT TRUE)"
-
-/* Changes with each change of a column of the table c.oid: that rewrites its row in the catalog. */
-#define VERSION_SQL "(SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid)"
+    "LEFT JOIN LATERAL (SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class"   \
+    " WHERE (c.relkind <> 'r' OR c.relpersistence = 'u') AND oid = ANY (family) AND"               \
+    " (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1) unsafe ON true"
 
 /* Changes with anything that TABLES_SQL tells of the table c, at a small part of its cost. It is
  * null where that depends on more than the table's own rows in the catalog: on partitions, on
  * policies, or on types that users have made, whose oids begin at 16384. */
 #define FINGERPRINT_SQL                                                                            \
-    "CASE WHEN c.relkind = 'r' AND NOT c.relispartition AND NOT c.relrowsecurity THEN"             \
-    " (SELECT sum(xmin::text::bigint) FROM pg_attribute WHERE attrelid = c.oid"                    \
-    "  HAVING max(atttypid) < 16384) || (c.oid, c.oid::regclass, c.xmin, c.relhassubclass,"        \
+    "CASE WHEN relkind = 'r' AND NOT relispartition AND NOT relrowsecurity AND"                    \
+    " newest_type < 16384 THEN (version, c.oid, c.oid::regclass, c.xmin, relhassubclass,"          \
     " has_table_privilege(c.oid, 'SELECT'), current_setting('TimeZone'),"                          \
     " current_setting('session_replication_role'),"                                                \
     " ARRAY (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid),"           \
     " ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),"                     \
     " ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),"                              \
-    " ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid),"                                  \
+    " CASE WHEN relhastriggers THEN"                                                               \
+    "  ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid) END,"                             \
     " ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid))::text END"
 
 /* A row for each name of the array, with its table c if there is one. */
 #define ASKED_SQL                                                                                  \
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
-    "LEFT JOIN pg_class c ON c.oid = to_regclass(name)"
+    "LEFT JOIN pg_class c ON c.oid = to_regclass(name), " SUMMARY_SQL
 
 /* PostgreSQL locks the tables when it parses the WITH, and never runs it. So this needs no
  * permission, unlike LOCK TABLE. The second statement sees what was committed during the wait. */
 #define LOCK_SQL                                                                                   \
-    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT " VERSION_SQL " FROM (SELECT place,"         \
+    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT version FROM (SELECT place,"                 \
     " to_regclass(name) AS oid FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place)"      \
-    " OFFSET 0) c ORDER BY place"
+    " OFFSET 0) c, " SUMMARY_SQL " ORDER BY place"
 
 #define CONFIRM_SQL "SET LOCAL jit = off; SELECT " FINGERPRINT_SQL " " ASKED_SQL " ORDER BY place"
 
@@ -174,24 +214,10 @@ enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION, TABLE
 /* A row for each name of the array, in its order. Some parts are put in later: a C compiler needn't
  * accept so long a string. */
 #define TABLES_SQL                                                                                 \
-    "SELECT CASE WHEN c.oid IS NOT NULL THEN json_build_object('name', c.oid::regclass,"           \
-    " 'database', true, 'id', c.oid::bigint, 'columns', (%s),"                                     \
-    " 'keys', coalesce((" KEYS_SQL "), '[]'), 'order', " ORDER_SQL ","                             \
-    " 'parents', parents::bigint[], 'copy', relkind IN ('r', 'p') AND NOT relrowsecurity,"         \
-    " 'judges', " ROW_CHECKS_SQL ","                                                               \
-    " 'heirs', relkind = 'r' AND relhassubclass,"                                                  \
-    " 'xmin', relkind IN ('r', 'p') AND has_table_privilege(c.oid, 'SELECT'),"                     \
-    " 'bases', (SELECT array_agg(id::bigint ORDER BY id) FROM (SELECT inhparent FROM pg_inherits"  \
-    "  WHERE inhrelid = c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)) b (id)),"     \
-    " 'utc', extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                              \
-    "  extract(timezone FROM timestamptz '2000-07-01') = 0, %s) END, part, "                       \
-    "is_foreign, " VERSION_SQL ", %s " ASKED_SQL ", "                                              \
-    "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
-    "LATERAL (SELECT c.oid || ARRAY (SELECT relid::oid FROM pg_partition_tree(c.oid)) AS family,"  \
-    " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
-    "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f "                                         \
-    "LEFT JOIN LATERAL (" UNSAFE_SQL ") unsafe ON true "                                           \
-    "ORDER BY place"
+    "SELECT CASE WHEN c.oid IS NOT NULL THEN concat('{\"name\":', to_json(c.oid::regclass),"       \
+    " ',\"database\":true,\"id\":', c.oid, ',\"columns\":[', (%s), '],\"keys\":[', keys, ']'"      \
+    " %s %s, '}') END, part, is_foreign, version, " FINGERPRINT_SQL " " ASKED_SQL ", " INDEXES_SQL \
+    ", " FAMILY_SQL " " UNSAFE_SQL " ORDER BY place"
 
 void postgres_tables_deinit(struct postgres_tables *tables)
 {
@@ -368,8 +394,7 @@ static bool tables_describe(struct postgres *postgres, struct table_list list, s
     if (list.count > 0) {
         ok = postgres_run(postgres,
                           mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
-                                    ALTER_SQL ", " LIMITS_SQL ", " KEYS_ORDER_SQL, FINGERPRINT_SQL,
-                                    list.names.at),
+                                    ORDER_SQL WRITING_SQL, ALTER_SQL, list.names.at),
                           err);
     }
     for (int row = 0; ok && row < (int)list.count; row++) {

@@ -283,12 +283,16 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
         (column->generation == GENERATED_BY_DEFAULT ||
          (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL));
     uint64_t number = strtoull(key_text, NULL, 10);
-    struct serial_key *seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
+    struct serial_key *seen;
     int64_t offset = builder->change->record->offset;
 
     if (!is_serial || row_part_field(def, &builder->change->row, column).json != NULL) {
         return;
     }
+    if (def->serial_keys == NULL) {
+        def->serial_keys = mem_array(SERIAL_KEYS_KEPT, sizeof(*def->serial_keys));
+    }
+    seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
     if (seen->number == number + 1 && seen->offset != offset &&
         warn_once(&def->warned, WARN_OF_KEY)) {
         log_warning("%s: records with the same key take each other's place, as the serial column "

@@ -190,6 +190,7 @@ void table_def_free(struct table_def *def)
     table_def_forget_usual(def);
     free(def->columns);
     free(def->keys);
+    free(def->serial_keys);
     free(def->source_key.columns);
     yyjson_doc_free(def->doc);
     free(def->text);
@@ -218,7 +219,17 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
 
 bool table_def_differs(const struct table_def *def, const struct table_def *old)
 {
-    return strncmp(def->text, old->text, strlen(old->text) - strlen("}")) != 0;
+    static const char OF_0_4[] = "{\"name\" : ";
+    bool differs = def->count != old->count;
+
+    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0) {
+        return strcmp(def->text, old->text) != 0;
+    }
+    for (size_t i = 0; !differs && i < def->count; i++) {
+        differs = strcmp(def->columns[i].name, old->columns[i].name) != 0 ||
+                  strcmp(def->columns[i].type, old->columns[i].type) != 0;
+    }
+    return differs;
 }
 
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,

@@ -166,7 +166,7 @@ struct table_def {
     bool
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
     unsigned warned;         /* for warn_once */
-    struct serial_key serial_keys[SERIAL_KEYS_KEPT]; /* recent keys, for warn_of_serial */
+    struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
     struct usual_field *usual_fields;
     size_t usual_count;
 };
@@ -217,7 +217,8 @@ void table_def_forget_usual(struct table_def *def);
  * the table and for each column whose type is unchanged. Either may be NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
-/* The table has changed. An earlier release has stored fewer members, at the end of the JSON. */
+/* The table has changed. Release 0.4 has stored another text for the same table: if `old` is such a
+ * one, only the columns' names and types count. */
 bool table_def_differs(const struct table_def *def, const struct table_def *old);
 
 /* The column for a field of that name; NULL = there is none. Case always counts here. The search
