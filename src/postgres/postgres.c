@@ -245,13 +245,14 @@ bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
     return postgres_ask(postgres, sql, err) && postgres_take_answer(postgres, err);
 }
 
-bool postgres_send(struct postgres *postgres, const char *sql, const struct buffer *parameters,
-                   size_t count, struct err *err)
+bool postgres_send_with(struct postgres *postgres, const char *sql, enum postgres_type type,
+                        const struct buffer *parameters, size_t count, struct err *err)
 {
     PGconn *connection = postgres->connection;
     const char **values = mem_array(count, sizeof(*values));
     int *sizes = mem_array(2 * count, sizeof(*sizes));
     int *formats = sizes + count;
+    Oid *types = mem_array(count, sizeof(*types));
     bool is_sent = postgres->prepared != NULL || pq.PQenterPipelineMode(connection) != 0;
 
     assert(postgres->asked_ahead == NULL);
@@ -260,6 +261,7 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
         values[i] = parameters[i].at;
         sizes[i] = (int)parameters[i].size;
         formats[i] = 1; /* binary */
+        types[i] = type;
         postgres->unflushed += parameters[i].size;
     }
     /* The statement has no name, so a pooler needn't know of it. It lasts until the next one. */
@@ -268,14 +270,15 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
         is_sent =
             pq.PQsendQueryPrepared(connection, "", (int)count, values, sizes, formats, 0) != 0;
     } else if (is_sent) {
-        is_sent =
-            pq.PQsendQueryParams(connection, sql, (int)count, NULL, values, sizes, formats, 0) != 0;
+        is_sent = pq.PQsendQueryParams(connection, sql, (int)count, types, values, sizes, formats,
+                                       0) != 0;
         free(postgres->prepared);
         postgres->prepared = mem_text(sql);
         postgres->runs = 0;
     }
     free(values);
     free(sizes);
+    free(types);
     if (!is_sent) {
         return postgres_lost(postgres, err);
     }
@@ -284,6 +287,11 @@ bool postgres_send(struct postgres *postgres, const char *sql, const struct buff
     }
     postgres->unflushed = 0;
     return postgres_flush(postgres, err);
+}
+
+bool postgres_send(struct postgres *postgres, const char *sql, struct err *err)
+{
+    return postgres_send_with(postgres, sql, POSTGRES_INFERRED, NULL, 0, err);
 }
 
 /* libpq ends each statement's results with a null one. After an error the other statements are

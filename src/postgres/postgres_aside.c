@@ -70,8 +70,8 @@ bool postgres_aside_send(struct postgres *postgres, const char *job, const char 
         parameter_of_bytes(entry->packed_row.at, entry->packed_row.size),
     };
 
-    ok = postgres_send(postgres, ADD_SQL, parameters, sizeof(parameters) / sizeof(parameters[0]),
-                       err);
+    ok = postgres_send_with(postgres, ADD_SQL, POSTGRES_INFERRED, parameters,
+                            sizeof(parameters) / sizeof(parameters[0]), err);
     free(reason);
     return ok;
 }

@@ -48,7 +48,8 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
         array_begin(&array);
         array_add(&array, postgres_writer_take_value(writer, slot, &rest, &flag));
         array_end(&array, 1);
-        ok = postgres_send(writer->postgres, statement, &array, is_there ? 1 : 0, &why);
+        ok = postgres_send_with(writer->postgres, statement, POSTGRES_TEXT_ARRAY, &array,
+                                is_there ? 1 : 0, &why);
         free(statement);
     }
     buffer_deinit(&array);

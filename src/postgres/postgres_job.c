@@ -1,6 +1,7 @@
 #include "postgres/postgres_job.h"
 
 #include "base/mem.h"
+#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -194,38 +195,36 @@ bool postgres_job_begin(struct postgres *postgres, const char *job,
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
                          const struct ledger_inputs *inputs, struct err *err)
 {
-    char *sql = NULL;
-    char *old_tables;
-    size_t size;
-    FILE *out = open_memstream(&sql, &size);
+    struct buffer json = {0};
+    char *offsets;
+    char *sql;
     bool ok;
 
-    if (out == NULL) {
-        return err_set(err, ERR_FAILED, 0, "no memory for a statement");
-    }
-    fprintf(out,
-            "UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64 ", '%s', '%s'), "
-            "written = now(), offsets = jsonb_set('[",
-            now->written.ledger, now->written.batch, now->written.stamp, now->incarnation);
+    strbuf_add(&json, "[");
     for (size_t i = 0; i < inputs->count; i++) {
         const struct ledger_input *input = &inputs->items[i];
 
-        fprintf(out,
-                "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64 ",\"topic_id\":\"%s\","
-                "\"began\":%" PRId64,
-                i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
-                input->topic_id, input->began_offset);
+        strbuf_add(&json,
+                   "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64
+                   ",\"topic_id\":\"%s\",\"began\":%" PRId64,
+                   i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
+                   input->topic_id, input->began_offset);
         if (i == 0) {
-            fprintf(out, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64, now->repeats.retried,
-                    now->repeats.reread);
+            strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
+                       now->repeats.retried, now->repeats.reread,
+                       now->old_tables != NULL ? now->old_tables : "[]");
         }
-        fputc('}', out);
+        strbuf_add(&json, "}");
     }
-    old_tables = postgres_quote_text(now->old_tables != NULL ? now->old_tables : "[]");
-    fprintf(out, "]', '{0,old_tables}', %s)", old_tables);
-    free(old_tables);
-    fclose(out);
+    strbuf_add(&json, "]");
+    offsets = postgres_quote_text(json.at);
+    sql = mem_print("UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64
+                    ", '%s', '%s'), written = now(), offsets = %s",
+                    now->written.ledger, now->written.batch, now->written.stamp, now->incarnation,
+                    offsets);
     ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
+    buffer_deinit(&json);
+    free(offsets);
     free(sql);
     return ok;
 }

@@ -483,8 +483,8 @@ bool postgres_writer_send(struct postgres_writer *writer, enum statement stateme
         array_end(&arrays->items[i], arrays->rows);
     }
     arrays->rows = arrays->size = 0;
-    return postgres_send(writer->postgres, writer->statements[statement], arrays->items, count,
-                         err);
+    return postgres_send_with(writer->postgres, writer->statements[statement], POSTGRES_TEXT_ARRAY,
+                              arrays->items, count, err);
 }
 
 /* True: PostgreSQL gets the staged value as it is. */

@@ -3,7 +3,7 @@
  *
  *     INSERT INTO orders AS t (id, cents) SELECT s.id, s.cents
  *     FROM (SELECT m AS oncesink_marks, c1::bigint AS id, c2::integer AS cents
- *           FROM (SELECT unnest($1::text[]) AS m, unnest($2::text[]) AS c1, …) u) s
+ *           FROM (SELECT unnest($1) AS m, unnest($2) AS c1, …) u) s
  *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
 #include "postgres/postgres_writer.h"
 
@@ -41,13 +41,13 @@ static void add_source(struct buffer *text, const struct postgres_writer *writer
     struct buffer arrays = {0};
     size_t parameter = first;
 
-    strbuf_add(&arrays, "unnest($%zu::text[]) AS m", parameter++);
+    strbuf_add(&arrays, "unnest($%zu) AS m", parameter++);
     strbuf_add(text, "(SELECT m AS " FLAGS);
     for (size_t i = 0; i < writer->width; i++) {
         const struct column *column = writer->slots[i].column;
 
         if (column != NULL) {
-            strbuf_add(&arrays, ", unnest($%zu::text[]) AS c%zu", parameter++, i + 1);
+            strbuf_add(&arrays, ", unnest($%zu) AS c%zu", parameter++, i + 1);
             strbuf_add(text, ", ");
             add_cast(text, column, i + 1);
             strbuf_add(text, " AS %s", column->sql_name);
@@ -188,7 +188,7 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
 
         if (column != NULL) {
             needs_source |= column->kind == COLUMN_INTERVAL;
-            strbuf_list(&casts, ", ", "unnest($%zu::text[])::%s", ++parameter, column->cast);
+            strbuf_list(&casts, ", ", "unnest($%zu)::%s", ++parameter, column->cast);
         }
     }
     if (needs_source) {
@@ -197,7 +197,7 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
         strbuf_add(text, " s");
     } else {
         add_into(text, writer, lists);
-        strbuf_add(text, "%s WHERE $1::text[] IS NOT NULL", casts.at); /* that gives $1 a type */
+        strbuf_add(text, "%s", casts.at);
     }
     buffer_deinit(&casts);
 }
@@ -418,9 +418,9 @@ char *statement_copy(const struct postgres_writer *writer)
 char *statement_try_column(const struct column *column)
 {
     if (!column->is_list && (column->kind == COLUMN_TEXT || column->kind == COLUMN_BITS)) {
-        return mem_print("SELECT '' FROM json_to_record(json_build_object('c', ($1::text[])[1])) "
+        return mem_print("SELECT '' FROM json_to_record(json_build_object('c', $1[1])) "
                          "AS r (c %s) HAVING count(c) < 0",
                          column->type);
     }
-    return mem_print("SELECT '' HAVING count(($1::text[])[1]::%s) < 0", column->cast);
+    return mem_print("SELECT '' HAVING count($1[1]::%s) < 0", column->cast);
 }

@@ -127,8 +127,8 @@ static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
 {
     chunk_count_sent(chunk, SIZE_MAX);
     chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "RELEASE chunk", NULL, 0, err) &&
-           postgres_send(chunk->writer->postgres, "SAVEPOINT chunk", NULL, 0, err);
+    return postgres_send(chunk->writer->postgres, "RELEASE chunk", err) &&
+           postgres_send(chunk->writer->postgres, "SAVEPOINT chunk", err);
 }
 
 /* `last`: the row that was added to the arrays last. */
@@ -187,7 +187,7 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
         return false;
     }
     chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", NULL, 0, err);
+    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
 }
 
 static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -512,7 +512,7 @@ bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *table
         ok = ahead_send(&ahead, err);
     }
     is_last &= ahead.count == count;
-    ok = ok && (!is_last || postgres_send(postgres, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, err));
+    ok = ok && (!is_last || postgres_send(postgres, "SET CONSTRAINTS ALL IMMEDIATE", err));
     *written_out = ahead.count;
     if (ok && (ahead.count > 0 || is_last) &&
         !postgres_finish_rows(postgres, ahead_take_old_values, &ahead, err)) {
