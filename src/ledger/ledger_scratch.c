@@ -117,6 +117,22 @@ static bool copy_answers(struct ledger *ledger, struct err *err)
                        "INSERT INTO main.oncesink_schema SELECT * FROM file.oncesink_schema", err);
 }
 
+/* The answers are copied. An older file gets here what schema/0023_state.sql would give it. */
+static bool copy_state(struct ledger *ledger, int64_t schema, struct err *err)
+{
+    enum { STATE_SCHEMA = 23 };
+
+    if (schema >= STATE_SCHEMA) {
+        return ledger_exec(
+            ledger, "INSERT INTO main.oncesink_state SELECT * FROM file.oncesink_state", err);
+    }
+    return ledger_run(ledger, err,
+                      "INSERT INTO main.oncesink_state SELECT * FROM main.oncesink_schema "
+                      "WHERE registry IN ('source', 'deletes', 'alter') "
+                      "UNION ALL SELECT 'upgraded_from', '', ?, 0",
+                      schema);
+}
+
 /* The tables and the answers are copied. An older file gets here what its upgrade would note. */
 static bool copy_origin(struct ledger *ledger, struct err *err)
 {
@@ -137,6 +153,7 @@ static bool copy_origin(struct ledger *ledger, struct err *err)
                          "SET upgraded_from = (SELECT f.upgraded_from FROM file.oncesink_ledger f)",
                          err);
     }
+    ok = ok && copy_state(ledger, schema, err);
     if (schema < LEDGER_ORIGIN_SCHEMA) {
         return ok && ledger_origin_note(ledger, schema, err);
     }

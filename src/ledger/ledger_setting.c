@@ -1,8 +1,9 @@
-/* What a start needs to know of the ones before it: the settings, the clusters, the codec, and what
- * a schema registry has answered. */
+/* What a start needs to know of the ones before it: the settings, the clusters, the codec, what
+ * they have learned, and what a schema registry has answered. */
 #include "ledger/ledger_internal.h"
 
 #include "base/log.h"
+#include "ledger/ledger_state.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -107,6 +108,25 @@ bool ledger_codec_put(struct ledger *ledger, const char *codec, struct err *err)
     }
     snprintf(ledger->identity.codec, sizeof(ledger->identity.codec), "%s", codec);
     return true;
+}
+
+/* ---- what the job has learned ---- */
+
+bool ledger_state_find(struct ledger *ledger, const char *kind, const char *name, char **value_out,
+                       struct err *err)
+{
+    static const char SQL[] = "SELECT value FROM oncesink_state WHERE kind = ? AND name = ?";
+
+    return ledger_take_text(ledger, ledger_rows(ledger, err, SQL, kind, name), value_out, err);
+}
+
+bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name, const char *value,
+                      int64_t wall_ms, struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(
+        ledger, err, "REPLACE INTO oncesink_state (kind, name, value, wall_ms) VALUES (?, ?, ?, ?)",
+        kind, name, value, wall_ms);
 }
 
 /* ---- a schema registry's answers ---- */

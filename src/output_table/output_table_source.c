@@ -9,12 +9,12 @@
 
 #include "base/log.h"
 #include "config/config_list.h"
+#include "ledger/ledger_state.h"
 #include "table/compat.h"
 
-/* Their names in the ledger's table of schema registry answers. */
-#define KEPT_AS         "source"
-#define ALTER_KEPT_AS   "alter"
-#define DELETES_KEPT_AS "deletes"
+#define STATE_SOURCE  "source"
+#define STATE_ALTER   "alter"
+#define STATE_DELETES "deletes"
 
 bool output_table_load_alter(struct output_table *table, struct target *target, struct err *err)
 {
@@ -23,7 +23,7 @@ bool output_table_load_alter(struct output_table *table, struct target *target, 
     if (target->def == NULL || table->sqlite != NULL) {
         return true;
     }
-    if (!ledger_answer_find(table->ledger, ALTER_KEPT_AS, target->name, &json, err)) {
+    if (!ledger_state_find(table->ledger, STATE_ALTER, target->name, &json, err)) {
         return false;
     }
     if (json != NULL) {
@@ -53,14 +53,14 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
         char *deletes = NULL;
 
         if (!topic->is_loaded || topic->drift.has_changed) {
-            if (!ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &json, err)) {
+            if (!ledger_state_find(table->ledger, STATE_SOURCE, topic->topic, &json, err)) {
                 return false;
             }
             drift_reset(&topic->drift, json);
             free(json);
         }
         if (!topic->is_loaded || topic->repeats.has_changed) {
-            if (!ledger_answer_find(table->ledger, DELETES_KEPT_AS, topic->topic, &deletes, err)) {
+            if (!ledger_state_find(table->ledger, STATE_DELETES, topic->topic, &deletes, err)) {
                 return false;
             }
             repeats_reset(&topic->repeats, deletes);
@@ -82,7 +82,7 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
                          struct err *err)
 {
     char *json = source_table_write(&topic->drift.source);
-    bool ok = ledger_answer_put(table->ledger, KEPT_AS, topic->topic, json, wall_ms, err);
+    bool ok = ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err);
 
     free(json);
     for (size_t i = 0; ok && i < topic->drift.signs.count; i++) {
@@ -104,8 +104,8 @@ bool output_table_store(struct output_table *table, int64_t wall_ms, struct err 
         char *deletes = topic->repeats.has_changed ? repeats_write(&topic->repeats) : NULL;
 
         ok = (!topic->drift.has_changed || source_store(table, topic, wall_ms, err)) &&
-             (deletes == NULL || ledger_answer_put(table->ledger, DELETES_KEPT_AS, topic->topic,
-                                                   deletes, wall_ms, err));
+             (deletes == NULL ||
+              ledger_state_put(table->ledger, STATE_DELETES, topic->topic, deletes, wall_ms, err));
         free(deletes);
     }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
@@ -113,7 +113,7 @@ bool output_table_store(struct output_table *table, int64_t wall_ms, struct err 
         char *json = target->alter.has_changed ? alter_write(&target->alter, target->def) : NULL;
 
         ok = json == NULL ||
-             ledger_answer_put(table->ledger, ALTER_KEPT_AS, target->name, json, wall_ms, err);
+             ledger_state_put(table->ledger, STATE_ALTER, target->name, json, wall_ms, err);
         free(json);
     }
     return ok;
@@ -148,7 +148,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
     struct source_table source = {0};
     char *stored = NULL;
     char *json;
-    bool ok = ledger_answer_find(table->ledger, KEPT_AS, topic->topic, &stored, err);
+    bool ok = ledger_state_find(table->ledger, STATE_SOURCE, topic->topic, &stored, err);
     bool is_ours = stored != NULL && source_table_read(stored, &source);
 
     *json_out = NULL;
@@ -170,7 +170,8 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
         ok = ledger_begin(table->ledger, err) &&
              ledger_finish(
                  table->ledger,
-                 ledger_answer_put(table->ledger, KEPT_AS, topic->topic, json, wall_ms, err), err);
+                 ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err),
+                 err);
     }
     source.keeps_old_forms = def != NULL && def->release != RELEASE_NONE;
     source.lacks_soft_deletes = def != NULL && !compat_has_soft_deletes(def);

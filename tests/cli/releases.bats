@@ -96,3 +96,12 @@ differences() {
     [ "$(grep -c . "$root/tests/releases/changes")" -ge 1 ]
     sed '/^[^ ]* results /d; /^[^ ]* values /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
 }
+
+# An older release would open the ledger, and misread the new flag.
+@test "a new flag in staged rows comes with a new step of the schema" {
+    steps=("$root"/schema/*.sql)
+    grep -v '^#' "$root/tests/releases/flags_of_rows" | sort --check --unique --numeric-sort
+    read -r schema letters < <(tail -n 1 "$root/tests/releases/flags_of_rows")
+    [ "$schema" -le "${#steps[@]}" ]
+    [ "$(grep -oP "^ +ROWS_\w+ = '\K." "$root/src/protocol/rows.h" | tr -d '\n')" = "$letters" ]
+}

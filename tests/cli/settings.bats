@@ -140,7 +140,7 @@ print("somebody came", flush=True)' >server 3>&- &
 @test "--version names the release and the libraries" {
     run_it --version
     [ "$status" -eq 0 ]
-    release=$(sed -n 's/^| \[\([0-9.]*\)\].* | this one |.*/\1/p' "$BATS_TEST_DIRNAME/../../CHANGELOG.md")
+    release=$(sed -n 's/^| \[\([0-9.]*\)\].* |.*/\1/p' "$BATS_TEST_DIRNAME/../../CHANGELOG.md" | head -n 1)
     [[ $output == "oncesinkd $release."* && $output == *librdkafka* && $output == *SQLite* ]]
 }
 

@@ -58,7 +58,7 @@ static void scene_make_table(const struct scene *scene)
     char *create = mem_print("CREATE TABLE t %s", scene->table != NULL ? scene->table : "");
 
     tell(&place, "DROP TABLE IF EXISTS t; "
-                 "DELETE FROM oncesink_schema WHERE registry IN ('source', 'deletes')");
+                 "DELETE FROM oncesink_state WHERE kind IN ('source', 'deletes')");
     if (scene->schema != 0) {
         ledger_close(scene_ledger);
         scene_ledger = NULL;

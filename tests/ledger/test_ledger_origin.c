@@ -5,12 +5,14 @@
 
 #include "ledger/ledger_origin.h"
 #include "ledger/ledger_scratch.h"
+#include "ledger/ledger_state.h"
 #include "sql/filled_tables.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -163,6 +165,43 @@ static void a_table_that_is_filled_anew_is_todays(void **state)
     assert_origins("0.3 from 0: a \"b");
 }
 
+/* Closes the ledger. */
+static void assert_state(struct ledger *ledger, const char *kind, const char *name,
+                         const char *expected)
+{
+    struct err err = {0};
+    char *value = NULL;
+
+    must(ledger_state_find(ledger, kind, name, &value, &err));
+    assert_string_equal(value == NULL ? "none" : value, expected);
+    free(value);
+    ledger_close(ledger);
+}
+
+static void what_0_5_has_learned_outlasts_a_cleared_cache(void **state)
+{
+    static const char *const ROWS[][3] = {{"source", "t", "1"},
+                                          {"deletes", "t", "2"},
+                                          {"alter", "t", "3"},
+                                          {"http://registry", "t", "none"},
+                                          {STATE_UPGRADED_FROM, "", "22"}};
+    enum { ROW_COUNT = sizeof(ROWS) / sizeof(ROWS[0]) };
+
+    (void)state;
+    assert_state(must_open(&place), STATE_UPGRADED_FROM, "", "none");
+    leave_ledger(22, ANSWERS "INSERT INTO oncesink_schema VALUES ('source', 't', '1', 1), "
+                             "('deletes', 't', '2', 1), ('alter', 't', '3', 1)");
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        assert_state(must_copy(), ROWS[i][0], ROWS[i][1], ROWS[i][2]);
+    }
+    ledger_close(must_open(&place));
+    tell(&place, "DELETE FROM oncesink_schema");
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        assert_state(must_copy(), ROWS[i][0], ROWS[i][1], ROWS[i][2]);
+        assert_state(must_open(&place), ROWS[i][0], ROWS[i][1], ROWS[i][2]);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, place_setup, place_teardown)
@@ -175,6 +214,7 @@ int main(void)
         TEST(a_table_that_a_person_makes_again_is_todays),
         TEST(a_table_keeps_its_origin_while_it_keeps_its_rows),
         TEST(a_table_that_is_filled_anew_is_todays),
+        TEST(what_0_5_has_learned_outlasts_a_cleared_cache),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,20 @@
+/* The table oncesink_state: what the job has learned about a topic or a table, and can't learn
+ * again. schema/README.md lists the kinds. A scratch ledger answers as its file would. Main thread.
+ */
+#ifndef LEDGER_STATE_H
+#define LEDGER_STATE_H
+
+#include "ledger/ledger.h"
+
+/* This kind has a row, with an empty name, if release 0.5 or an older one has made the ledger. */
+#define STATE_UPGRADED_FROM "upgraded_from"
+
+/* The caller frees the value. NULL = there is none. */
+MUST_CHECK bool ledger_state_find(struct ledger *ledger, const char *kind, const char *name,
+                                  char **value_out, struct err *err);
+
+/* [txn] Stores the value, in place of an earlier one. */
+MUST_CHECK bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name,
+                                 const char *value, int64_t wall_ms, struct err *err);
+
+#endif
