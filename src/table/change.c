@@ -118,7 +118,7 @@ struct known_schema {
     struct field_type type;
     uintptr_t number; /* not its address, which a later schema may get */
     size_t size;
-    char head[]; /* the bytes of a record before its payload */
+    char head[]; /* what Connect writes before the payload */
 };
 
 static void known_schema_free(struct known_schema *schema)
@@ -136,28 +136,6 @@ void change_schemas_deinit(struct change_schemas *schemas)
     *schemas = (struct change_schemas){0};
 }
 
-/* The text begins with SCHEMA_BEGIN. NULL: a schema object and SCHEMA_END don't follow. */
-static struct known_schema *known_schema_new(struct bytes text)
-{
-    size_t begin = strlen(SCHEMA_BEGIN);
-    yyjson_doc *doc = yyjson_read(text.at + begin, (size_t)text.size - begin,
-                                  YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_STOP_WHEN_DONE);
-    size_t end = begin + yyjson_doc_get_read_size(doc);
-    struct known_schema *schema = NULL;
-
-    if (yyjson_is_obj(yyjson_doc_get_root(doc)) &&
-        strncmp(text.at + end, SCHEMA_END, strlen(SCHEMA_END)) == 0) {
-        size_t size = end + strlen(SCHEMA_END);
-
-        schema = mem_zero(sizeof(*schema) + size);
-        schema->size = size;
-        memcpy(schema->head, text.at, size);
-        field_type_read_connect(&schema->type, yyjson_doc_get_root(doc));
-    }
-    yyjson_doc_free(doc);
-    return schema;
-}
-
 static void change_schemas_put_first(struct change_schemas *schemas, struct known_schema *schema,
                                      size_t from)
 {
@@ -165,33 +143,45 @@ static void change_schemas_put_first(struct change_schemas *schemas, struct know
     schemas->items[0] = schema;
 }
 
+/* The schema whose head begins the text; NULL = none is known. */
 static const struct known_schema *change_schemas_find(struct change_schemas *schemas,
                                                       struct bytes text)
 {
-    struct known_schema *found = NULL;
-    size_t at = 0;
+    for (size_t i = 0; i < schemas->count; i++) {
+        struct known_schema *schema = schemas->items[i];
 
-    for (; found == NULL && at < schemas->count; at++) {
-        struct known_schema *schema = schemas->items[at];
-
-        if (schema->size < (size_t)text.size && memcmp(schema->head, text.at, schema->size) == 0) {
-            found = schema;
+        if (schema->size <= (size_t)text.size && memcmp(schema->head, text.at, schema->size) == 0) {
+            change_schemas_put_first(schemas, schema, i);
+            return schema;
         }
     }
-    if (found == NULL) {
-        found = known_schema_new(text);
-        if (found == NULL) {
-            return NULL;
-        }
-        found->number = ++schemas->last_number;
+    return NULL;
+}
+
+/* Adds the schema unless it is known. Blanks and the order of the envelope's members don't count. */
+static const struct known_schema *change_schemas_add(struct change_schemas *schemas,
+                                                     yyjson_val *json)
+{
+    char *compact = change_json_write(json, NULL);
+    char *head = mem_print(SCHEMA_BEGIN "%s" SCHEMA_END, compact);
+    size_t size = strlen(head);
+
+    if (change_schemas_find(schemas, (struct bytes){.at = head, .size = (int64_t)size}) == NULL) {
+        struct known_schema *schema = mem_zero(sizeof(*schema) + size);
+
+        schema->number = ++schemas->last_number;
+        schema->size = size;
+        memcpy(schema->head, head, size);
+        field_type_read_connect(&schema->type, json);
         if (schemas->count == SCHEMAS_MAX) {
             known_schema_free(schemas->items[--schemas->count]);
         }
-        at = ++schemas->count;
-        schemas->items = mem_grow(schemas->items, at, sizeof(*schemas->items));
+        schemas->items = mem_grow(schemas->items, ++schemas->count, sizeof(*schemas->items));
+        change_schemas_put_first(schemas, schema, schemas->count - 1);
     }
-    change_schemas_put_first(schemas, found, at - 1);
-    return found;
+    free(head);
+    free(compact);
+    return schemas->items[0];
 }
 
 /* `rest`: all after the schema's head. False: that isn't one value and a brace. */
@@ -209,7 +199,7 @@ static bool part_read_payload(struct change *change, const struct known_schema *
     return true;
 }
 
-/* False: the text isn't byte for byte as Connect's JsonConverter writes it. */
+/* False: the schema is new, or the text isn't byte for byte as Connect's JsonConverter writes it. */
 static bool part_read_known(struct change *change, struct change_schemas *schemas,
                             struct bytes text, struct change_part *part_out)
 {
@@ -270,6 +260,7 @@ static void part_read(struct change *change, struct change_schemas *schemas, str
 {
     uintptr_t *number = is_key ? &change->key_schema : &change->value_schema;
     struct change_part *part = is_key ? &change->key : &change->row;
+    const struct known_schema *known;
     yyjson_val *schema;
 
     if (schemas != NULL && part_read_known(change, schemas, text, part)) {
@@ -283,11 +274,10 @@ static void part_read(struct change *change, struct change_schemas *schemas, str
         return;
     }
     schema = yyjson_obj_get(part->json, "schema");
-    if (yyjson_is_obj(schema)) {
-        field_type_read_connect(&change->types[is_key], schema);
-    }
+    known = yyjson_is_obj(schema) ? change_schemas_add(schemas, schema) : NULL;
+    *number = known == NULL ? 0 : known->number;
     *part = part_inside(change, yyjson_obj_get(part->json, "payload"),
-                        yyjson_is_obj(schema) ? &change->types[is_key] : NULL);
+                        known == NULL ? NULL : &known->type);
 }
 
 /* ---- Debezium's events ---- */
@@ -472,11 +462,6 @@ void change_deinit(struct change *change)
     change->value.at = NULL;
     while (change->doc_count > 0) {
         yyjson_doc_free(change->docs[--change->doc_count]);
-    }
-    for (size_t i = 0; i < sizeof(change->types) / sizeof(change->types[0]); i++) {
-        if (change->types[i].members != NULL) {
-            field_type_deinit(&change->types[i]);
-        }
     }
 }
 

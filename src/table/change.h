@@ -47,7 +47,7 @@ struct change {
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
 
-    /* Records with the same number have the same schema; 0 = there is none, or it has no number. */
+    /* Records with the same number have the same schema; 0 = there is none. */
     uintptr_t key_schema, value_schema;
 
     const struct input_record *record;
@@ -59,7 +59,6 @@ struct change {
     const struct records *records;
     struct bytes value;       /* put together on demand, if the record has only a part of it */
     struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
-    struct field_type types[2];
     /* These two come last, and aren't cleared for each record. */
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
     _Alignas(max_align_t) char room[CHANGE_ROOM_BYTES]; /* for the documents of a small record */
