@@ -294,6 +294,16 @@ bool postgres_send(struct postgres *postgres, const char *sql, struct err *err)
     return postgres_send_with(postgres, sql, POSTGRES_INFERRED, NULL, 0, err);
 }
 
+bool postgres_send_parse(struct postgres *postgres, const char *sql, struct err *err)
+{
+    assert(postgres->asked_ahead == NULL);
+    free(postgres->prepared);
+    postgres->prepared = mem_text(sql);
+    return (pq.PQenterPipelineMode(postgres->connection) != 0 &&
+            pq.PQsendPrepare(postgres->connection, "", sql, 0, NULL) != 0) ||
+           postgres_lost(postgres, err);
+}
+
 /* libpq ends each statement's results with a null one. After an error the other statements are
  * skipped. */
 bool postgres_finish_rows(struct postgres *postgres, void (*take)(void *arg, size_t statement),

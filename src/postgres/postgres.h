@@ -67,12 +67,16 @@ MUST_CHECK bool postgres_copy_end(struct postgres *postgres, struct err *err);
 enum postgres_type { POSTGRES_INFERRED = 0, POSTGRES_TEXT_ARRAY = 1009 };
 
 /* Sends a statement in pipeline mode, and doesn't wait for it. Its parameters are in PostgreSQL's
- * binary form. Until postgres_finish, only these two may use the connection. A statement with the
+ * binary form. Until postgres_finish, only these calls may use the connection. A statement with the
  * same text as the one before it is seldom parsed again. */
 MUST_CHECK bool postgres_send_with(struct postgres *postgres, const char *sql,
                                    enum postgres_type type, const struct buffer *parameters,
                                    size_t count, struct err *err);
 MUST_CHECK bool postgres_send(struct postgres *postgres, const char *sql, struct err *err);
+
+/* The same, but PostgreSQL only parses the statement. That takes its locks on the tables that it
+ * names. It needs no permission for them, and fires no trigger. */
+MUST_CHECK bool postgres_send_parse(struct postgres *postgres, const char *sql, struct err *err);
 
 /* Waits for the statements of postgres_send. After one has failed, the rest are skipped. */
 MUST_CHECK bool postgres_finish(struct postgres *postgres, struct err *err);

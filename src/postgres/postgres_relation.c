@@ -1,6 +1,7 @@
 #include "postgres/postgres_relation.h"
 
 #include "config/config_list.h"
+#include "postgres/postgres_table.h"
 #include "table/strbuf.h"
 
 /* hashtextextended depends on the server's byte order and encoding, and no version promises it. */
@@ -36,11 +37,6 @@ bool postgres_server_ask(struct postgres *postgres, struct postgres_server *serv
 }
 
 /* ---- tables ---- */
-
-/* The table and its partitions. pg_partition_tree would lock them. */
-#define FAMILY_SQL                                                                                 \
-    "WITH RECURSIVE part (id) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits, part"       \
-    " WHERE inhparent = id AND c.relkind = 'p') SELECT id FROM part"
 
 /* The table, and those that it is a partition of. */
 #define ANCESTORS_SQL                                                                              \
@@ -82,7 +78,7 @@ bool postgres_server_ask(struct postgres *postgres, struct postgres_server *serv
     " FROM pg_class r JOIN pg_namespace n ON n.oid = relnamespace"                                 \
     " WHERE nspname = parts[1]::name AND relname = parts[2]::name) END, "                          \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica,"       \
-    " ARRAY (" FAMILY_SQL ") AS family OFFSET 0) a, LATERAL (SELECT"                               \
+    " ARRAY (" POSTGRES_FAMILY_SQL ") AS family OFFSET 0) a, LATERAL (SELECT"                      \
     " EXISTS (SELECT FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND"        \
     "  tgenabled " FIRES ") OR EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND"          \
     "  ev_enabled " FIRES ") AS fires,"                                                            \

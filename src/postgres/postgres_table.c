@@ -98,21 +98,28 @@ struct postgres_table {
 
 /* `family`: the table and its partitions, which may have triggers and indexes of their own. As a
  * replica, the session neither checks foreign keys nor runs ordinary triggers. */
+#define FIRES_SQL "IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")"
 #define FAMILY_SQL                                                                                 \
     "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
-    "LATERAL (SELECT CASE WHEN relkind = 'p' THEN ARRAY (SELECT relid::oid FROM"                   \
-    "  pg_partition_tree(c.oid)) ELSE ARRAY[c.oid] END AS family,"                                 \
+    "LATERAL (SELECT CASE WHEN relkind = 'p' THEN ARRAY (" POSTGRES_FAMILY_SQL ")"                 \
+    "  ELSE ARRAY[c.oid] END AS family,"                                                           \
     " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
     "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f, "                                        \
     "LATERAL (SELECT CASE WHEN relhastriggers OR relkind = 'p' THEN (SELECT"                       \
     "  CASE WHEN bool_or(tgtype & 1 = 1) THEN 'single' WHEN count(*) > 0 THEN 'kept' END"          \
     "  FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND"                      \
-    "  tgenabled IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")) END"              \
+    "  tgenabled " FIRES_SQL ") END"                                                               \
     " AS trigger_order OFFSET 0) triggers"
+
+/* COPY passes a table's rule for INSERT by, and a statement with many rows may run it only once. */
+#define HAS_RULE_SQL                                                                               \
+    "relhasrules AND relkind <> 'v' AND EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND" \
+    " ev_type = '3' AND ev_enabled " FIRES_SQL ")"
 
 /* For table_def.order and is_ordered_by_keys, and the tables that its rows depend on. */
 #define ORDER_SQL                                                                                  \
-    MEMBER("order", "coalesce(trigger_order, CASE WHEN c.oid = ANY (parents) OR relhasrules OR"    \
+    MEMBER("order", "coalesce(CASE WHEN " HAS_RULE_SQL " THEN 'single' END, trigger_order,"        \
+                    " CASE WHEN c.oid = ANY (parents) OR relhasrules OR"                           \
                     " has_several OR relkind = 'p' AND EXISTS (SELECT FROM pg_index WHERE"         \
                     " indrelid = ANY (family) AND (indisunique OR indisexclusion)"                 \
                     " GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END)")                    \
@@ -182,9 +189,10 @@ struct postgres_table {
 
 /* Changes with anything that TABLES_SQL tells of the table c, at a small part of its cost. It is
  * null where that depends on more than the table's own rows in the catalog: on partitions, on
- * policies, or on types that users have made, whose oids begin at 16384. */
+ * policies or rules, or on types that users have made, whose oids begin at 16384. */
 #define FINGERPRINT_SQL                                                                            \
-    "CASE WHEN relkind = 'r' AND NOT relispartition AND NOT relrowsecurity AND"                    \
+    "CASE WHEN relkind = 'r' AND NOT relispartition AND NOT relrowsecurity AND NOT relhasrules "   \
+    "AND"                                                                                          \
     " newest_type < 16384 THEN (version, c.oid, c.oid::regclass, c.xmin, relhassubclass,"          \
     " has_table_privilege(c.oid, 'SELECT'), current_setting('TimeZone'),"                          \
     " current_setting('session_replication_role'),"                                                \
@@ -200,10 +208,12 @@ struct postgres_table {
     "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
     "LEFT JOIN pg_class c ON c.oid = to_regclass(name), " SUMMARY_SQL
 
-/* PostgreSQL locks the tables when it parses the WITH, and never runs it. So this needs no
- * permission, unlike LOCK TABLE. The second statement sees what was committed during the wait. */
-#define LOCK_SQL                                                                                   \
-    "WITH unused AS (SELECT ARRAY[%s]) SELECT; SELECT version FROM (SELECT place,"                 \
+/* This statement is only parsed. LOCK TABLE would refuse a foreign table, and a role that has its
+ * permissions by column. */
+#define LOCK_SQL "INSERT INTO %s DEFAULT VALUES"
+
+#define VERSIONS_SQL                                                                               \
+    "SELECT version FROM (SELECT place,"                                                           \
     " to_regclass(name) AS oid FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place)"      \
     " OFFSET 0) c, " SUMMARY_SQL " ORDER BY place"
 
@@ -451,32 +461,50 @@ bool postgres_tables_need(struct postgres_tables *tables, struct postgres *postg
            (*def_out != NULL || postgres_table_refuse_missing(postgres, name, err));
 }
 
+struct locking {
+    struct postgres *postgres;
+    struct table_list list;
+    bool has_changed; /* some table's columns have */
+};
+
+static void locking_take_versions(void *arg, size_t statement)
+{
+    struct locking *locking = arg;
+
+    (void)statement;
+    for (int row = 0; row < (int)locking->list.count; row++) {
+        struct postgres_table *table = locking->list.items[row];
+
+        if (strcmp(postgres_text(locking->postgres, row, 0), table->version) != 0) {
+            table->asked_ms = 0;
+            locking->has_changed = true;
+        }
+    }
+}
+
 bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
                           const char *const *names, size_t count, struct err *err)
 {
-    struct buffer selects = {0};
-    struct table_list list;
-    bool has_changed = false;
-    bool ok;
+    struct locking locking = {.postgres = postgres};
+    bool ok = postgres_tables_read(tables, postgres, names, count, err);
 
-    if (!postgres_tables_read(tables, postgres, names, count, err)) {
-        return false;
+    locking.list = table_list_make(tables, names, count, table_is_there);
+    for (size_t i = 0; ok && i < locking.list.count; i++) {
+        char *sql = mem_print(LOCK_SQL, locking.list.items[i]->def->name);
+
+        ok = postgres_send_parse(postgres, sql, err);
+        free(sql);
     }
-    list = table_list_make(tables, names, count, table_is_there);
-    for (size_t i = 0; i < list.count; i++) {
-        strbuf_list(&selects, ", ", "EXISTS (SELECT FROM %s)", list.items[i]->def->name);
+    /* This statement sees what was committed during the wait for the locks. */
+    if (ok && locking.list.count > 0) {
+        char *sql = mem_print(VERSIONS_SQL, locking.list.names.at);
+
+        ok = postgres_send(postgres, sql, err) &&
+             postgres_finish_rows(postgres, locking_take_versions, &locking, err);
+        free(sql);
     }
-    ok = list.count == 0 ||
-         postgres_run(postgres, mem_print(LOCK_SQL, selects.at, list.names.at), err);
-    for (int row = 0; ok && row < (int)list.count; row++) {
-        if (strcmp(postgres_text(postgres, row, 0), list.items[row]->version) != 0) {
-            list.items[row]->asked_ms = 0;
-            has_changed = true;
-        }
-    }
-    buffer_deinit(&selects);
-    table_list_deinit(&list);
-    return ok && (!has_changed ||
+    table_list_deinit(&locking.list);
+    return ok && (!locking.has_changed ||
                   tables_describe(postgres, table_list_make(tables, names, count, table_is_invalid),
                                   err));
 }

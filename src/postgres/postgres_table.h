@@ -6,6 +6,11 @@
 #include "protocol/rows.h"
 #include "table/table_def.h"
 
+/* The table c of pg_class, and its partitions. pg_partition_tree would lock them all. */
+#define POSTGRES_FAMILY_SQL                                                                        \
+    "WITH RECURSIVE part (id) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits, part"       \
+    " WHERE inhparent = id AND c.relkind = 'p') SELECT id FROM part"
+
 /* A cache of the definitions of the tables that were asked for. Zero at first. */
 struct postgres_tables {
     struct postgres_table **items; /* sorted by name */
@@ -34,7 +39,9 @@ MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct post
                                      const char *name, struct table_def **def_out, struct err *err);
 
 /* Inside a transaction: as postgres_tables_read, but the columns are those of this moment, and
- * nobody can alter them until the transaction ends. */
+ * nobody can alter them until the transaction ends. The lock is that of a write, ROW EXCLUSIVE: with
+ * a weaker one, the job would deadlock with a migration that makes an index and then adds a column.
+ * No partition is locked. */
 MUST_CHECK bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *const *names, size_t count, struct err *err);
 

@@ -95,6 +95,15 @@ def test_the_refusal_of_a_zero_character_names_its_column_and_the_way_out(new_ca
     assert database.rows("SELECT a FROM t") == [("fine",)]
 
 
+def test_a_rule_sees_each_record_and_nothing_else(new_case, database):
+    database.run("CREATE TABLE t (n int); CREATE TABLE seen AS SELECT 0 AS count;"
+                 "CREATE RULE r AS ON INSERT TO t DO ALSO UPDATE seen SET count = count + 1")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
+    case.feed(*((None, {"n": n}) for n in range(3)))
+    case.until_end()
+    assert database.rows("TABLE seen") == [(3,)]
+
+
 def event(op, before=None, after=None, **source):
     return {"op": op, "before": before, "after": after, "source": {"connector": "postgresql", **source}}
 
