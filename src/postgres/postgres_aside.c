@@ -9,6 +9,9 @@
 
 #define IS_LISTED "a.job = %s AND (a.topic, a.partition) = (p.topic, p.partition)"
 
+/* One query takes only so many entries: its answer is in memory, and it may have a time limit. */
+enum { PAGE_BYTES = 2 << 20, PAGE_ENTRIES = 5000 };
+
 /* ---- an entry is added ---- */
 
 /* A database that isn't in UTF-8 may have no code for a character of the reason, and then no batch
@@ -89,21 +92,25 @@ enum { ID, TOPIC, PARTITION, OFFSET, REASON, TIMESTAMP, KEY, VALUE, HEADERS, ROW
     "+ coalesce(length(value), 0) + coalesce(length(headers), 0) + "                               \
     "coalesce(length(refused_row), 0) + coalesce(length(packed_row), 0)) "                         \
     "OVER (w ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) AS before "                     \
-    "FROM oncesink_set_aside a, %s WHERE " IS_LISTED " AND %s WINDOW w AS (ORDER BY %s)) entries " \
-    "WHERE before < %" PRId64 " ORDER BY place"
+    "FROM (SELECT a.* FROM oncesink_set_aside a, %s WHERE " IS_LISTED " AND %s "                   \
+    "AND id > %" PRId64 " ORDER BY %s LIMIT %d) a WINDOW w AS (ORDER BY %s)) entries "             \
+    "WHERE before < %d ORDER BY place"
+
+/* Not by the primary key's index, which has all `kept` entries, too. */
+#define BY_ID "id + 0"
 
 static const struct {
     const char *condition;
     const char *order;
-    int64_t bytes_max;
+    bool needs_all; /* … and not only the first page */
 } CHOICES[] = {
     [ASIDE_UNSENT] = {"state = 'unsent' AND record_offset >= p.next_offset AND "
                       "record_offset < p.until",
-                      "id", INT64_MAX},
-    [ASIDE_SKIPPED] = {"state = 'skip' AND record_offset >= p.next_offset", "id", INT64_MAX},
-    [ASIDE_WANTED_ROWS] = {"state = 'wanted' AND timestamp_ms IS NULL", "id", 2 << 20},
+                      BY_ID, true},
+    [ASIDE_SKIPPED] = {"state = 'skip' AND record_offset >= p.next_offset", BY_ID, true},
+    [ASIDE_WANTED_ROWS] = {"state = 'wanted' AND timestamp_ms IS NULL", BY_ID, false},
     [ASIDE_WANTED_RECORDS] = {"state = 'wanted' AND timestamp_ms IS NOT NULL",
-                              "a.topic COLLATE \"C\", a.partition, record_offset, id", 2 << 20},
+                              "a.topic COLLATE \"C\", a.partition, record_offset, id", false},
 };
 
 static int hex_digit(char letter)
@@ -164,17 +171,24 @@ bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_
     struct buffer rooms[COLUMNS] = {0};
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(postgres,
-                           mem_print(LOAD_SQL, values, name, CHOICES[choice].condition,
-                                     CHOICES[choice].order, CHOICES[choice].bytes_max),
-                           err);
-    bool wants_more = ok;
+    const char *order = CHOICES[choice].order;
+    int64_t last_id = 0;
+    bool wants_more;
+    bool ok;
 
-    for (int row = 0; wants_more && row < postgres_row_count(postgres); row++) {
-        const struct aside_entry entry = entry_read(postgres, row, rooms);
+    do {
+        ok = postgres_run(postgres,
+                          mem_print(LOAD_SQL, values, name, CHOICES[choice].condition, last_id,
+                                    order, PAGE_ENTRIES, order, PAGE_BYTES),
+                          err);
+        wants_more = ok && postgres_row_count(postgres) > 0;
+        for (int row = 0; wants_more && row < postgres_row_count(postgres); row++) {
+            const struct aside_entry entry = entry_read(postgres, row, rooms);
 
-        wants_more = each(arg, &entry);
-    }
+            last_id = entry.id;
+            wants_more = each(arg, &entry);
+        }
+    } while (wants_more && CHOICES[choice].needs_all);
     for (int column = 0; column < COLUMNS; column++) {
         buffer_deinit(&rooms[column]);
     }
@@ -220,20 +234,24 @@ bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job, co
     return ok;
 }
 
+#define ACK_SQL                                                                                    \
+    "UPDATE oncesink_set_aside SET state = 'kept' WHERE state = 'unsent' AND id = ANY (ARRAY("     \
+    "SELECT id FROM oncesink_set_aside a, %s WHERE " IS_LISTED                                     \
+    " AND state = 'unsent' AND record_offset < p.until LIMIT %d)) RETURNING 1; "                   \
+    "DELETE FROM oncesink_set_aside a USING %s WHERE " IS_LISTED                                   \
+    " AND state = 'skip' AND record_offset < p.until"
+
 bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
                              const struct shared_offsets *partitions, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(
-        postgres,
-        mem_print("UPDATE oncesink_set_aside a SET state = 'kept' FROM %s WHERE " IS_LISTED
-                  " AND state = 'unsent' AND record_offset < p.until; "
-                  "DELETE FROM oncesink_set_aside a USING %s WHERE " IS_LISTED
-                  " AND state = 'skip' AND record_offset < p.until",
-                  values, name, values, name),
-        err);
+    bool ok;
 
+    do {
+        ok = postgres_run(postgres, mem_print(ACK_SQL, values, name, PAGE_ENTRIES, values, name),
+                          err);
+    } while (ok && postgres_row_count(postgres) == PAGE_ENTRIES);
     free(name);
     free(values);
     return ok;
