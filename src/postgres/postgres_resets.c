@@ -55,16 +55,16 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
     return has_doubts;
 }
 
-bool postgres_resets_collect(struct postgres_writer *writer)
+bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until)
 {
     if (!writer->has_doubts && !writer->has_flags) {
         return false;
     }
-    if (writer->has_doubts) { /* for each row's `earlier` */
+    if (writer->has_doubts && from == 0) { /* for each row's `earlier` */
         free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
     }
     writer->asks_old = true;
-    for (size_t i = 0; i < writer->count; i++) {
+    for (size_t i = from; i < until; i++) {
         struct bytes line = writer->lines[writer->rows[i].row];
 
         if ((writer->has_doubts && writer_check_doubts(writer, &writer->rows[i])) ||

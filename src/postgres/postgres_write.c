@@ -8,8 +8,10 @@
  *     a chunk fails ─► its beginning is tried: up to the row that the error names, or half of it
  *     ─► … ─► a chunk of one row fails: the row is refused ─► the next chunk begins after it
  *
- * So a row is refused only by its own error, with the rows before it in the table. Only the first
- * attempt may leave ON CONFLICT out, and that one refuses no row. */
+ * So a row is refused only by its own error, with the rows before it in the table. ON CONFLICT may
+ * be left out until the first failure, and that one refuses no row.
+ *
+ * Each chunk is a round trip, and has `rows_max` rows at most. */
 #include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
@@ -297,6 +299,12 @@ static bool chunk_refuse(const struct chunk *chunk, const struct round_row *plan
 
 /* ---- all rows ---- */
 
+/* Where a round trip ends that should have the rows up to `until`. */
+static size_t chunk_limit_end(const struct postgres_rows *rows, size_t from, size_t until)
+{
+    return rows->rows_max > 0 && until - from > rows->rows_max ? from + rows->rows_max : until;
+}
+
 struct search {
     size_t at;      /* the rows before it are written, or refused */
     size_t fails;   /* if above `at`: some row from `at` to before this one is refused */
@@ -327,10 +335,11 @@ static bool writer_search(struct chunk *chunk, struct err *err)
                             .named = writer->from->named};
 
     while (search.at < writer->count) {
-        size_t until = search_next_end(&search, writer->count);
+        size_t until =
+            chunk_limit_end(writer->from, search.at, search_next_end(&search, writer->count));
 
         if (chunk_try(chunk, search.at, until, err)) {
-            search.size *= search.fails <= search.at ? 2 : 1;
+            search.size *= search.fails <= search.at && search.size < writer->count ? 2 : 1;
             search.at = until;
             continue;
         }
@@ -377,14 +386,20 @@ static void writer_take_old_values(void *arg, size_t statement)
 static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 {
     struct postgres_writer *writer = chunk->writer;
+    bool ok = true;
 
-    if (writer->from->has_failed || !postgres_resets_collect(writer)) {
-        return true;
+    for (size_t from = 0; ok && !writer->from->has_failed && from < writer->count;) {
+        size_t until = chunk_limit_end(writer->from, from, writer->count);
+
+        if (postgres_resets_collect(writer, from, until)) {
+            ok = chunk_send_savepoint(chunk, err) &&
+                 postgres_writer_send(writer, STATEMENT_OLD_VALUES, err) &&
+                 (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
+                  postgres_write_roll_back(writer->postgres, err));
+        }
+        from = until;
     }
-    return chunk_send_savepoint(chunk, err) &&
-           postgres_writer_send(writer, STATEMENT_OLD_VALUES, err) &&
-           (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
-            postgres_write_roll_back(writer->postgres, err));
+    return ok;
 }
 
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
@@ -404,6 +419,7 @@ static bool writer_copies_unread(const struct postgres_writer *writer)
     const struct postgres_rows *from = writer->from;
 
     return from->rows->are_plain && !from->has_failed && writer_copies(writer) &&
+           chunk_limit_end(from, 0, from->rows->count) == from->rows->count &&
            (from->left_out == NULL || memchr(from->left_out, 1, from->rows->count) == NULL);
 }
 
@@ -440,7 +456,8 @@ struct ahead {
         size_t head, end;
     } * spans;
     size_t count;
-    size_t at; /* the table that the answers have come to */
+    size_t rows; /* of these tables */
+    size_t at;   /* the table that the answers have come to */
 };
 
 /* False: the rows are left to postgres_write. Before they are read, writer_copies tells whether
@@ -465,7 +482,8 @@ static bool ahead_send(struct ahead *ahead, struct err *err)
     struct chunk *chunk = &ahead->chunk;
     bool ok = true;
 
-    if (table->def == NULL) {
+    ahead->rows += table->rows->count;
+    if (table->def == NULL || chunk_limit_end(table, 0, ahead->rows) < ahead->rows) {
         return true;
     }
     chunk->writer = &writer;
@@ -473,7 +491,7 @@ static bool ahead_send(struct ahead *ahead, struct err *err)
         struct ahead_span *span = &ahead->spans[ahead->count++];
 
         ok = chunk_send_savepoint(chunk, err);
-        if (ok && postgres_resets_collect(&writer)) {
+        if (ok && postgres_resets_collect(&writer, 0, writer.count)) {
             ok = chunk_send(chunk, STATEMENT_OLD_VALUES, writer.rows, err);
         }
         span->head = chunk->sent_count;

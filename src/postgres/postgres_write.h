@@ -19,6 +19,7 @@ struct postgres_rows {
     const struct rows_table *rows;
     bool is_small;        /* the batch has many more rows: these aren't worth a round trip */
     const bool *left_out; /* of each row: it isn't written; NULL = all are */
+    size_t rows_max;      /* of one round trip; 0 = no limit */
 
     /* Called when PostgreSQL refuses a row; `err` has the server's message. True: the others are
      * written without it. */
@@ -38,8 +39,8 @@ MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const ch
                                              struct err *err);
 
 /* Writes the tables in their order, all in one round trip. Stops before a table that needs
- * postgres_write: it is missing, its rows go by COPY, or some row is refused. *written_out: the
- * number of tables before it.
+ * postgres_write: it is missing, its rows go by COPY or would exceed `rows_max`, or some row is
+ * refused. *written_out: the number of tables before it.
  *
  * `is_last`: no other tables follow. Then, if all are written, it checks the deferred constraints.
  * ERR_CONTENT: one is broken. */

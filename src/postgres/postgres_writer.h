@@ -138,8 +138,8 @@ MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statem
 /* ---- postgres_resets.c ---- */
 
 /* Adds the rows that may erase an old value to the arrays, for STATEMENT_OLD_VALUES. False: there
- * are none. */
-bool postgres_resets_collect(struct postgres_writer *writer);
+ * are none. It looks at the rows of a range, and the first range begins at 0. */
+bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until);
 
 /* Logs a warning for each column that the answer of that statement shows to lose a value. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
