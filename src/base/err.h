@@ -37,7 +37,8 @@ enum err_kind {
 /* What the caller does about an error. */
 enum err_action { ERR_RETRY, ERR_PAUSE, ERR_REPLACE, ERR_SET_ASIDE, ERR_STOP };
 
-enum { ERR_TEXT_MAX = 1024, ERR_TOPIC_SIZE = 250 };
+/* A text has room for its own words and for two commands (advice.h). */
+enum { ERR_TEXT_MAX = 3072, ERR_TOPIC_SIZE = 250 };
 
 struct err {
     enum err_kind kind;

@@ -278,7 +278,7 @@ static size_t clean_part(const char *text, size_t size)
     return at;
 }
 
-void text_clean(char *text, size_t room)
+static void clean_letters(char *text, size_t room)
 {
     size_t size = (size_t)err_fit(text, room - 1);
     size_t used = clean_part(text, size);
@@ -304,6 +304,41 @@ void text_clean(char *text, size_t room)
     }
     text[used] = '\0';
     free(rest);
+}
+
+/* Where the last command begins, if the text ends inside it; else NULL. The sentence goes on behind a command with a sign and a blank, outside of quotes. */
+static char *find_open_command(char *text)
+{
+    static const char *const BEGINS[] = {" env -C ", " oncesink-recover ", " oncesinkd ", ".sh --",
+                                         " sqlite3 "};
+    char *command = NULL;
+    bool is_quoted = false;
+
+    for (char *at = text; *at != '\0'; at++) {
+        if (command == NULL) {
+            for (size_t i = 0; i < sizeof(BEGINS) / sizeof(BEGINS[0]); i++) {
+                command = strncmp(at, BEGINS[i], strlen(BEGINS[i])) == 0 ? at : command;
+            }
+        } else if (*at == '\'' && (is_quoted || at[-1] != '\\')) {
+            is_quoted = !is_quoted;
+        } else if (!is_quoted && strchr(".,;", *at) != NULL && at[1] == ' ') {
+            command = NULL;
+        }
+    }
+    return command;
+}
+
+void text_clean(char *text, size_t room)
+{
+    bool is_full = strnlen(text, room) + 1 >= room;
+    char *command;
+
+    clean_letters(text, room);
+    is_full = is_full || strlen(text) + TEXT_CLEAN_GROWTH >= room;
+    command = is_full ? find_open_command(text) : NULL;
+    if (command != NULL) {
+        memcpy(command, " ...", sizeof(" ...")); /* shorter than each beginning */
+    }
 }
 
 /* Every other character of ASCII means something to some shell. */

@@ -1,6 +1,7 @@
 /* The last part of check_brokers: is the ledger of the settings this job's, and its newest? */
 #include "check/check_internal.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "core/ownership.h"
 #include "kafka/group_offsets.h"
@@ -91,21 +92,19 @@ static bool check_shared_offset(struct check *check, const struct shared_offsets
 {
     const struct shared_offset *row = shared_offsets_find(offsets, item->topic, item->partition);
     bool is_of_lone_process = item->ours && item->text.hold == MARK_ALONE;
-    const char *path = config_path(check->config);
 
     if (row != NULL && is_other_topic(check, item->topic, row->topic_id)) {
         check_fault(check,
-                    "input '%s' was deleted and created again. To read it from its beginning: "
-                    "oncesink-recover forget %s --input %s",
-                    item->topic, path, item->topic);
+                    "input '%s' was deleted and created again. To read it from its beginning: %s",
+                    item->topic, advice_command("forget --input %s", item->topic).text);
         return true;
     }
     if (item->offset >= 0 && !is_of_lone_process &&
         !shared_offsets_have_topic(offsets, item->topic)) {
         check_fault(check,
                     "the group has offsets of '%s', and the database has nothing of it: it may be "
-                    "another database. If it is the right one: oncesink-recover mend %s",
-                    item->topic, path);
+                    "another database. If it is the right one: %s",
+                    item->topic, advice_command("mend").text);
         return true;
     }
     return false;
@@ -141,10 +140,10 @@ static bool check_read_inputs(struct check *check, struct ledger *ledger, struct
 
         if ((i == 0 || strcmp(topic, inputs.items[i - 1].topic) != 0) &&
             is_other_topic(check, topic, inputs.items[i].topic_id)) {
-            check_fault(check,
-                        "input '%s' was deleted and created again. To read it from its beginning: "
-                        "oncesink-recover forget %s --input %s",
-                        topic, config_path(check->config), topic);
+            check_fault(
+                check,
+                "input '%s' was deleted and created again. To read it from its beginning: %s",
+                topic, advice_command("forget --input %s", topic).text);
         }
     }
     ledger_inputs_deinit(&inputs);
@@ -161,11 +160,8 @@ static bool check_losses(struct check *check, struct ledger *ledger, struct err 
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        check_fault(check,
-                    "output '%s'[%" PRId32
-                    "] has lost records. To go on without them: oncesink-recover "
-                    "accept-loss %s",
-                    losses[i].topic, losses[i].partition, config_path(check->config));
+        check_fault(check, "output '%s'[%" PRId32 "] has lost records. To go on without them: %s",
+                    losses[i].topic, losses[i].partition, advice_command("accept-loss").text);
     }
     free(losses);
     return true;
@@ -182,9 +178,8 @@ static void check_first_start(struct check *check)
     }
     check_warn(check,
                "the job will stop if its outputs have had records, or if its SQL names topics: it "
-               "can't tell then whether it has run before. If it hasn't: oncesink-recover "
-               "reconcile %s --yes",
-               config_path(config));
+               "can't tell then whether it has run before. If it hasn't: %s",
+               advice_command("reconcile --yes").text);
 }
 
 void check_ledger(struct check *check)
@@ -210,11 +205,11 @@ void check_ledger(struct check *check)
             check_fault(
                 check,
                 "the job has run with another ledger: use that one (ledger.path), or, if "
-                "it is lost, %s %s",
-                config_stages_batches(check->config)
-                    ? "start over, with empty tables: oncesink-recover restart-from-beginning"
-                    : "oncesink-recover rebuild",
-                config_path(check->config));
+                "it is lost, %s%s",
+                config_stages_batches(check->config) ? "start over, with empty tables: " : "",
+                advice_command(config_stages_batches(check->config) ? "restart-from-beginning"
+                                                                    : "rebuild")
+                    .text);
         }
         return;
     }
@@ -228,7 +223,7 @@ void check_ledger(struct check *check)
     if (is_told && mark.batch >= 0 && !check->config->group_share &&
         strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
-                    ownership_use_that(check->config), config_path(check->config));
+                    ownership_use_that(check->config), ownership_command(check->config).text);
     }
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||

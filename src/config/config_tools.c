@@ -3,11 +3,91 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/config_client.h"
+#include "config/config_table.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+/* These say which job is meant, so another shell's environment must not decide them. */
+static bool names_the_job(const char *name)
+{
+    static const char *const NAMES[] = {"job.name",
+                                        "ledger.path",
+                                        "group.id",
+                                        "transactional.id",
+                                        "input.topics",
+                                        "output.topic",
+                                        "output.table",
+                                        "error.topic",
+                                        "pipeline.sql",
+                                        "bootstrap.servers",
+                                        "output.bootstrap.servers"};
+
+    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
+        if (strcmp(NAMES[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_be_printed(const char *name, const struct config_row *row, const char *value)
+{
+    const char *address = strstr(value, "://");
+    const char *host = strrchr(value, '@');
+    const char *rest = value + strcspn(value, "}");
+
+    if (strpbrk(value, "\t\n\r") != NULL) {
+        return false; /* a log line would change it */
+    }
+    if (strncmp(value, "${file:${env:", strlen("${file:${env:")) == 0) {
+        rest += 1 + strcspn(rest + 1, "}");
+    }
+    if (strncmp(value, "${", 2) == 0 && strcmp(rest, "}") == 0) {
+        return true; /* it only says where the value is */
+    }
+    if (address != NULL && (strchr(value, '?') != NULL ||
+                            (host != NULL && address + 1 + strcspn(address + 1, ":") < host))) {
+        return false; /* a URL that may have a password */
+    }
+    if (strcmp(name, "output.database") == 0 || strcmp(name, "source.database") == 0) {
+        return address != NULL;
+    }
+    return row != NULL ? !row->is_secret : !config_client_is_secret(name);
+}
+
+void config_tools_note(struct config *config, const char *name, const char *written,
+                       const char *value, bool from_file)
+{
+    const char *plain =
+        name + (strncmp(name, "kafka.", strlen("kafka.")) == 0 ? strlen("kafka.") : 0);
+    const char *alias;
+    const struct config_row *row = config_row_find(plain, &alias);
+    const char *shown = names_the_job(row == NULL ? plain : row->name) ? value : written;
+    char *before = config->options;
+    char *setting;
+    char *word;
+
+    if (from_file && strcmp(shown, written) == 0) {
+        return;
+    }
+    if (may_be_printed(plain, row, shown)) {
+        setting = mem_print("%s=%s", name, shown);
+    } else {
+        setting = mem_print("%s=${env:ONCESINK_%s}", name, name);
+        for (char *at = setting + strlen(name) + strlen("=${env:"); *at != '\0'; at++) {
+            *at = (char)(*at == '.' ? '_' : toupper((unsigned char)*at));
+        }
+    }
+    word = text_shell_word(setting);
+    config->options = mem_print("%s --set %s", before == NULL ? "" : before, word);
+    free(before);
+    free(setting);
+    free(word);
+}
 
 char *config_tools_reach(const struct config *config, enum side side)
 {

@@ -178,8 +178,7 @@ static bool make_clients(struct job *job, struct err *err)
             broker_settings_new(runtime->admin[SIDE_OUTPUTS], runtime->config->delivery);
     }
     job->mark.writer = group_offsets_new(admin, runtime->config->group_id, runtime->identity->uuid,
-                                         runtime->incarnation, runtime->identity->batch,
-                                         config_path(runtime->config));
+                                         runtime->incarnation, runtime->identity->batch);
     if (runtime->identity->from_schema_3) {
         group_offsets_leave_out_records(job->mark.writer); /* who reads the marks knows six parts */
     }

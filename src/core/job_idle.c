@@ -88,8 +88,7 @@ static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
 /* The tick is due. */
 static bool plan(struct job *job, struct err *err)
 {
-    if (!job_keep_ledger_small(job, err) ||
-        !ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), err) ||
+    if (!job_keep_ledger_small(job, err) || !ledger_check_file(job->runtime.ledger, err) ||
         !start_refresh(job, err)) {
         return false;
     }

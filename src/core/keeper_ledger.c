@@ -17,6 +17,7 @@
  *            late_writes.c checks the outputs (R5, late writes) */
 #include "core/keeper_ledger.h"
 
+#include "base/advice.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -233,13 +234,13 @@ bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
     ok = output_scan_choose(&scan, false, err) && (!in_doubt || look_further_back(&scan, err)) &&
          output_scan_read(&scan, err);
     if (ok && in_doubt && scan.found + scan.earlier == 0) {
-        ok =
-            err_set(err, ERR_DECISION, 0,
-                    "batch %" PRId64 " is in doubt, group '%s' carries no mark, and the outputs "
-                    "hold no record that says it is of this job: whether the batch is there can't "
-                    "be told. To decide it: oncesink-recover resolve %s --assume delivered|missing",
-                    active->plan.number, recovery->runtime->config->group_id,
-                    config_path(recovery->runtime->config));
+        ok = err_set(
+            err, ERR_DECISION, 0,
+            "batch %" PRId64
+            " is in doubt, group '%s' carries no mark, and the outputs hold no record that says it "
+            "is of this job: whether the batch is there can't be told. To decide it: %s",
+            active->plan.number, recovery->runtime->config->group_id,
+            advice_command("resolve --assume delivered|missing").text);
     }
     if (ok) {
         after_look(&scan, false);

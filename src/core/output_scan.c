@@ -8,6 +8,7 @@
  *     the ledger doesn't know */
 #include "core/output_scan.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -75,23 +76,23 @@ static bool refuse(const struct recovery *recovery, enum found found,
                        "%.12s…): %s %s",
                        where, config->job_name, provenance->ledger,
                        recovery->runtime->identity->uuid, ownership_use_that(config),
-                       config_path(config));
+                       ownership_command(config).text);
     }
     if (found == FOUND_AHEAD) {
         return err_set(err, ERR_DECISION, 0,
                        "the ledger is stale: it has settled batch %" PRId64
                        ", but %s belongs to batch %" PRId64
                        " of it (an older copy, a restored backup, or a lost tail): start with the "
-                       "newest ledger, or bring this one up to date: oncesink-recover reconcile %s",
+                       "newest ledger, or bring this one up to date: %s",
                        recovery->runtime->identity->settled, where, provenance->batch,
-                       config_path(config));
+                       advice_command("reconcile").text);
     }
-    return err_set(
-        err, ERR_DECISION, 0,
-        "a copy of this ledger has run: %s is of batch %" PRId64
-        ", written by start %s, which this ledger doesn't know: keep one of the two, and "
-        "let it learn of the other: oncesink-recover reconcile %s",
-        where, provenance->batch, provenance->incarnation, config_path(config));
+    return err_set(err, ERR_DECISION, 0,
+                   "a copy of this ledger has run: %s is of batch %" PRId64
+                   ", written by start %s, which this ledger doesn't know: keep one of the two, "
+                   "and let it learn of the other: %s",
+                   where, provenance->batch, provenance->incarnation,
+                   advice_command("reconcile").text);
 }
 
 /* The batch's range that a record came from; false when it is none of them. */
@@ -167,12 +168,12 @@ static bool found_staged(struct output_scan *scan, size_t span_index,
 
     if (provenance->topic[0] != '\0' || provenance->offset >= (int64_t)active->outbox.count ||
         active->outbox.items[provenance->offset].output != scan->outputs[span_index]) {
-        return err_set(err, ERR_DECISION, 0,
-                       "'%s'[%d] offset %" PRId64 " says that it is of batch %" PRId64
-                       ", whose outbox has no such record: a copy of this ledger has run; "
-                       "how far: oncesink-recover reconcile %s",
-                       span->topic, (int)span->partition, offset, provenance->batch,
-                       config_path(scan->recovery->runtime->config));
+        return err_set(
+            err, ERR_DECISION, 0,
+            "'%s'[%d] offset %" PRId64 " says that it is of batch %" PRId64
+            ", whose outbox has no such record: a copy of this ledger has run; how far: %s",
+            span->topic, (int)span->partition, offset, provenance->batch,
+            advice_command("reconcile").text);
     }
     note_delivered(scan, span_index, 0, provenance, offset);
     return true;
@@ -193,15 +194,13 @@ static bool found_in_doubt(struct output_scan *scan, size_t span_index,
         return true;
     }
     if (!range_of(&active->plan, provenance, &range)) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "'%s'[%d] offset %" PRId64 " says that it is record '%s'[%d] offset %" PRId64
-            " of batch %" PRId64
-            ", which has no such record: a copy of this ledger has run; how far: oncesink-recover "
-            "reconcile %s",
-            span->topic, (int)span->partition, offset, provenance->topic,
-            (int)provenance->partition, provenance->offset, provenance->batch,
-            config_path(scan->recovery->runtime->config));
+        return err_set(err, ERR_DECISION, 0,
+                       "'%s'[%d] offset %" PRId64 " says that it is record '%s'[%d] offset %" PRId64
+                       " of batch %" PRId64
+                       ", which has no such record: a copy of this ledger has run; how far: %s",
+                       span->topic, (int)span->partition, offset, provenance->topic,
+                       (int)provenance->partition, provenance->offset, provenance->batch,
+                       advice_command("reconcile").text);
     }
     note_delivered(scan, span_index, range, provenance, offset);
     return true;
@@ -363,10 +362,9 @@ bool output_scan_check_compaction(const struct output_scan *scan, struct err *er
         }
         return err_set(err, ERR_DECISION, 0,
                        "batch %" PRId64 " is in doubt, and output '%s'[%" PRId32
-                       "] was compacted since: what was delivered can't be told. To decide it: "
-                       "oncesink-recover resolve %s --assume delivered|missing",
+                       "] was compacted since: what was delivered can't be told. To decide it: %s",
                        recovery->active->plan.number, span->topic, span->partition,
-                       config_path(recovery->runtime->config));
+                       advice_command("resolve --assume delivered|missing").text);
     }
     return true;
 }

@@ -1,6 +1,7 @@
 /* Which outputs a look goes through, and from where on. */
 #include "core/output_scan.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
@@ -51,11 +52,10 @@ static bool judge(const struct recovery *recovery, const struct output *output,
             err, ERR_DECISION, 0,
             "batch %" PRId64
             " is in doubt, and its records can be in output '%s'[%d] from offset %" PRId64
-            " on, but the log begins at %" PRId64 ": what was delivered can't be told. To decide "
-            "it: oncesink-recover resolve %s --assume "
-            "delivered|missing",
+            " on, but the log begins at %" PRId64
+            ": what was delivered can't be told. To decide it: %s",
             batch, output->topic, (int)output->partition, found->place, found->log_start,
-            config_path(recovery->runtime->config));
+            advice_command("resolve --assume delivered|missing").text);
     case OUTPUT_MISSING:
         return refuse_missing(recovery, output, err);
     }

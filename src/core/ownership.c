@@ -10,6 +10,7 @@
  * is written again. */
 #include "core/ownership.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/keeper.h"
@@ -50,12 +51,22 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
     "use that ledger (another job.name is for another job, which copies everything from its "      \
     "beginning); if it is lost, "
 
+static bool has_own_tables(const struct config *config)
+{
+    return config_kind(config)->keeps_state && config->database == NULL;
+}
+
+struct advice ownership_command(const struct config *config)
+{
+    return advice_command(has_own_tables(config) ? "restart-from-beginning" : "rebuild");
+}
+
 const char *ownership_use_that(const struct config *config)
 {
-    return config_kind(config)->keeps_state && config->database == NULL
-               ? USE_THAT "replace this one with a backup of it and reconcile that; without one, "
-                          "start over, with empty tables: oncesink-recover restart-from-beginning"
-               : USE_THAT "move this one away and recreate it: oncesink-recover rebuild";
+    return has_own_tables(config) ? USE_THAT
+               "replace this one with a backup of it and reconcile that; without one, "
+               "start over, with empty tables:"
+                                  : USE_THAT "move this one away and recreate it:";
 }
 
 bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
@@ -77,22 +88,22 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "; ours is %s%s): %s %s",
                        group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
                        recovery->runtime->identity->settled == 0 ? ", which is new" : "",
-                       ownership_use_that(config), config_path(config));
+                       ownership_use_that(config), ownership_command(config).text);
     }
     if (verdict == MARK_AHEAD) {
         return err_set(err, ERR_DECISION, 0,
                        "the ledger is stale: it has settled batch %" PRId64
                        ", but group '%s' carries its mark of batch %" PRId64
                        " (an older copy, a restored backup, or a lost tail): start with the newest "
-                       "ledger, or bring this one up to date: oncesink-recover reconcile %s",
+                       "ledger, or bring this one up to date: %s",
                        recovery->runtime->identity->settled, group, mark->batch,
-                       config_path(config));
+                       advice_command("reconcile").text);
     }
     return err_set(err, ERR_DECISION, 0,
                    "a copy of this ledger has run: group '%s' carries the mark of batch %" PRId64
                    " written by start %s, which this ledger doesn't know: keep one of the two, and "
-                   "let it learn of the other: oncesink-recover reconcile %s",
-                   group, mark->batch, mark->incarnation, config_path(config));
+                   "let it learn of the other: %s",
+                   group, mark->batch, mark->incarnation, advice_command("reconcile").text);
 }
 
 bool ownership_note_foreign(struct recovery *recovery, struct err *err)

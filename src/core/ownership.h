@@ -2,14 +2,16 @@
 #ifndef OWNERSHIP_H
 #define OWNERSHIP_H
 
+#include "base/advice.h"
 #include "core/recovery.h"
 
 /* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
 MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
 
 /* The advice when the job's true ledger is another one. It ends with a command, to which the caller
- * appends config_path. */
+ * appends ownership_command. */
 const char *ownership_use_that(const struct config *config);
+struct advice ownership_command(const struct config *config);
 
 /* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */
 bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,

@@ -114,7 +114,7 @@ static bool prepare_next(struct settling *settling, struct err *err)
 {
     struct job *job = settling->job;
 
-    if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), err)) {
+    if (!ledger_check_file(job->runtime.ledger, err)) {
         return false;
     }
     if (plan_prepare(&job->planner, &settling->settlement.estimate, JOIN_WAIT_MS, &settling->next,

@@ -4,6 +4,7 @@
  * in it, so the ids are compared before each plan. */
 #include "core/topics_inputs.h"
 
+#include "base/advice.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -178,11 +179,11 @@ static bool inputs_check_ids_of(const struct topics *topics, const struct defini
             return false;
         }
         err_set(err, ERR_DECISION, 0,
-                "input '%s' is another topic than the one that was read (id %s, was %s): it "
-                "was deleted and created again, and the ledger's offsets mean nothing in it. "
-                "To read it from its beginning: oncesink-recover forget %s --input %s",
-                input->topic, info->topic_id, input->topic_id, config_path(topics->runtime->config),
-                input->topic);
+                "input '%s' is another topic than the one that was read (id %s, was %s): it was "
+                "deleted and created again, and the ledger's offsets mean nothing in it. To read "
+                "it from its beginning: %s",
+                input->topic, info->topic_id, input->topic_id,
+                advice_command("forget --input %s", input->topic).text);
         return err_about(err, input->topic);
     }
     return true;
@@ -268,8 +269,8 @@ bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t 
     }
     err_set(err, ERR_DECISION, 0,
             "input '%s'[%d]: offset %" PRId64 " is needed next, but the log was truncated by an "
-            "unclean leader election (it ends at %" PRId64 "). To go on with the records "
-            "that are there now: oncesink-recover rewind %s --to-cut",
-            topic, (int)partition, next, log_end, config_path(topics->runtime->config));
+                                              "unclean leader election (it ends at %" PRId64
+            "). To go on with the records that are there now: %s",
+            topic, (int)partition, next, log_end, advice_command("rewind --to-cut").text);
     return err_about(err, topic);
 }

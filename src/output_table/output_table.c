@@ -239,9 +239,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = table_run_make_row(table_run, change, record, is_usual);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
-        output_table_follow_repeats(table_run->targets->config, table_run->run,
-                                    &table_run->tombstones, table_run_topic(table_run, record),
-                                    change, row);
+        output_table_follow_repeats(table_run->run, &table_run->tombstones,
+                                    table_run_topic(table_run, record), change, row);
     }
     if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;

@@ -56,8 +56,8 @@ MUST_CHECK bool output_table_load_sources(struct output_table *table, struct err
 
 /* After row_make: notes the event, warns of a repeat that may do harm, and sets the row's
  * `delete_follows`. `tombstones` are the run's. */
-void output_table_follow_repeats(const struct config *config, const struct batch_run *run,
-                                 struct tombstones *tombstones, struct topic_target *topic,
-                                 const struct change *change, struct row *row);
+void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,
+                                 struct topic_target *topic, const struct change *change,
+                                 struct row *row);
 
 #endif

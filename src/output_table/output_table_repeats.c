@@ -1,24 +1,25 @@
 /* What a run does about events that Debezium repeats. table/repeats.h has the signs of a repeat. */
 #include "output_table/output_table_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 
 /* The insert of a repeated change of a key may find the old key in use again, by another row. */
-static void warn_of_repeated_key_change(const struct config *config, struct table_def *def)
+static void warn_of_repeated_key_change(struct table_def *def)
 {
     if (warn_once(&def->warned, WARN_OF_REPEAT)) {
         log_warning("%s: Debezium has repeated a change of a primary key, without the row's large "
                     "values. If the source has given one of these keys to another row, a row may "
-                    "be missing or have the other's values: oncesink-recover compare %s finds it. "
-                    "REPLICA IDENTITY FULL in the source prevents this",
-                    def->name, config_path(config));
+                    "be missing or have the other's values: %s finds it. REPLICA IDENTITY FULL in "
+                    "the source prevents this",
+                    def->name, advice_command("compare").text);
     }
 }
 
 /* The event has no key, so nothing keeps the table from getting it twice. Without `part`, a
  * position also goes back when transactions overlap. */
-static void warn_of_duplicates(const struct config *config, struct topic_target *topic,
-                               const struct change *change, struct log_position position)
+static void warn_of_duplicates(struct topic_target *topic, const struct change *change,
+                               struct log_position position)
 {
     struct table_def *def = topic->target->def;
     bool is_repeat = repeats_note_run(&topic->repeats, change, position.at) ||
@@ -27,16 +28,15 @@ static void warn_of_duplicates(const struct config *config, struct topic_target 
 
     if (is_repeat && warn_once(&def->warned, WARN_OF_DUPLICATES)) {
         log_warning("%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
-                    "table has no key, so it may have rows twice now, or lack some: "
-                    "oncesink-recover compare %s tells. A primary key in the source and in the "
-                    "copy prevents this",
-                    def->name, config_path(config));
+                    "table has no key, so it may have rows twice now, or lack some: %s tells. A "
+                    "primary key in the source and in the copy prevents this",
+                    def->name, advice_command("compare").text);
     }
 }
 
-void output_table_follow_repeats(const struct config *config, const struct batch_run *run,
-                                 struct tombstones *tombstones, struct topic_target *topic,
-                                 const struct change *change, struct row *row)
+void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,
+                                 struct topic_target *topic, const struct change *change,
+                                 struct row *row)
 {
     bool deletes = change->op == CHANGE_DELETE || change->op == CHANGE_TRUNCATE;
     bool lacks_key =
@@ -48,7 +48,7 @@ void output_table_follow_repeats(const struct config *config, const struct batch
         return;
     }
     if (lacks_key) {
-        warn_of_duplicates(config, topic, change, position);
+        warn_of_duplicates(topic, change, position);
     }
     if (deletes || lacks_key) {
         repeats_note(&topic->repeats, change, position);
@@ -58,7 +58,7 @@ void output_table_follow_repeats(const struct config *config, const struct batch
     row->delete_follows =
         !topic->drift.source.has_several_sources && repeats_has(&topic->repeats, change, position);
     if (row->delete_follows && change_old_key(change->record).size >= 0) {
-        warn_of_repeated_key_change(config, topic->target->def);
+        warn_of_repeated_key_change(topic->target->def);
     }
     row->delete_follows |= tombstones_follow(tombstones, run->records, change->record);
 }

@@ -7,6 +7,7 @@
  * staged, and isn't run again when the job starts with output.alter.columns. */
 #include "output_table/output_table_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "config/config_list.h"
 #include "ledger/ledger_state.h"
@@ -130,10 +131,10 @@ void output_table_committed(struct output_table *table)
         for (size_t sign = 0; sign < topic->drift.signs.count; sign++) {
             char *text = source_sign_text(topic, sign);
 
-            log_warning("%s. If source and copy are in PostgreSQL, oncesink-recover compare %s "
-                        "finds the rows that differ. Otherwise fill the table again from a new "
-                        "snapshot of Debezium; see oncesink-tables(7), Signs of drift",
-                        text, config_path(table->targets->config));
+            log_warning("%s. If source and copy are in PostgreSQL, %s finds the rows that differ. "
+                        "Otherwise fill the table again from a new snapshot of Debezium; see "
+                        "oncesink-tables(7), Signs of drift",
+                        text, advice_command("compare").text);
             free(text);
         }
         config_list_deinit(&topic->drift.signs);

@@ -2,6 +2,7 @@
  * columns. "The text" is the user's SQL (pipeline.sql), which may define the table. */
 #include "sql/sqlite_table_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "formats/json_writer.h"
 #include "table/strbuf.h"
@@ -241,11 +242,9 @@ void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const st
             catalog_finds(sql->ledger, sqlite3_mprintf("SELECT %s AS k FROM %s WHERE typeof(k) = "
                                                        "'text' AND (%s)",
                                                        column->sql_name, def->name, odd))) {
-            log_warning(
-                "the table %s may have duplicate rows: two releases have written the keys in "
-                "its column %s in different forms. To fill it again: oncesink-recover "
-                "restart-from-beginning %s",
-                def->name, column->name, sql->settings == NULL ? "FILE" : sql->settings);
+            log_warning("the table %s may have duplicate rows: two releases have written the keys "
+                        "in its column %s in different forms. To fill it again: %s",
+                        def->name, column->name, advice_command("restart-from-beginning").text);
             return;
         }
     }

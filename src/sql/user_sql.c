@@ -140,7 +140,6 @@ bool user_sql_new(struct ledger *ledger, const struct user_sql_text *text,
     sql->ledger = ledger;
     sql->file = mem_text(text->file);
     sql->text = mem_text(text->text);
-    sql->settings = text->settings;
     sql->only_creates = text->only_creates;
     sql->is_shared = text->is_shared;
     if (!user_sql_add_tables(sql, err) || !user_sql_database_add(sql, err)) {

@@ -17,8 +17,7 @@ struct user_sql;
 struct user_sql_text {
     const char *file; /* for messages */
     const char *text;
-    const char *settings; /* their path, for commands in messages; NULL = it isn't known */
-    bool only_creates;    /* it defines the tables of output.table, which fills them */
+    bool only_creates; /* it defines the tables of output.table, which fills them */
     /* Several processes run it, each with a ledger that may be lost. So it may use no table of the
      * ledger, and may write either to `output` or to the database. */
     bool is_shared;

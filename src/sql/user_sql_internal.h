@@ -23,9 +23,8 @@ struct user_sql {
     struct ledger *ledger;
     char *file;
     char *text;
-    char *compiled;       /* the same for SQLite (user_sql_database.c) */
-    struct rows shape;    /* the tables of the database that it inserts into, without rows */
-    const char *settings; /* their path, for commands in messages; may be NULL */
+    char *compiled;    /* the same for SQLite (user_sql_database.c) */
+    struct rows shape; /* the tables of the database that it inserts into, without rows */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
     bool only_creates; /* as in struct user_sql_text */

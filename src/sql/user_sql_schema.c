@@ -8,6 +8,7 @@
  * to decide. Definitions are compared without comments, blanks and case. */
 #include "sql/user_sql_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -33,12 +34,6 @@ static bool is_short_view(const char *name)
         }
     }
     return false;
-}
-
-/* For a command in a message. */
-static const char *settings_of(const struct user_sql *sql)
-{
-    return sql->settings == NULL ? "FILE" : sql->settings;
 }
 
 static bool create_execute(struct user_sql *sql, struct sql_piece statement, struct err *err)
@@ -295,9 +290,8 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
     }
     if (ok && records > 0) {
         log_warning("%s: the table %s is new and empty; the job has already read %" PRId64
-                    " records, which won't come into it. To fill it from the beginning: "
-                    "oncesink-recover restart-from-beginning %s",
-                    sql->file, table, records, settings_of(sql));
+                    " records, which won't come into it. To fill it from the beginning: %s",
+                    sql->file, table, records, advice_command("restart-from-beginning").text);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err,
                           "%s: the table %s is new; %" PRId64
                           " records that the job had read before aren't in it",
@@ -404,9 +398,8 @@ static bool refuse_other(struct user_sql *sql, struct sql_piece statement,
                            create->kind.at, create->name);
     char *command = text_shell_word(drop);
     char *path = text_shell_word(sql->ledger->path);
-    char *restart = is_table ? mem_print("if the SQL fills it, oncesink-recover "
-                                         "restart-from-beginning %s; if you filled it, ",
-                                         settings_of(sql))
+    char *restart = is_table ? mem_print("if the SQL fills it, %s; if you filled it, ",
+                                         advice_command("restart-from-beginning").text)
                              : mem_text("");
     char *wanted = sql_line(create->rest);
     char *found = sql_line(before->rest);

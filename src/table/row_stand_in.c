@@ -8,6 +8,7 @@
  *     the key of a delete      the same, if REPLICA IDENTITY names an index without its columns */
 #include "table/row_builder.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 
 #include <yyjson.h>
@@ -70,8 +71,8 @@ void row_warn_of_null(const struct table_def *def, struct column *column)
         log_warning("%s: an update's null erases a large value in the column %s. The source may "
                     "still have that value: for such types Debezium also sends null if an update "
                     "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
-                    "oncesink-recover repair, or a new snapshot, brings lost values back",
-                    def->name, column->name);
+                    "a new snapshot brings lost values back, or: %s",
+                    def->name, column->name, advice_command("repair").text);
     }
 }
 
@@ -220,9 +221,9 @@ void row_builder_doubt_key(struct row_builder *builder)
             log_warning("%s: a delete's key has zero or nothing for %.63s. If the source's table "
                         "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
                         "Debezium has made the key up, and deletes miss their rows or hit others. "
-                        "Then set REPLICA IDENTITY FULL there; oncesink-recover compare finds the "
-                        "wrong rows. Otherwise all is well",
-                        builder->def->name, change_json_name(zero));
+                        "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
+                        "all is well",
+                        builder->def->name, change_json_name(zero), advice_command("compare").text);
         }
     }
 }

@@ -421,7 +421,7 @@ pasted() {
     sqlite3 "$folder/job.db" "PRAGMA ignore_check_constraints = ON; UPDATE oncesink_ledger SET uuid = 'x'"
     run bash -c '"$@" 2>complaints' -- "$build/oncesinkd" --status "$folder/job.conf"
     complaints=$(<complaints)
-    [ "$(pasted 'oncesink-recover verify')" = "verify"$'\n'"$folder/job.db" ]
+    [ "$(pasted 'oncesink-recover verify')" = "verify"$'\n'"$folder/job.conf" ]
     [ "$(pasted 'oncesink-recover reconcile')" = "reconcile"$'\n'"$folder/job.conf" ]
 }
 

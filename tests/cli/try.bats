@@ -89,7 +89,7 @@ run_it() {
     sqlite3 orders.db 'CREATE TABLE product (sku)'
     run oncesinkd --init job.conf
     [ "$status" -eq 65 ]
-    [[ $output == *"create the ledger with oncesinkd --init, then fill the table again"* ]]
+    [[ $output == *"create the ledger with "*"oncesinkd --init $PWD/job.conf, then fill the table again"* ]]
 }
 
 @test "--check names a mistake in the SQL with file, line and statement, and makes no ledger" {

@@ -42,7 +42,7 @@ static bool finish(struct group_offsets *writer, struct err *err)
 static struct group_offsets *writer_of(rd_kafka_t *admin, const char *group,
                                        const char *incarnation)
 {
-    return group_offsets_new(admin, group, OURS, incarnation, 0, "CONF");
+    return group_offsets_new(admin, group, OURS, incarnation, 0);
 }
 
 static void a_mark_is_read_as_it_was_written(void **state)
@@ -109,8 +109,7 @@ static void a_question_given_up_is_over_when_the_coordinator_comes_back(void **s
 static void write_as(rd_kafka_t *admin, const char *group, const char *uuid,
                      const char *incarnation, int64_t batch)
 {
-    struct group_offsets *writer =
-        group_offsets_new(admin, group, uuid, incarnation, batch, "CONF");
+    struct group_offsets *writer = group_offsets_new(admin, group, uuid, incarnation, batch);
     struct group_offset items[PARTITIONS];
     struct err err = {.kind = ERR_NONE};
 
@@ -123,7 +122,7 @@ static void write_as(rd_kafka_t *admin, const char *group, const char *uuid,
 static bool may_write(rd_kafka_t *admin, const char *group, int64_t batch, int64_t known,
                       struct err *err)
 {
-    struct group_offsets *writer = group_offsets_new(admin, group, OURS, "bbbbbbbb", known, "CONF");
+    struct group_offsets *writer = group_offsets_new(admin, group, OURS, "bbbbbbbb", known);
     struct group_offset items[PARTITIONS];
     bool may;
 
@@ -222,7 +221,7 @@ static void offsets_that_somebody_moved_are_written_over(void **state)
 static void a_late_mark_of_an_earlier_start_is_overwritten(void **state)
 {
     rd_kafka_t *admin = mock_client(*state, CLIENT_ADMIN);
-    struct group_offsets *writer = group_offsets_new(admin, "late", OURS, "bbbbbbbb", 5, "CONF");
+    struct group_offsets *writer = group_offsets_new(admin, "late", OURS, "bbbbbbbb", 5);
     struct mark_text mark = {
         .uuid = OURS, .incarnation = "aaaaaaaa", .batch = 5, .slice = 1, .slices = 1};
     char text[MARK_TEXT_SIZE];
@@ -270,7 +269,7 @@ static void while_a_group_has_members_its_mark_waits(void **state)
 {
     struct mock *mock = *state;
     rd_kafka_t *admin = mock_client(mock, CLIENT_ADMIN);
-    struct group_offsets *writer = group_offsets_new(admin, "members", OURS, "bbbbbbbb", 1, "CONF");
+    struct group_offsets *writer = group_offsets_new(admin, "members", OURS, "bbbbbbbb", 1);
     struct group_offset items[PARTITIONS];
     struct err err = {.kind = ERR_NONE};
 

@@ -30,7 +30,7 @@ static void refuse(struct mock *mock, int16_t request)
 static void it_is_named_in_idempotent_mode(void **state)
 {
     rd_kafka_t *admin = mock_client(*state, CLIENT_ADMIN);
-    struct group_offsets *writer = group_offsets_new(admin, "taken", UUID, "aaaaaaaa", 0, "CONF");
+    struct group_offsets *writer = group_offsets_new(admin, "taken", UUID, "aaaaaaaa", 0);
     struct err err = {.kind = ERR_NONE};
     bool ok = true;
 

@@ -14,6 +14,7 @@
  * for a person, who gets the command. */
 #include "recover/reconstruct.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "ledger/ledger_edit.h"
 #include "ledger/ledger_verify.h"
@@ -92,14 +93,13 @@ static void add_finding(struct mending *it, const char *state, const char *text,
     fputs(",\"commands\":[", it->findings);
     for (size_t i = 0; step != NULL && i < 2 && step->choices[i].effect != NULL; i++) {
         const char *input = it->survey->line.input;
-        char *command = mem_print("oncesink-recover %s %s%s%s", step->choices[i].command,
-                                  config_path(it->survey->config), step->choices[i].options,
-                                  input == NULL ? "" : input);
+        const struct advice command =
+            advice_command("%s%s%s", step->choices[i].command, step->choices[i].options,
+                           input == NULL ? "" : input);
 
-        answer_add(&it->answer, "    %s: %s", step->choices[i].effect, command);
+        answer_add(&it->answer, "    %s: %s", step->choices[i].effect, command.text);
         fputs(i == 0 ? "" : ",", it->findings);
-        command_line_print_json_text(it->findings, command);
-        free(command);
+        command_line_print_json_text(it->findings, command.text);
     }
     fputs("]}", it->findings);
 }

@@ -17,6 +17,7 @@
  * settled batch: so the next call takes them for what they are. */
 #include "recover/replay.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -250,18 +251,16 @@ static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64
 static bool check_job(const struct survey *survey, struct err *err)
 {
     if (survey->stages_batches) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "what a SQL pipeline has made can't be made again; to go on without the lost "
-            "records: oncesink-recover accept-loss %s",
-            config_path(survey->config));
+        return err_set(err, ERR_DECISION, 0,
+                       "what a SQL pipeline has made can't be made again; to go on without the "
+                       "lost records: %s",
+                       advice_command("accept-loss").text);
     }
     return survey->config->provenance == PROVENANCE_HEADERS ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "without headers (output.provenance) nothing tells which records an output has, "
-               "so none can be sent again; to go on without them: oncesink-recover accept-loss %s",
-               config_path(survey->config));
+           err_set(err, ERR_DECISION, 0,
+                   "without headers (output.provenance) nothing tells which records an output has, "
+                   "so none can be sent again; to go on without them: %s",
+                   advice_command("accept-loss").text);
 }
 
 /* The producer comes first, also if nothing will be sent: it ends the transaction that a call

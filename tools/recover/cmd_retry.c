@@ -18,6 +18,7 @@
  * offsets). Such records are left out, unless a person says that their rows are missing. */
 #include "recover/shared_database.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "kafka/record_headers.h"
@@ -140,8 +141,8 @@ static bool refuse_offset(const struct config *config, const struct command_line
     err_set(err, ERR_USAGE, 0,
             "the ledger has no record of '%s' there that was set aside and hasn't been put through "
             "the SQL again. If it is older than those that the ledger keeps, name its place in the "
-            "dead-letter topic: oncesink-recover retry %s --record '%s[PARTITION]:OFFSET'",
-            given->topic, config_path(config), errors);
+            "dead-letter topic: %s",
+            given->topic, advice_command("retry --record %s[PARTITION]:OFFSET", errors).text);
     free(errors);
     return false;
 }
@@ -152,9 +153,8 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
 
     if (!config_stages_batches(survey->config)) {
         return err_set(err, ERR_DECISION, 0,
-                       "this job has no SQL. To send its input again from a record on: "
-                       "oncesink-recover rewind %s --to TOPIC[PARTITION]=OFFSET",
-                       config_path(survey->config));
+                       "this job has no SQL. To send its input again from a record on: %s",
+                       advice_command("rewind --to TOPIC[PARTITION]=OFFSET").text);
     }
     if (survey->line.assume != ASSUME_MISSING &&
         !ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err)) {

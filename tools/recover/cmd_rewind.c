@@ -18,6 +18,7 @@
  * database hasn't got it. */
 #include "recover/moved_inputs.h"
 
+#include "base/advice.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 
@@ -70,9 +71,8 @@ static bool check_job(struct survey *survey, struct err *err)
         return err_set(
             err, ERR_DECISION, 0,
             "the tables of a SQL pipeline have counted these records, and can't go back. To start "
-            "over, with empty tables and where auto.offset.reset says: oncesink-recover "
-            "restart-from-beginning %s",
-            config_path(survey->config));
+            "over, with empty tables and where auto.offset.reset says: %s",
+            advice_command("restart-from-beginning").text);
     }
     return !survey->in_doubt || (survey->line.to_cut && !survey->batch.is_staged) ||
            err_set(err, ERR_DECISION, 0,
@@ -93,11 +93,9 @@ static bool check_topics(const struct survey *survey, struct err *err)
 
     for (size_t i = 0; i < inputs->count; i++) {
         if (!inputs->items[i].is_there || inputs->items[i].is_other) {
-            return err_set(err, ERR_DECISION, 0,
-                           "%s isn't the topic that the job has read: oncesink-recover forget %s "
-                           "--input %s",
-                           inputs->items[i].topic, config_path(survey->config),
-                           inputs->items[i].topic);
+            return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
+                           inputs->items[i].topic,
+                           advice_command("forget --input %s", inputs->items[i].topic).text);
         }
     }
     return true;

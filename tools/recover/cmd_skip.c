@@ -7,6 +7,7 @@
  * known here of what was delivered, and a record that can be processed by then is. */
 #include "recover/shared_database.h"
 
+#include "base/advice.h"
 #include "ledger/ledger_refused.h"
 #include "ledger/ledger_edit.h"
 
@@ -42,10 +43,11 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
                        (int)record->partition);
     }
     return err_set(err, ERR_USAGE, 0,
-                   "what is in '%s' was set aside already. To put it through the SQL again: "
-                   "oncesink-recover retry %s --record '%s[%d]:%" PRId64 "'",
-                   record->topic, config_path(config), record->topic, (int)record->partition,
-                   record->offset);
+                   "what is in '%s' was set aside already. To put it through the SQL again: %s",
+                   record->topic,
+                   advice_command("retry --record %s[%d]:%" PRId64, record->topic,
+                                  (int)record->partition, record->offset)
+                       .text);
 }
 
 static bool put_skip(const struct survey *survey, struct err *err)

@@ -8,6 +8,7 @@
  * The ledger is only read, so the service may run. */
 #include "recover/translate.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "recover/consumer_group.h"
@@ -92,10 +93,8 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
     const char *companion = find_companion(survey, topic, output);
 
     if (first != NULL && first->is_other) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s isn't the topic that the job has read: oncesink-recover forget %s "
-                       "--input %s",
-                       topic, config_path(survey->config), topic);
+        return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s", topic,
+                       advice_command("forget --input %s", topic).text);
     }
     if (companion != NULL) {
         return err_set(err, ERR_DECISION, 0,

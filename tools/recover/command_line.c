@@ -1,6 +1,7 @@
 /* argp parses the command line; a command's usage says which options there are. */
 #include "recover/command_line.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -40,6 +41,7 @@ static const struct {
     struct argp_option option;
 } OPTIONS[] = {
     {0, {"json", 'j', NULL, 0, "Answer in JSON, for machines", 0}},
+    {0, {"set", 'X', "NAME=VALUE", 0, "A setting that wins over FILE, as the job was given it", 0}},
     {TAKES_YES,
      {"yes", 'y', NULL, 0, "Do it; without this it is only shown what would be done", 0}},
     {TAKES_ASSUME,
@@ -217,6 +219,18 @@ static void take_output(struct argp_state *state, const char *text, struct comma
     line->outputs[line->output_count++] = text;
 }
 
+static void take_setting(struct argp_state *state, const char *text, struct command_line *line)
+{
+    if (strchr(text, '=') == NULL) {
+        argp_error(state, "--set takes NAME=VALUE, not '%s'", text);
+    } else if (line->setting_count == COMMAND_LINE_SETTINGS_MAX) {
+        argp_error(state, "more than %d times --set; put them into the file",
+                   COMMAND_LINE_SETTINGS_MAX);
+    } else {
+        line->settings[line->setting_count++] = text;
+    }
+}
+
 static void check_all_there(struct argp_state *state, const struct command_line_usage *usage,
                             const struct command_line *line)
 {
@@ -243,13 +257,15 @@ static void check_all_there(struct argp_state *state, const struct command_line_
     }
 }
 
-/* The options of compare and repair. */
-static error_t parse_comparing(int key, char *text, struct argp_state *state,
-                               struct command_line *line)
+/* --set, and the options of compare and repair. */
+static error_t parse_more(int key, char *text, struct argp_state *state, struct command_line *line)
 {
     const char *at = text;
 
     switch (key) {
+    case 'X':
+        take_setting(state, text, line);
+        return 0;
     case KEY_TABLE:
         line->tables = mem_grow(line->tables, line->table_count + 1, sizeof(*line->tables));
         line->tables[line->table_count++] = text;
@@ -341,7 +357,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         check_all_there(state, parsing->usage, line);
         return 0;
     default:
-        return parse_comparing(key, text, state, line);
+        return parse_more(key, text, state, line);
     }
 }
 
@@ -392,27 +408,52 @@ bool command_line_finds(const char *ledger_path, struct err *err)
                    ledger_path);
 }
 
-bool command_line_settings(const char *file, struct config **config_out, struct err *err)
+bool command_line_configure(const struct command_line *line, struct config *config, struct err *err)
+{
+    bool ok;
+
+    log_set_level(LOG_ERROR); /* the command's answer says what matters */
+    ok = config_read_file(config, line->file, err);
+    for (size_t i = 0; ok && i < line->setting_count; i++) {
+        const char *setting = line->settings[i];
+        char *name = mem_print("%.*s", (int)strcspn(setting, "="), setting);
+
+        ok = config_set(config, name, setting + strlen(name) + 1, "--set", err);
+        free(name);
+    }
+    ok = ok && (line->ledger == NULL ||
+                config_set(config, "ledger.path", line->ledger, "the command line", err));
+    advice_set_job(line->file, config->options, false); /* the user is in the right folder */
+    return ok;
+}
+
+bool command_line_settings(const struct command_line *line, struct config **config_out,
+                           struct err *err)
 {
     bool is_ledger = false;
 
     *config_out = NULL;
-    if (!is_database(file, &is_ledger, err) || is_ledger) {
-        return is_ledger;
+    if (!is_database(line->file, &is_ledger, err)) {
+        return false;
     }
-    log_set_level(LOG_ERROR); /* the command's answer says what matters */
+    if (is_ledger) {
+        advice_set_job(line->file, NULL, false);
+        return line->setting_count == 0 ||
+               err_set(err, ERR_USAGE, 0, "--set needs the job's settings, but %s is a ledger",
+                       line->file);
+    }
     *config_out = config_new();
-    return config_read_file(*config_out, file, err) && config_finish(*config_out, 0, err) &&
+    return command_line_configure(line, *config_out, err) && config_finish(*config_out, 0, err) &&
            command_line_finds((*config_out)->ledger_path, err);
 }
 
-bool command_line_ledger(const char *file, char **path_out, struct err *err)
+bool command_line_ledger(const struct command_line *line, char **path_out, struct err *err)
 {
     struct config *config;
-    bool ok = command_line_settings(file, &config, err);
+    bool ok = command_line_settings(line, &config, err);
 
     if (ok) {
-        *path_out = mem_text(config == NULL ? file : config->ledger_path);
+        *path_out = mem_text(config == NULL ? line->file : config->ledger_path);
     }
     config_free(config);
     return ok;
@@ -456,6 +497,19 @@ void command_line_print_json_text(FILE *out, const char *text)
     fputc('"', out);
 }
 
+void command_line_print_job(const struct config *config, bool json)
+{
+    char *ledger = command_line_absolute(config->ledger_path);
+
+    if (json) {
+        printf(",\"job\":\"%s\",\"ledger\":", config->job_name);
+        command_line_print_json_text(stdout, ledger);
+    } else {
+        printf("the job: %s; the ledger: %s\n", config->job_name, ledger);
+    }
+    free(ledger);
+}
+
 void answer_reset(struct answer *answer)
 {
     free(answer->text);
@@ -479,7 +533,8 @@ void answer_add(struct answer *answer, const char *format, ...)
     free(line);
 }
 
-void answer_print(const struct answer *answer, const struct command_line *line, bool nothing)
+void answer_print(const struct answer *answer, const struct command_line *line,
+                  const struct config *config, bool nothing)
 {
     const char *text = answer->text == NULL ? "" : answer->text;
     const char *next = answer->next == NULL ? "start the service" : answer->next;
@@ -491,13 +546,18 @@ void answer_print(const struct answer *answer, const struct command_line *line, 
                nothing ? "true" : "false");
         command_line_print_json_text(
             stdout, text[0] == '\0' && nothing ? "nothing has to be decided" : text);
+        if (!nothing) {
+            command_line_print_job(config, true);
+        }
         printf("%s}\n", answer->members == NULL ? "" : answer->members);
     } else if (nothing) {
         printf("%snothing has to be decided: %s\n", text, next);
     } else if (done) {
         printf("%sdone: %s\n", text, next);
     } else {
-        printf("%snothing was changed; %s\n", text, shown);
+        fputs(text, stdout);
+        command_line_print_job(config, false);
+        printf("nothing was changed; %s\n", shown);
     }
 }
 

@@ -14,9 +14,9 @@
 /* --assume: what counts as true where nothing tells whether a record was delivered. */
 enum assumption { ASSUME_NOTHING, ASSUME_DELIVERED, ASSUME_MISSING };
 
-enum { COMMAND_LINE_OUTPUTS_MAX = 1000 };
+enum { COMMAND_LINE_OUTPUTS_MAX = 1000, COMMAND_LINE_SETTINGS_MAX = 1000 };
 
-/* What a command takes besides --json. */
+/* What a command takes besides --json and --set. */
 enum {
     TAKES_YES = 1,
     TAKES_COPY = 2,   /* a second argument: the copy's name */
@@ -49,7 +49,9 @@ struct command_line_offset {
 struct command_line {
     const char *file; /* the job's settings; or its ledger, where no broker is needed */
     const char *copy;
-    const char *ledger; /* NULL = where the settings say */
+    const char *ledger;                              /* NULL = where the settings say */
+    const char *settings[COMMAND_LINE_SETTINGS_MAX]; /* --set: NAME=VALUE */
+    size_t setting_count;
     bool json;
     bool yes;
     bool accept_loss;
@@ -88,12 +90,17 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 
 struct config;
 
-/* The settings in `file`, the caller's to free, also after an error. NULL: it is a ledger. */
-MUST_CHECK bool command_line_settings(const char *file, struct config **config_out,
+/* Reads FILE, each --set and LEDGER into new settings, which aren't finished yet. Advice is about this job from then on. */
+MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
+                                       struct err *err);
+
+/* The settings in FILE, the caller's to free, also after an error. NULL: it is a ledger. */
+MUST_CHECK bool command_line_settings(const struct command_line *line, struct config **config_out,
                                       struct err *err);
 
-/* The ledger's path, the caller's to free: `file` itself, or what the settings in it say. */
-MUST_CHECK bool command_line_ledger(const char *file, char **path_out, struct err *err);
+/* The ledger's path, the caller's to free: FILE itself, or what the settings in it say. */
+MUST_CHECK bool command_line_ledger(const struct command_line *line, char **path_out,
+                                    struct err *err);
 
 /* ERR_LEDGER: ledger.path is relative, and there is no such file in the working directory. */
 MUST_CHECK bool command_line_finds(const char *ledger_path, struct err *err);
@@ -106,6 +113,9 @@ int command_line_failed(const struct err *err);
 
 /* Prints the text as a JSON string. */
 void command_line_print_json_text(FILE *out, const char *text);
+
+/* Says which job and ledger a command is about: as a line, or as two members of a JSON object, each behind a comma. */
+void command_line_print_job(const struct config *config, bool json);
 
 /* ---- the answer of a command that takes --yes, in whole sentences ---- */
 
@@ -121,7 +131,8 @@ void answer_add(struct answer *answer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Prints it, and whether it was done. `nothing`: there was nothing to do. */
-void answer_print(const struct answer *answer, const struct command_line *line, bool nothing);
+void answer_print(const struct answer *answer, const struct command_line *line,
+                  const struct config *config, bool nothing);
 
 /* Frees what it owns; then it is empty. */
 void answer_reset(struct answer *answer);

@@ -1,5 +1,6 @@
 #include "recover/compare.h"
 
+#include "base/advice.h"
 #include "base/text.h"
 #include "parts/serde/serde.h"
 
@@ -46,9 +47,8 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     if (config->output_table == NULL || config->database == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "only a job with output.table and output.database has tables that can be "
-                       "compared with their source. To check this job's outputs: oncesink-recover "
-                       "audit %s",
-                       config_path(config));
+                       "compared with their source. To check this job's outputs: %s",
+                       advice_command("audit").text);
     }
     if (config->source_database == NULL) {
         return err_set(

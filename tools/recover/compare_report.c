@@ -221,6 +221,7 @@ static void report_text(const struct compare *compare)
     }
     report_others(compare);
     if (compare->is_repair && !compare->survey->line.yes) {
+        printf("the job: %s\n", compare->survey->config->job_name); /* it needs no ledger */
         puts(planned > 0 ? "nothing was changed; --yes does it" : "nothing was changed");
     }
 }

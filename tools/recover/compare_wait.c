@@ -3,6 +3,7 @@
  * `from` is how far its records were read. */
 #include "recover/compare.h"
 
+#include "base/advice.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
@@ -209,8 +210,9 @@ bool compare_await_job(struct compare *compare, struct err *err)
             return err_set(err, ERR_TEMPORARY, 0,
                            "some rows differ, but the job hasn't written all of '%s'[%" PRId32
                            "], and has made no progress for %" PRId64 " s. Start it, or see what "
-                           "holds it up (oncesink-recover status), and try again",
-                           behind->topic, behind->partition, stall_ms / 1000);
+                           "holds it up (%s), and try again",
+                           behind->topic, behind->partition, stall_ms / 1000,
+                           advice_command("status").text);
         }
         compare_tell(compare, "waiting for the job to write %" PRId64 " more records", lag);
         compare_sleep(SERVER_POLL_MS);

@@ -19,6 +19,7 @@
  * that does: shared_database.c. */
 #include "recover/reconcile_shared.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/transaction.h"
@@ -441,10 +442,9 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
     return err_set(err, ERR_DECISION, 0,
                    "nothing tells up to where %zu input partitions were copied (see above).%s Look "
                    "for the last record of each, set the offsets of group '%s' to just after these "
-                   "(kafka-consumer-groups --reset-offsets), then: oncesink-recover reconcile %s "
-                   "--yes",
+                   "(kafka-consumer-groups --reset-offsets), then: %s",
                    untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
-                   config_path(config));
+                   advice_command("reconcile --yes").text);
 }
 
 /* A lost ledger loses nothing here. */
@@ -493,7 +493,7 @@ bool reconcile_shared(struct survey *survey, struct err *err)
     }
     survey->answer.next = "set the offsets of those that nothing tells of";
     if (!survey->is_quiet) {
-        answer_print(&survey->answer, &survey->line, false);
+        answer_print(&survey->answer, &survey->line, survey->config, false);
     }
     return refuse_untold(survey, untold, survey->line.yes || count == 0, err);
 }

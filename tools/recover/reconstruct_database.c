@@ -9,6 +9,7 @@
  * What can't be brought back is told on stderr. */
 #include "recover/reconstruct.h"
 
+#include "base/advice.h"
 #include "formats/json_writer.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
@@ -96,19 +97,18 @@ static void tell_what_is_lacking(const struct reconstruct *it)
         fprintf(stderr,
                 "The database may have the rows of records that the batches up to %" PRId64
                 " have set aside: the ledger can't tell which were retried or read again. So the "
-                "next start doesn't retry these, and oncesink-recover retry leaves them out.\n",
+                "next start doesn't retry these, and the command retry leaves them out.\n",
                 it->unsure_until);
     }
     if (survey->read_tables == NULL) {
         return;
     }
     if (it->is_lost) {
-        fprintf(
-            stderr,
-            "The SQL reads tables that are lost with the ledger: %s. While they are empty, rows "
-            "will be missing or wrong. Before the job starts, create them with oncesinkd --init "
-            "%s, and fill them.\n",
-            survey->read_tables, config_path(survey->config));
+        fprintf(stderr,
+                "The SQL reads tables that are lost with the ledger: %s. While they are empty, "
+                "rows will be missing or wrong. Before the job starts, create them with %s, and "
+                "fill them.\n",
+                survey->read_tables, advice_command("--init").text);
     } else if (survey->database.verdict == ROWS_AHEAD) {
         fprintf(stderr,
                 "The SQL reads tables that are as old as this ledger: %s. If they were changed "

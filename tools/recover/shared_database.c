@@ -1,5 +1,6 @@
 #include "recover/shared_database.h"
 
+#include "base/advice.h"
 #include "core/topics_inputs.h"
 
 #include <inttypes.h>
@@ -278,10 +279,10 @@ static bool reconcile_check(const struct survey *survey, struct err *err)
             shared_offsets_find(&state->offsets, partition->topic, partition->partition);
 
         if (row != NULL && shared_offset_is_of_other_topic(row, survey_topic_id(partition))) {
-            return err_set(err, ERR_DECISION, 0,
-                           "input '%s' was deleted and created again. To read it from its "
-                           "beginning: oncesink-recover forget %s --input %s",
-                           partition->topic, config_path(survey->config), partition->topic);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "input '%s' was deleted and created again. To read it from its beginning: %s",
+                partition->topic, advice_command("forget --input %s", partition->topic).text);
         }
     }
     return true;

@@ -1,8 +1,8 @@
 /* A command's run, and the ledger as it looks at it. */
 #include "recover/survey.h"
 
+#include "base/advice.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "core/output_reader.h"
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
@@ -18,11 +18,7 @@ static bool survey_open(struct survey *survey, struct err *err)
 {
     survey->config = config_new();
     survey->patience = (struct patience){.timeout_ms = PATIENCE_MS};
-    log_set_level(LOG_ERROR); /* the command's answer says what matters */
-    if (!config_read_file(survey->config, survey->line.file, err) ||
-        (survey->line.ledger != NULL &&
-         !config_set(survey->config, "ledger.path", survey->line.ledger, "the command line",
-                     err)) ||
+    if (!command_line_configure(&survey->line, survey->config, err) ||
         !config_finish(survey->config, survey_wall_ms(), err) ||
         !client_new_admins(survey->config, survey->admin, err)) {
         return false;
@@ -42,7 +38,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     command_line_parse(argc, argv, usage, &survey.line);
     ok = survey_open(&survey, &err) && command(&survey, &err);
     if (ok && !survey.is_told) {
-        answer_print(&survey.answer, &survey.line, survey.nothing);
+        answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);
     }
     database_admin_free(survey.database_admin);
     shared_offsets_deinit(&survey.shared.offsets);
@@ -66,8 +62,8 @@ bool survey_refuse_shared(const struct survey *survey, struct err *err)
            err_set(err, ERR_DECISION, 0,
                    "several processes share this job, and the offsets of group '%s' say where it "
                    "goes on. Stop all processes, set the offsets with kafka-consumer-groups "
-                   "--reset-offsets, then: oncesink-recover reconcile %s --yes",
-                   survey->config->group_id, config_path(survey->config));
+                   "--reset-offsets, then: %s",
+                   survey->config->group_id, advice_command("reconcile --yes").text);
 }
 
 /* ---- the ledger ---- */

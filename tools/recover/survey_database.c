@@ -1,6 +1,7 @@
 /* What the survey asks of the database of output.database. */
 #include "recover/survey.h"
 
+#include "base/advice.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
@@ -71,12 +72,10 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
     bool ok = ledger_database_retried(survey->ledger, after_batch, &records, err);
 
     if (records != NULL) {
-        fprintf(
-            stderr,
-            "Later batches have retried records, whose rows aren't written again by this. They "
-            "are in a dead-letter topic, and this retries all that waits there: oncesink-recover "
-            "retry %s%s\n",
-            config_path(survey->config), records);
+        fprintf(stderr,
+                "Later batches have retried records, whose rows aren't written again by this. They "
+                "are in a dead-letter topic, and this retries all that waits there: %s%s\n",
+                advice_command("retry").text, records);
     }
     free(records);
     return ok;
@@ -90,17 +89,16 @@ bool survey_check_database(const struct survey *survey, struct err *err)
 }
 
 /* `then`: the partition as the database has it. */
-static bool follow_known_input(const struct survey *survey, struct survey_partition *partition,
-                               const struct ledger_input *then, struct err *err)
+static bool follow_known_input(struct survey_partition *partition, const struct ledger_input *then,
+                               struct err *err)
 {
     const char *id = survey_topic_id(partition);
 
     if (then->topic_id[0] != '\0' && id[0] != '\0' && strcmp(then->topic_id, id) != 0) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the offsets in the database are of another topic than today's '%s': where to "
-            "go on can't be proved. To start over: oncesink-recover restart-from-beginning %s",
-            partition->topic, config_path(survey->config));
+        return err_set(err, ERR_DECISION, 0,
+                       "the offsets in the database are of another topic than today's '%s': where "
+                       "to go on can't be proved. To start over: %s",
+                       partition->topic, advice_command("restart-from-beginning").text);
     }
     partition->to = then->next_offset;
     if (then->began_offset >= 0) {
@@ -141,7 +139,7 @@ bool survey_follow_database(struct survey *survey, struct err *err)
 
         partition->began = partition->input == NULL ? -1 : partition->input->began_offset;
         if (at >= 0) {
-            ok = follow_known_input(survey, partition, &then.items[at], err);
+            ok = follow_known_input(partition, &then.items[at], err);
         } else {
             follow_new_input(survey, partition);
         }

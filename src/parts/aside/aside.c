@@ -9,6 +9,7 @@
  * topic that takes less than before refuses a request, and then its new settings count. */
 #include "parts/aside/aside.h"
 
+#include "base/advice.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/wait.h"
@@ -182,13 +183,16 @@ static bool check_given_up(const struct refused *refused, const struct definitio
     advice = refusal_advice(runtime->config, runtime->identity->codec,
                             definition->outputs[input->output].topic, refused->reason->cause,
                             bytes_of(refused->message));
-    err_set(err, ERR_DECISION, 0,
-            "record '%s'[%d] offset %" PRId64 " is refused: %s; let the output take it (%s), or "
-            "set on.bad.record=set-aside, which keeps it in the ledger and sends it to '%s'; then "
-            "start again" LEDGER_SKIP_ADVICE,
-            record.topic, (int)record.partition, record.offset, refused->reason->text, advice,
-            input->error_topic, config_path(runtime->config), record.topic, (int)record.partition,
-            record.offset);
+    err_set(
+        err, ERR_DECISION, 0,
+        "record '%s'[%d] offset %" PRId64
+        " is refused: %s; let the output take it (%s), or set on.bad.record=set-aside, which keeps "
+        "it in the ledger and sends it to '%s'; then start again; or set this one aside: %s",
+        record.topic, (int)record.partition, record.offset, refused->reason->text, advice,
+        input->error_topic,
+        advice_command("skip --record %s[%d]:%" PRId64 " --reason refused", record.topic,
+                       (int)record.partition, record.offset)
+            .text);
     free(advice);
     return err_about(err, input->topic);
 }

@@ -4,6 +4,7 @@
  * address leads elsewhere. */
 #include "parts/clusters/clusters.h"
 
+#include "base/advice.h"
 #include "config/config_client.h"
 #include "config/config_list.h"
 #include "kafka/client.h"
@@ -27,15 +28,17 @@ static bool clusters_compare(const struct config *config, enum side side, const 
         return true;
     }
     if (side == SIDE_INPUTS) {
-        return err_set(err, ERR_DECISION, 0,
-                       LEADS "inputs are there from now on, and are to be read from their "
-                             "beginning: oncesink-recover forget %s --input %s",
-                       now, before, config_path(config),
-                       config->input_topics.count > 0 ? config->input_topics.items[0] : "TOPIC");
+        return err_set(
+            err, ERR_DECISION, 0,
+            LEADS "inputs are there from now on, and are to be read from their beginning: %s", now,
+            before,
+            advice_command("forget --input %s",
+                           config->input_topics.count > 0 ? config->input_topics.items[0] : "TOPIC")
+                .text);
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "%s" LEADS "outputs are there from now on: oncesink-recover accept-loss %s",
-                   config->two_clusters ? "output." : "", now, before, config_path(config));
+    return err_set(err, ERR_DECISION, 0, "%s" LEADS "outputs are there from now on: %s",
+                   config->two_clusters ? "output." : "", now, before,
+                   advice_command("accept-loss").text);
 }
 
 /* Both addresses lead to the cluster `id`. The settings allow an output to have an input's name

@@ -12,6 +12,7 @@
  * progress check, and a member by M3, the fence. */
 #include "parts/database/database_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "config/config_list.h"
 #include "core/topics_inputs.h"
@@ -97,22 +98,22 @@ static bool sharing_start_refuse(const struct database *database, enum shared_be
     const char *name = postgres_name(database->postgres);
 
     if (why == BEGIN_UNSETTLED) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the job has run without group.share, and the database %s and group '%s' "
-            "don't agree about '%s'[%" PRId32 "]: its last batch may not be settled. "
-            "Finish that first, with the ledger that it had: oncesinkd --until-end --set "
-            "group.share=false %s",
-            name, config->group_id, mark->topic, mark->partition, config_path(config));
+        return err_set(err, ERR_DECISION, 0,
+                       "the job has run without group.share, and the database %s and group '%s' "
+                       "don't agree about '%s'[%" PRId32
+                       "]: its last batch may not be settled. Finish that first, with the ledger "
+                       "that it had: %s",
+                       name, config->group_id, mark->topic, mark->partition,
+                       advice_command("--until-end --set group.share=false").text);
     }
     return err_set(
         err, ERR_DECISION, 0,
-        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: "
-        "it may be another database. Check output.database. To fill this one from where "
-        "auto.offset.reset says, stop all processes, then: oncesink-recover reconcile %s "
-        "--to-last-copied --yes. To go on at the group's offsets: oncesink-recover "
-        "reconcile %s --yes",
-        config->group_id, mark->topic, name, config_path(config), config_path(config));
+        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: it may be "
+        "another database. Check output.database. To fill this one from where auto.offset.reset "
+        "says, stop all processes, then: %s. To go on at the group's offsets: %s",
+        config->group_id, mark->topic, name,
+        advice_command("reconcile --to-last-copied --yes").text,
+        advice_command("reconcile --yes").text);
 }
 
 static void sharing_start_add(struct sharing_start *start, const struct ledger_input *input,
@@ -278,12 +279,13 @@ static bool sharing_end_check(const struct database *database, const struct shar
             shared_offset_is_of_other_topic(row, input->topic_id)) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "several processes have shared the job, and this ledger isn't level with "
-                "the database %s at '%s'[%" PRId32 "]. Stop all processes, and run this "
-                "one once more as a member: oncesinkd --until-end --set group.share=true "
-                "--set delivery.mode=transactional %s",
+                "several processes have shared the job, and this ledger isn't level with the "
+                "database %s at '%s'[%" PRId32
+                "]. Stop all processes, and run this one once more as a member: %s",
                 postgres_name(database->postgres), row->topic, row->partition,
-                config_path(end->job->runtime.config));
+                advice_command(
+                    "--until-end --set group.share=true --set delivery.mode=transactional")
+                    .text);
         }
     }
     return true;

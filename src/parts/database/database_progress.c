@@ -1,5 +1,6 @@
 #include "parts/database/database_progress.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
 
@@ -50,7 +51,7 @@ bool database_progress_ask(struct database_progress *progress, struct postgres *
 /* The command that writes the missing rows again, for the end of the message; the caller frees
  * it. */
 static char *progress_advise_rewrite(const struct database_progress *progress,
-                                     const struct config *config, const struct ledger *ledger)
+                                     const struct ledger *ledger)
 {
     int64_t found = progress->found.written.batch;
 
@@ -59,14 +60,13 @@ static char *progress_advise_rewrite(const struct database_progress *progress,
     }
     /* To batch 1 the job can always go back: the ledger keeps where it began. */
     if (found == 0 || found >= ledger_identity(ledger)->pruned) {
-        return mem_print("; or write them again: oncesink-recover rewind %s --to-batch %" PRId64,
-                         config_path(config), found + 1);
+        return mem_print("; or write them again: %s",
+                         advice_command("rewind --to-batch %" PRId64, found + 1).text);
     }
-    return mem_print("; or write them again: oncesink-recover reconcile %s", config_path(config));
+    return mem_print("; or write them again: %s", advice_command("reconcile").text);
 }
 
-static bool progress_refuse_behind(const struct database_progress *progress,
-                                   const struct config *config, struct ledger *ledger,
+static bool progress_refuse_behind(const struct database_progress *progress, struct ledger *ledger,
                                    const char *name, struct err *err)
 {
     char *offsets;
@@ -75,13 +75,14 @@ static bool progress_refuse_behind(const struct database_progress *progress,
     if (!ledger_database_offsets(ledger, progress->found.written.batch, &offsets, err)) {
         return false;
     }
-    again = progress_advise_rewrite(progress, config, ledger);
+    again = progress_advise_rewrite(progress, ledger);
     err_set(err, ERR_DECISION, 0,
-            "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64 " (%s): it was "
-            "restored, has failed over without its last commits, or is another one. Restore it to "
-            "a later moment; or go on without them: oncesink-recover accept-loss %s%s",
+            "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64
+            " (%s): it was restored, has failed over without its last commits, or is another one. "
+            "Restore it to a later moment; or go on without them: %s%s",
             name, progress->found.written.batch + 1, progress->written.batch,
-            offsets == NULL ? "their offsets aren't kept" : offsets, config_path(config), again);
+            offsets == NULL ? "their offsets aren't kept" : offsets,
+            advice_command("accept-loss").text, again);
     free(again);
     free(offsets);
     return false;
@@ -101,25 +102,25 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_THERE:
         break;
     case ROWS_BEHIND:
-        return progress_refuse_behind(progress, config, ledger, name, err);
+        return progress_refuse_behind(progress, ledger, name, err);
     case ROWS_AHEAD:
         return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale: the database %s has a batch %" PRId64 " that this "
-                       "ledger hasn't written. It is an old copy, or a copy of it runs. Use the "
-                       "newest ledger; without it, %s: oncesink-recover reconcile %s",
+                       "the ledger is stale: the database %s has a batch %" PRId64
+                       " that this ledger hasn't written. It is an old copy, or a copy of it runs. "
+                       "Use the newest ledger; without it, %s: %s",
                        name, progress->found.written.batch,
                        progress->fills_only_database ? "go on where the database is"
                                                      : "write those batches a second time",
-                       config_path(config));
+                       advice_command("reconcile").text);
     case ROWS_OTHER_LEDGER:
         return err_set(
             err, ERR_DECISION, 0,
-            "the job '%s' has written into the database %s with another ledger (%s): use "
-            "that one (ledger.path), or give this job another job.name. If that ledger "
-            "is lost: oncesink-recover %s %s",
+            "the job '%s' has written into the database %s with another ledger (%s): use that one "
+            "(ledger.path), or give this job another job.name. If that ledger is lost: %s",
             config->job_name, name, progress->found.written.ledger,
-            progress->fills_only_database ? "rebuild" : "restart-from-beginning",
-            config_path(config));
+            advice_command("%s",
+                           progress->fills_only_database ? "rebuild" : "restart-from-beginning")
+                .text);
     }
     return true;
 }

@@ -5,6 +5,7 @@
  *     the user's SQL ─► the row, since the SQL has had its other effects */
 #include "parts/database/database_refused.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/job_internal.h"
@@ -234,7 +235,6 @@ static char *refused_advice(const struct database_refused *refused,
 {
     static const char SET_ASIDE[] = ", or set on.bad.record=set-aside, then start again";
     const struct job *job = refused->job;
-    const char *file = config_path(job->runtime.config);
 
     if (job->active.complete) {
         return mem_text(", then start again");
@@ -242,16 +242,22 @@ static char *refused_advice(const struct database_refused *refused,
     if (refused->is_member) {
         const struct ledger_record origin = database_refused_origin(refused, row);
 
-        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, origin.topic,
-                         (int)origin.partition, origin.offset);
+        return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+                         advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
+                                        origin.topic, (int)origin.partition, origin.offset)
+                             .text);
     }
     if (refused_is_record(refused, row)) {
-        return mem_print("%s" LEDGER_SKIP_ADVICE, SET_ASIDE, file, row->origin.topic,
-                         (int)row->origin.partition, row->origin.offset);
+        return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+                         advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
+                                        row->origin.topic, (int)row->origin.partition,
+                                        row->origin.offset)
+                             .text);
     }
-    return mem_print("%s; or set this one aside: oncesink-recover skip %s --row %" PRId64
-                     ":%zu --reason refused",
-                     SET_ASIDE, file, job->active.plan.number, row->position);
+    return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+                     advice_command("skip --row %" PRId64 ":%zu --reason refused",
+                                    job->active.plan.number, row->position)
+                         .text);
 }
 
 /* If Kafka has committed the batch's last transaction, no dead letter can be added, and the job
@@ -486,10 +492,9 @@ void database_refused_report(const struct database_refused *refused)
         return;
     }
     plan->sql.set_aside += (int64_t)refused->count;
-    log_warning("batch %" PRId64
-                ": %zu rows are refused, and set aside; the first by %s. The %s has "
-                "them. Once the table takes them: oncesink-recover retry %s",
+    log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
+                                 "has them. Once the table takes them: %s",
                 plan->number, refused->count, refused->rows[0].reason,
                 refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
-                config_path(refused->job->runtime.config));
+                advice_command("retry").text);
 }

@@ -15,6 +15,7 @@
  * partitions again, and reads their offsets. */
 #include "parts/database/database_internal.h"
 
+#include "base/advice.h"
 #include "base/clamp.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -69,8 +70,9 @@ static bool check_topic_id(const struct database *database, const struct shared_
            err_set(err, ERR_DECISION, 0,
                    "input '%s' is another topic than the one that was read (id %s, was %s): it was "
                    "deleted and created again, and the database's offsets mean nothing in it. To "
-                   "read it from its beginning: oncesink-recover forget %s --input %s",
-                   row->topic, id, row->topic_id, config_path(job->runtime.config), row->topic);
+                   "read it from its beginning: %s",
+                   row->topic, id, row->topic_id,
+                   advice_command("forget --input %s", row->topic).text);
 }
 
 /* ---- M2, acquire ---- */

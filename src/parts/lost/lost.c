@@ -1,6 +1,7 @@
 /* Records that an output has lost, or may lose. */
 #include "parts/lost/lost.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
@@ -56,7 +57,6 @@ void lost_warn(const struct topics *topics)
 static bool lost_tell(const struct topics *topics, const struct ledger_loss *loss, struct err *err)
 {
     const struct config *config = topics->runtime->config;
-    const char *path = config_path(config);
     bool can_replay = !config_kind(config)->keeps_state;
     char goes_on[64] = "was emptied";
 
@@ -66,11 +66,10 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
     return err_set(err, ERR_DECISION, 0,
                    "output '%s'[%d] has lost records: it had them up to offset %" PRId64
                    ", and %s (truncated by an unclean leader election, or deleted and created "
-                   "again). To go on "
-                   "without them: oncesink-recover accept-loss %s%s%s",
-                   loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on, path,
-                   can_replay ? "; to send them again: oncesink-recover replay " : "",
-                   can_replay ? path : "");
+                   "again). To go on without them: %s%s%s",
+                   loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on,
+                   advice_command("accept-loss").text, can_replay ? "; to send them again: " : "",
+                   can_replay ? advice_command("replay").text : "");
 }
 
 bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,

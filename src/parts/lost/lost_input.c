@@ -2,6 +2,7 @@
  * truncated. */
 #include "parts/lost/lost.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "core/source_partition.h"
 #include "core/topics_inputs.h"
@@ -59,10 +60,10 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
     case INPUT_LOST:
         err_set(err, ERR_DECISION, 0,
                 "input '%s'[%d]: offset %" PRId64 " is needed next, but the log begins at %" PRId64
-                ": lost to retention. To go on without the lost records: oncesink-recover "
-                "accept-loss %s; on.data.loss=continue always goes on",
+                ": lost to retention. To go on without the lost records: %s; on.data.loss=continue "
+                "always goes on",
                 topic, (int)range->partition, found.position, found.log_start,
-                config_path(reader->runtime->config));
+                advice_command("accept-loss").text);
         return err_about(err, topic);
     case INPUT_TRUNCATED:
         return topics_inputs_refuse_cut(reader->topics, topic, range->partition, found.position,

@@ -1,4 +1,5 @@
 /* What the job's group says: the offsets of all inputs, and who has which partition. */
+#include "base/advice.h"
 #include "parts/members/members.h"
 #include "parts/members/shared_group.h"
 
@@ -67,7 +68,6 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
                          struct err *err)
 {
     const struct config *config = recovery->runtime->config;
-    const char *path = config_path(config);
     struct err trouble;
     struct group_offset *all = shared_group_offsets(recovery, &trouble);
     char *moved = all != NULL ? list_moved(recovery, all, recovery->topics->inputs.count)
@@ -75,9 +75,9 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
 
     err_set(err, ERR_DECISION, 0,
             "somebody else has set offsets in group '%s'. Stop all processes of the job. To go on "
-            "where the job was: oncesink-recover reconcile %s --to-last-copied --yes. To go on at "
-            "the offsets that are set now: oncesink-recover reconcile %s --yes. These are: %s",
-            config->group_id, path, path, moved == NULL ? "" : moved);
+            "where the job was: %s. To go on at the offsets that are set now: %s. These are: %s",
+            config->group_id, advice_command("reconcile --to-last-copied --yes").text,
+            advice_command("reconcile --yes").text, moved == NULL ? "" : moved);
     free(moved);
     free(all);
     return false;
@@ -89,13 +89,14 @@ static bool refuse_idempotent(const struct recovery *recovery, const struct grou
 {
     const struct config *config = recovery->runtime->config;
 
-    return err_set(err, ERR_DECISION, 0,
-                   "group '%s' carries the mark of a process with delivery.mode = idempotent "
-                   "(ledger %.12s). Before the job can be shared again, run it once alone with "
-                   "that ledger: oncesinkd --until-end --set group.share=false --set "
-                   "delivery.mode=transactional%s%s %s",
-                   config->group_id, item->text.uuid, one_topic ? " --set input.topics=" : "",
-                   one_topic ? item->topic : "", config_path(config));
+    return err_set(
+        err, ERR_DECISION, 0,
+        "group '%s' carries the mark of a process with delivery.mode = idempotent (ledger %.12s). "
+        "Before the job can be shared again, run it once alone with that ledger: %s",
+        config->group_id, item->text.uuid,
+        advice_command("--until-end --set group.share=false --set delivery.mode=transactional%s%s",
+                       one_topic ? " --set input.topics=" : "", one_topic ? item->topic : "")
+            .text);
 }
 
 bool shared_refuse(const struct recovery *recovery, enum takeover why,
@@ -142,9 +143,10 @@ bool members_refuse_batch(struct recovery *recovery, struct err *err)
 {
     return recovery->active->phase != PHASE_IN_DOUBT ||
            err_set(err, ERR_DECISION, 0,
-                   "batch %" PRId64 " was begun without group.share, and isn't settled: finish it "
-                   "first: oncesinkd --until-end --set group.share=false %s%s",
-                   recovery->active->plan.number, config_path(recovery->runtime->config),
+                   "batch %" PRId64
+                   " was begun without group.share, and isn't settled: finish it first: %s%s",
+                   recovery->active->plan.number,
+                   advice_command("--until-end --set group.share=false").text,
                    recovery->active->plan.is_staged ? ". If that says that several processes share "
                                                       "the job already, delete this ledger instead"
                                                     : "");

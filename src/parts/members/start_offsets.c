@@ -9,6 +9,7 @@
  * run. */
 #include "parts/members/start_offsets.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config_list.h"
@@ -141,19 +142,21 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
             "], and the outputs can't tell whether the job has read it. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
             "of the job. If it has run before, set the offsets to where it was "
-            "(kafka-consumer-groups --reset-offsets): else records come twice. "
-            "Then, or if this is its first start: oncesink-recover reconcile %s --yes",
-            config->group_id, input->topic, input->partition, config_path(config));
+            "(kafka-consumer-groups --reset-offsets): else records come twice. Then, or if this is "
+            "its first start: %s",
+            config->group_id, input->topic, input->partition,
+            advice_command("reconcile --yes").text);
     }
     return err_set(
         err, ERR_DECISION, 0,
-        "group '%s' has no offset for '%s'[%" PRId32 "] any more, and the outputs' last records "
-        "don't tell how far it was copied. Kafka forgets the offsets of a group that has had no "
-        "member for offsets.retention.minutes. Stop all processes of the job. To look through the "
-        "whole outputs: oncesink-recover reconcile %s --to-last-copied --yes. If they can't tell, "
-        "set the offset yourself (kafka-consumer-groups --reset-offsets), then: oncesink-recover "
-        "reconcile %s --yes",
-        config->group_id, input->topic, input->partition, config_path(config), config_path(config));
+        "group '%s' has no offset for '%s'[%" PRId32
+        "] any more, and the outputs' last records don't tell how far it was copied. Kafka forgets "
+        "the offsets of a group that has had no member for offsets.retention.minutes. Stop all "
+        "processes of the job. To look through the whole outputs: %s. If they can't tell, set the "
+        "offset yourself (kafka-consumer-groups --reset-offsets), then: %s",
+        config->group_id, input->topic, input->partition,
+        advice_command("reconcile --to-last-copied --yes").text,
+        advice_command("reconcile --yes").text);
 }
 
 static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,

@@ -11,6 +11,7 @@
  * So we make a producer with its transactional.id, read the stable offsets, and commit them with
  * our mark in a transaction of that producer. If the other has made a new one meanwhile, this is
  * refused, and tried again. If it makes one later, it finds our mark, and stops. */
+#include "base/advice.h"
 #include "parts/members/members.h"
 #include "parts/members/takeover_lone.h"
 
@@ -81,9 +82,9 @@ static bool check_whole(const struct recovery *recovery, const struct group_offs
             return err_set(
                 err, ERR_DECISION, 0,
                 "a process without group.share has sent only a part of its batch %" PRId64
-                ". Finish that first, with its ledger (%.12s): oncesinkd --until-end "
-                "--set group.share=false %s",
-                items[i].text.batch, items[i].text.uuid, config_path(recovery->runtime->config));
+                ". Finish that first, with its ledger (%.12s): %s",
+                items[i].text.batch, items[i].text.uuid,
+                advice_command("--until-end --set group.share=false").text);
         }
     }
     return true;

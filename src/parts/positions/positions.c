@@ -1,5 +1,6 @@
 #include "parts/positions/positions.h"
 
+#include "base/advice.h"
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
 
@@ -129,16 +130,17 @@ bool positions_has_more(const struct topics *topics, const struct range *range)
 
 static bool refuse_count(const struct topics *topics, const struct output *output, struct err *err)
 {
-    return err_set(err, ERR_DECISION, 0,
-                   "output '%s'[%" PRId32 "] has records below offset %" PRId64
-                   " that aren't those of batch %" PRId64
-                   ", which is in doubt: this ledger is an old copy, a request came late, or "
-                   "somebody else writes there, which output.provenance=positions doesn't allow. "
-                   "If there is a newer ledger, start with that one. If not, end the other writer, "
-                   "and decide: oncesink-recover resolve %s --output '%s[%" PRId32
-                   "]' --assume delivered|missing",
-                   output->topic, output->partition, output->there, topics->active->plan.number,
-                   config_path(topics->runtime->config), output->topic, output->partition);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%" PRId32 "] has records below offset %" PRId64
+        " that aren't those of batch %" PRId64
+        ", which is in doubt: this ledger is an old copy, a request came late, or somebody else "
+        "writes there, which output.provenance=positions doesn't allow. If there is a newer "
+        "ledger, start with that one. If not, end the other writer, and decide: %s",
+        output->topic, output->partition, output->there, topics->active->plan.number,
+        advice_command("resolve --output %s[%" PRId32 "] --assume delivered|missing", output->topic,
+                       output->partition)
+            .text);
 }
 
 bool positions_leave_out(const struct topics *topics, struct output *output,

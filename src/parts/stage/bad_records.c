@@ -13,6 +13,7 @@
  * first part is the whole batch. */
 #include "parts/stage/bad_records.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -121,7 +122,7 @@ char *bad_records_name(const struct batch_run *run, size_t record)
                                           (int)range->partition, input->offset);
 }
 
-char *bad_records_advice(const struct config *config, const struct batch_run *run, size_t record)
+char *bad_records_advice(const struct batch_run *run, size_t record)
 {
     static const char SET_ASIDE[] = "or set on.bad.record=set-aside";
     const struct input_record *input = &run->records->items[record];
@@ -129,9 +130,11 @@ char *bad_records_advice(const struct config *config, const struct batch_run *ru
 
     return run->lines != NULL
                ? mem_text(SET_ASIDE)
-               : mem_print("%s, then start again" LEDGER_SKIP_ADVICE, SET_ASIDE,
-                           config_path(config), run->batch->definition.inputs[range->input].topic,
-                           (int)range->partition, input->offset);
+               : mem_print("%s, then start again; or set this one aside: %s", SET_ASIDE,
+                           advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
+                                          run->batch->definition.inputs[range->input].topic,
+                                          (int)range->partition, input->offset)
+                               .text);
 }
 
 /* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
@@ -178,7 +181,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
         }
         name = bad_records_name(run, i);
         if (!allowed) {
-            char *advice = bad_records_advice(config, run, i);
+            char *advice = bad_records_advice(run, i);
 
             err_set(err, ERR_DECISION, 0,
                     "%s can't be read: %s. Correct value.format or key.format, %s", name, fault,
@@ -198,8 +201,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
 }
 
 /* The record makes the run fail (`search->why`): sets it aside, if that is allowed. */
-static bool set_aside(const struct config *config, struct search *search, size_t bad,
-                      struct err *err)
+static bool set_aside(struct search *search, size_t bad, struct err *err)
 {
     const struct batch_run *run = search->run;
     bool allowed;
@@ -210,7 +212,7 @@ static bool set_aside(const struct config *config, struct search *search, size_t
         return false;
     }
     name = bad_records_name(run, bad);
-    advice = bad_records_advice(config, run, bad);
+    advice = bad_records_advice(run, bad);
     if (allowed) {
         if (run->lines != NULL || search->aside_count < TOLD_MAX) {
             log_warning("%s; set aside: %s", search->why.text, name);
@@ -227,7 +229,7 @@ static bool set_aside(const struct config *config, struct search *search, size_t
     return allowed;
 }
 
-static bool search_all(const struct config *config, struct search *search, struct err *err)
+static bool search_all(struct search *search, struct err *err)
 {
     const struct records *records = search->run->records;
     size_t until = records->count;
@@ -248,7 +250,7 @@ static bool search_all(const struct config *config, struct search *search, struc
         if (!is_there || (search->is_lost && search->from > 0)) {
             break; /* the parts aren't like batches: only the first record is certain */
         }
-        if (!set_aside(config, search, bad, err)) {
+        if (!set_aside(search, bad, err)) {
             return false;
         }
         until = bad - search->from + 1; /* expect the next bad record after a similar gap */
@@ -266,8 +268,8 @@ bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
     struct search search = {
         .ledger = ledger, .pipeline = pipeline, .run = run, .fails = true, .why = *err};
     int64_t time_ms = run->time_ms;
-    bool ok = ledger_begin(ledger, err) && ledger_savepoint(ledger, err) &&
-              search_all(config, &search, err);
+    bool ok =
+        ledger_begin(ledger, err) && ledger_savepoint(ledger, err) && search_all(&search, err);
 
     if (ok) {
         tell_of_more(config, run, search.aside_count);

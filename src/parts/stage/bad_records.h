@@ -25,6 +25,6 @@ char *bad_records_name(const struct batch_run *run, size_t record);
 
 /* The end of a message that begins with "fix …,": what else helps when the pipeline stops on a
  * record. The caller frees it. */
-char *bad_records_advice(const struct config *config, const struct batch_run *run, size_t record);
+char *bad_records_advice(const struct batch_run *run, size_t record);
 
 #endif

@@ -67,7 +67,6 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
     *source_out = (struct user_sql_text){
         .file = config->pipeline_sql != NULL ? config->pipeline_sql : "output.table",
         .text = text,
-        .settings = config_path(config),
         .only_creates = config->output_table != NULL,
         .is_shared = config->group_share,
     };
@@ -254,7 +253,7 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
 {
     if (!bad_records_leave_unreadable(config, ledger, run, err) ||
         !pipeline_process(pipeline, run, err) ||
-        !table_check_run(config, ledger, pipeline->table, run, err)) {
+        !table_check_run(ledger, pipeline->table, run, err)) {
         return false;
     }
     warn_of_framing(run);

@@ -72,7 +72,7 @@ void stage_plan_next(struct job *job)
     }
     *next = (struct next_batch){.tick_before = planner->tick,
                                 .assignment_changes = job->topics.assignment.changes};
-    if (!ledger_check_file(job->runtime.ledger, config_path(job->runtime.config), &again) ||
+    if (!ledger_check_file(job->runtime.ledger, &again) ||
         !plan_prepare(planner, &planner->estimate, PLAN_WAIT_MS, &next->plan, &again) ||
         !next_is_planned(job)) {
         batch_deinit(&next->plan);

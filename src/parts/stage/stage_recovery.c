@@ -7,6 +7,7 @@
  * on.data.loss=continue, or if a person has accepted that (oncesink-recover accept-loss). */
 #include "core/job_internal.h"
 
+#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/topics_inputs.h"
@@ -32,9 +33,8 @@ bool stage_load_outbox(struct job *job, struct err *err)
     free(blob);
     if (!ok) {
         return err_set(err, ERR_LEDGER, 0,
-                       "the outbox of batch %" PRId64
-                       " in the ledger is damaged; see oncesink-recover verify",
-                       active->plan.number);
+                       "the outbox of batch %" PRId64 " in the ledger is damaged; see %s",
+                       active->plan.number, advice_command("verify").text);
     }
     return ledger_database_rows(job->runtime.ledger, &active->outbox.rows, err);
 }
@@ -75,13 +75,13 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
     bool always = batch->definition.on_data_loss == ON_DATA_LOSS_CONTINUE;
 
     if (!always && !is_loss_accepted(job)) {
-        return err_set(err, ERR_DECISION, 0,
-                       "batch %" PRId64 " is in doubt, and %zu of its output records need input "
-                       "records that are gone, first '%s'[%d] offset %" PRId64
-                       ". To go on without these output records: oncesink-recover accept-loss %s; "
-                       "on.data.loss=continue always goes on",
-                       batch->number, outbox->lost, topic, (int)range->partition, record->offset,
-                       config_path(runtime->config));
+        return err_set(
+            err, ERR_DECISION, 0,
+            "batch %" PRId64 " is in doubt, and %zu of its output records need input records that "
+                             "are gone, first '%s'[%d] offset %" PRId64
+            ". To go on without these output records: %s; on.data.loss=continue always goes on",
+            batch->number, outbox->lost, topic, (int)range->partition, record->offset,
+            advice_command("accept-loss").text);
     }
     log_warning("batch %" PRId64 ": %zu output records can't be sent, since the input records that "
                 "they need are gone; going on without them (%s)",

@@ -5,8 +5,7 @@
 #include "table/target.h"
 
 /* The job may go on without the record. */
-static bool check_aside(const struct config *config, struct ledger *ledger,
-                        struct output_table *table, struct batch_run *run,
+static bool check_aside(struct ledger *ledger, struct output_table *table, struct batch_run *run,
                         const struct batch_aside *aside, struct err *err)
 {
     const struct input_record *input = &run->records->items[aside->record];
@@ -22,7 +21,7 @@ static bool check_aside(const struct config *config, struct ledger *ledger,
     if (!skipped) {
         char *name = bad_records_name(run, aside->record);
         char *cause = output_table_explain(table, run, aside);
-        char *advice = bad_records_advice(config, run, aside->record);
+        char *advice = bad_records_advice(run, aside->record);
 
         err_set(err, ERR_DECISION, 0, "%s doesn't fit the table (%s%s): change the table, %s", name,
                 aside->reason, cause, advice);
@@ -33,8 +32,8 @@ static bool check_aside(const struct config *config, struct ledger *ledger,
     return skipped;
 }
 
-bool table_check_run(const struct config *config, struct ledger *ledger, struct output_table *table,
-                     struct batch_run *run, struct err *err)
+bool table_check_run(struct ledger *ledger, struct output_table *table, struct batch_run *run,
+                     struct err *err)
 {
     const struct targets *targets = output_table_targets(table);
     bool must_stop = run->batch->definition.on_bad_record == ON_BAD_RECORD_STOP;
@@ -43,7 +42,7 @@ bool table_check_run(const struct config *config, struct ledger *ledger, struct 
         return true;
     }
     for (size_t i = 0; must_stop && i < run->aside_count; i++) {
-        if (!check_aside(config, ledger, table, run, &run->asides[i], err)) {
+        if (!check_aside(ledger, table, run, &run->asides[i], err)) {
             return false;
         }
     }

@@ -6,6 +6,7 @@
 #include "parts/status/sd_notify.h"
 
 #include "base/log.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -179,11 +180,7 @@ void sd_notify_status(struct sd_notify *notify, const char *text)
     char line[SD_NOTIFY_STATUS_SIZE];
 
     snprintf(line, sizeof(line), "%s", text);
-    for (char *at = line; *at != '\0'; at++) {
-        if (*at == '\n') {
-            *at = ' '; /* a line of its own would be another message */
-        }
-    }
+    text_clean(line, sizeof(line)); /* a second line would be another message */
     if (strcmp(line, notify->status) != 0) {
         memcpy(notify->status, line, sizeof(line));
         notify->status_owed = true;

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/wait.h"
 #include "core/keeper.h"
 #include "core/topics.h"
@@ -133,7 +134,7 @@ static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SI
     }
     snprintf(text, SD_NOTIFY_STATUS_SIZE, "%s%s%s%s", mood, work, trouble[0] != '\0' ? "; " : "",
              trouble);
-    text[err_fit(text, SD_NOTIFY_STATUS_SIZE)] = '\0';
+    text_clean(text, SD_NOTIFY_STATUS_SIZE);
 }
 
 static void look_at_job(struct job *job)

@@ -6,6 +6,7 @@
 #include "parts/status/status_internal.h"
 
 #include "base/log.h"
+#include "base/text.h"
 #include "base/wait.h"
 #include "core/topics.h"
 #include "kafka/client.h"
@@ -88,6 +89,7 @@ __attribute__((format(printf, 2, 3))) static void trouble_add(struct trouble *tr
     va_start(args, format);
     vsnprintf(trouble->text + used, sizeof(trouble->text) - used, format, args);
     va_end(args);
+    text_clean(trouble->text, sizeof(trouble->text));
 }
 
 void trouble_find(const struct job *job, struct trouble *trouble)

@@ -20,7 +20,8 @@ def test_it_shows_its_plan_and_deletes_only_if_asked(drift):
     drift.copy.run(DAMAGE)
     before = rows(drift.copy)
     shown = drift.recover("repair", "--delete")
-    assert shown.code == 0 and shown.text.endswith("public.t: 1 to insert, 1 to delete, 1 to update\nnothing was changed; --yes does it\n"), shown
+    assert shown.code == 0 and "public.t: 1 to insert, 1 to delete, 1 to update\nthe job: " in shown.text, shown
+    assert shown.text.endswith("nothing was changed; --yes does it\n"), shown
     assert rows(drift.copy) == before
     done = drift.recover("repair", "--yes")
     assert done.code == 2 and done.text.endswith("public.t: 1 inserted, 1 updated; 1 row kept, which only --delete deletes\n"), done

@@ -1,0 +1,92 @@
+/* A command has one of two forms:
+ *
+ *     [env -C FOLDER] oncesink-recover COMMAND [--set …] FILE [OPTION…]
+ *     [env -C FOLDER] oncesinkd [--set …] OPTION… FILE
+ *
+ * The job's --set comes before FILE, so that half a command names no job at all. It also comes
+ * before the advised options, so that these win. Unlike `cd`, `env -C` works behind sudo and kubectl
+ * exec. */
+#include "base/advice.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+
+#include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Each is quoted. One that was cut fills a command alone, so it is never printed. */
+static struct advice_job {
+    char folder[ADVICE_SIZE];
+    char options[ADVICE_SIZE];
+    char file[ADVICE_SIZE];
+} the_job = {.file = "FILE"};
+
+/* Adds the word, quoted, between two texts. */
+static void add_word(char text[ADVICE_SIZE], const char *before, const char *word,
+                     const char *after)
+{
+    const size_t used = strlen(text);
+    char *quoted = text_shell_word(word);
+
+    snprintf(text + used, ADVICE_SIZE - used, "%s%s%s", before, quoted, after);
+    free(quoted);
+}
+
+void advice_set_job(const char *file, const char *options, bool needs_folder)
+{
+    char *path = realpath(file, NULL);
+    char *folder = needs_folder ? getcwd(NULL, 0) : NULL;
+
+    the_job = (struct advice_job){0};
+    add_word(the_job.file, "", path == NULL ? "FILE" : path, "");
+    snprintf(the_job.options, sizeof(the_job.options), "%s", options == NULL ? "" : options);
+    if (folder != NULL) {
+        add_word(the_job.folder, "env -C ", folder, " ");
+    }
+    free(folder);
+    free(path);
+}
+
+/* `command`: NULL for oncesinkd. False: it doesn't fit. */
+static bool advice_write(struct advice *advice, const struct advice_job *job, const char *command,
+                         const char *options)
+{
+    if (command == NULL) {
+        return snprintf(advice->text, ADVICE_SIZE, "%soncesinkd%s%s %s", job->folder, job->options,
+                        options, job->file) < ADVICE_SIZE;
+    }
+    return snprintf(advice->text, ADVICE_SIZE, "%soncesink-recover %s%s %s%s", job->folder, command,
+                    job->options, job->file, options) < ADVICE_SIZE;
+}
+
+struct advice advice_command(const char *format, ...)
+{
+    static const struct advice_job TOO_LONG = {
+        .options = " (in the folder of the job and with each of its --set)", .file = "FILE"};
+    struct advice advice;
+    char words[ADVICE_SIZE];
+    char options[ADVICE_SIZE] = "";
+    char *rest = words;
+    const char *command;
+    va_list values;
+
+    va_start(values, format);
+    vsnprintf(words, sizeof(words), format, values);
+    va_end(values);
+    command = words[0] == '-' ? NULL : strsep(&rest, " ");
+    while (rest != NULL) {
+        const char *word = strsep(&rest, " ");
+        const size_t used = strlen(options);
+
+        if (strcmp(word, "delivered|missing") == 0) { /* the user chooses */
+            snprintf(options + used, sizeof(options) - used, " %s", word);
+        } else {
+            add_word(options, " ", word, "");
+        }
+    }
+    if (!advice_write(&advice, &the_job, command, options)) {
+        advice_write(&advice, &TOO_LONG, command, options);
+    }
+    return advice;
+}

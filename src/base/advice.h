@@ -1,0 +1,29 @@
+/* The commands of our own programs that messages advise. Users paste them, so each one names the
+ * very job of this process: a command that forgets a --set may empty another job's table. No other
+ * file spells such a command; tools/check_boundaries sees to that. */
+#ifndef ADVICE_H
+#define ADVICE_H
+
+#include <stdbool.h>
+
+enum { ADVICE_SIZE = 1024 };
+
+struct advice {
+    char text[ADVICE_SIZE];
+};
+
+/* Says which job this process is about. `options`: each " --set NAME=VALUE", quoted for the shell;
+ * NULL = none. `needs_folder`: the working directory matters, too. Main thread, before any other
+ * one gives advice. Until then the job is called FILE. */
+void advice_set_job(const char *file, const char *options, bool needs_folder);
+
+/* The whole command, quoted for the shell. The format gives words with one blank between them: a
+ * command of oncesink-recover and its options, or only options, which are oncesinkd's then.
+ *
+ *     log_warning("… To read it again: %s", advice_command("forget --input %s", topic).text);
+ *
+ * Such a text lives until the end of its statement. Where the job's part is too long, words stand
+ * in its place that no shell runs. Any thread. */
+struct advice advice_command(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif
