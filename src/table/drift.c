@@ -33,7 +33,7 @@ void drift_reset(struct drift *drift, const char *json)
 
 /* Members of the event's `source`; NULL = it lacks that one. */
 struct origin {
-    yyjson_val *db, *schema, *table, *snapshot, *time_ms;
+    yyjson_val *name, *db, *schema, *table, *snapshot, *time_ms;
     yyjson_val *log;             /* its position in the source's log */
     yyjson_val *sequence, *file; /* PostgreSQL's and MySQL's */
 };
@@ -50,6 +50,9 @@ static void origin_take(struct origin *origin, const char *name, yyjson_val *val
     case 'l':
     case 'p':
         origin->log = strcmp(name, "lsn") == 0 || strcmp(name, "pos") == 0 ? value : origin->log;
+        break;
+    case 'n':
+        origin->name = strcmp(name, "name") == 0 ? value : origin->name;
         break;
     case 's':
         origin->schema = strcmp(name, "schema") == 0 ? value : origin->schema;
@@ -156,13 +159,9 @@ static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintpt
     return shape + 1;
 }
 
-/* Events of one shape have the same key and fields. 0 = that can't be told cheaply. */
+/* Events of one shape have the same key and fields. */
 static uint64_t shape_of(const struct change *change, const struct change_part *row)
 {
-    if ((row->type != NULL && change->value_schema == 0) ||
-        (change->key.type != NULL && change->key_schema == 0)) {
-        return 0;
-    }
     return shape_add(shape_add(ROUNDS_HASH_FIRST, &change->key, change->key_schema), row,
                      change->value_schema);
 }
@@ -204,6 +203,7 @@ static struct source_table source_of_event(const struct change *change,
         .db = mem_text(valid_or_empty(yyjson_get_str(origin->db))),
         .schema = mem_text(valid_or_empty(yyjson_get_str(origin->schema))),
         .table = mem_text(valid_or_empty(yyjson_get_str(origin->table))),
+        .prefix = mem_text(valid_or_empty(yyjson_get_str(origin->name))),
         .has_schema = row->type != NULL,
     };
     yyjson_obj_iter key = yyjson_obj_iter_with(change->key.json);
@@ -407,6 +407,8 @@ static void drift_take(struct drift *drift, struct source_table *now,
                        struct source_position position)
 {
     now->has_several_sources = drift->source.has_several_sources;
+    now->shares_keys = drift->source.shares_keys;
+    now->old_db = mem_text(drift_is_known(drift) ? drift->source.old_db : "");
     now->snapshot = drift->source.snapshot;
     now->since = drift->source.since;
     if (!drift_is_known(drift) || !sources_are_equal(&drift->source, now)) {
@@ -438,7 +440,55 @@ static bool drift_is_of_other_table(const struct drift *drift, const struct orig
             name_differs(source->schema, origin->schema) || name_differs(source->db, origin->db));
 }
 
-/* A source that was renamed looks like a second one. Behind ByLogicalTableRouter it is expected. */
+/* A connector for PostgreSQL reads one database. So if the same connector streams on with the same
+ * table, under another name of the database, that database was renamed. A second database has
+ * another topic.prefix, begins with a snapshot, or takes turns with the first one. */
+static bool drift_may_be_renamed(const struct drift *drift, const struct origin *origin,
+                                 const struct change *change)
+{
+    const struct source_table *source = &drift->source;
+
+    return (change->event != NULL || origin->name != NULL) && !source->has_several_sources &&
+           strcmp(source->connector, "postgresql") == 0 &&
+           !name_differs(source->prefix, origin->name) &&
+           !name_differs(source->schema, origin->schema) &&
+           !name_differs(source->table, origin->table);
+}
+
+/* For an event with other names. True: it is of the table that is followed all the same. */
+static bool drift_follow_rename(struct drift *drift, const struct origin *origin,
+                                const struct change *change)
+{
+    struct source_table *source = &drift->source;
+    struct log_position position;
+    bool is_streamed = drift_position(change, &position);
+    bool is_later = source_position_is_after(position.at, source->since);
+
+    if (!drift_may_be_renamed(drift, origin, change)) {
+        return false;
+    }
+    if (yyjson_equals_str(origin->db, source->old_db)) {
+        return !is_later; /* it is late, or repeated */
+    }
+    if (!is_streamed || !is_later || position.at.order < source->since.order) {
+        return false;
+    }
+    free(source->old_db);
+    source->old_db = source->db;
+    source->db = mem_text(yyjson_get_str(origin->db));
+    /* Just before this event, which may have other fields, too. */
+    source->since =
+        (struct source_position){.time_ms = position.at.time_ms, .order = position.at.order - 1};
+    drift->has_changed = true;
+    config_list_add(
+        &drift->signs,
+        mem_print("the database %.63s has the name %.63s now. If these are two databases, their "
+                  "rows may overwrite each other, and a truncate deletes those of both",
+                  source->old_db, source->db));
+    return true;
+}
+
+/* Behind ByLogicalTableRouter a second table is expected. */
 static void drift_note_other_table(struct drift *drift)
 {
     struct source_table *source = &drift->source;
@@ -454,6 +504,16 @@ static void drift_note_other_table(struct drift *drift)
                      "From now on the job sees no migration there, refuses truncates, and repair "
                      "leaves the table alone"));
     }
+}
+
+void drift_note_other_topic(struct drift *drift, const char *other_topic)
+{
+    drift->source.shares_keys = drift->has_changed = true;
+    config_list_add(&drift->signs,
+                    mem_print("a key may equal one of another topic that fills the table, such as "
+                              "'%s'. Then the two replace and delete each other's rows. A column "
+                              "kafka_topic in the primary key keeps them apart",
+                              other_topic));
 }
 
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)
@@ -472,7 +532,7 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     }
     origin = origin_read(change);
     /* Each table in a topic has its own migrations, so only the first one is followed. */
-    if (drift_is_of_other_table(drift, &origin)) {
+    if (drift_is_of_other_table(drift, &origin) && !drift_follow_rename(drift, &origin, change)) {
         drift_note_other_table(drift);
         return;
     }
@@ -482,7 +542,7 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     drift_observe_snapshot(drift, &origin, change);
     shape = shape_of(change, row);
     if (drift_is_known(drift) &&
-        ((shape != 0 && shape == drift->shape) ||
+        (shape == drift->shape ||
          !source_position_is_after(origin_position(&origin, change), source->since))) {
         return;
     }

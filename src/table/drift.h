@@ -4,7 +4,7 @@
  *
  *     a new field is required, or has a default        the key has other fields
  *     a field is gone, or has another type             a full snapshot begins again
- *     a second source table appears in the topic
+ *     a second source table appears in the topic       the database has another name
  *
  * Only an event that is later in the source than the last change of the description can change it
  * again. So events that are late, repeated or retried change nothing. Main thread. */
@@ -40,6 +40,9 @@ static inline bool drift_is_known(const struct drift *drift)
  * field counts as new if `def` has no column for it. Pass NULL if the table may lack columns on
  * purpose. */
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def);
+
+/* Adds the sign that the keys of `other_topic` may hit this topic's rows, and sets `shares_keys`. */
+void drift_note_other_topic(struct drift *drift, const char *other_topic);
 
 /* False: the record doesn't tell its position in the source's log, or is a snapshot's row. */
 bool drift_position(const struct change *change, struct log_position *position_out);

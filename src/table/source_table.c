@@ -49,6 +49,8 @@ void source_table_deinit(struct source_table *source)
     free(source->db);
     free(source->schema);
     free(source->table);
+    free(source->prefix);
+    free(source->old_db);
     *source = (struct source_table){0};
 }
 
@@ -69,8 +71,10 @@ bool source_names_differ(const char *a, const char *b)
 
 void source_table_merge(struct source_table *source, struct source_table *other)
 {
+    bool is_renamed =
+        strcmp(source->old_db, other->db) == 0 || strcmp(other->old_db, source->db) == 0;
     bool has_several = source->has_several_sources || other->has_several_sources ||
-                       source_names_differ(source->db, other->db) ||
+                       (source_names_differ(source->db, other->db) && !is_renamed) ||
                        source_names_differ(source->schema, other->schema) ||
                        source_names_differ(source->table, other->table);
 
@@ -84,6 +88,7 @@ void source_table_merge(struct source_table *source, struct source_table *other)
         source->snapshot = other->snapshot;
     }
     source->has_several_sources = has_several;
+    source->shares_keys |= other->shares_keys;
     source_table_deinit(other);
 }
 
@@ -135,10 +140,9 @@ static void source_field_write(const struct source_field *field, yyjson_mut_doc 
 
 char *source_table_write(const struct source_table *source)
 {
-    const char *const texts[][2] = {{"connector", source->connector},
-                                    {"db", source->db},
-                                    {"schema", source->schema},
-                                    {"table", source->table}};
+    const char *const texts[][2] = {{"connector", source->connector}, {"db", source->db},
+                                    {"schema", source->schema},       {"table", source->table},
+                                    {"name", source->prefix},         {"old_db", source->old_db}};
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
     yyjson_mut_val *root = yyjson_mut_obj(doc);
     yyjson_mut_val *list;
@@ -149,6 +153,7 @@ char *source_table_write(const struct source_table *source)
     }
     object_add_flag(doc, root, "has_schema", source->has_schema);
     object_add_flag(doc, root, "several_sources", source->has_several_sources);
+    object_add_flag(doc, root, "shares_keys", source->shares_keys);
     object_add_flag(doc, root, "old_forms", source->keeps_old_forms);
     object_add_flag(doc, root, "no_soft_deletes", source->lacks_soft_deletes);
     object_add_position(doc, root, "since", source->since);
@@ -224,6 +229,9 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .db = json_copy_text(yyjson_obj_get(root, "db")),
         .schema = json_copy_text(yyjson_obj_get(root, "schema")),
         .table = json_copy_text(yyjson_obj_get(root, "table")),
+        .prefix = json_copy_text(yyjson_obj_get(root, "name")),
+        .old_db = json_copy_text(yyjson_obj_get(root, "old_db")),
+        .shares_keys = yyjson_is_true(yyjson_obj_get(root, "shares_keys")),
         .has_schema = yyjson_is_true(yyjson_obj_get(root, "has_schema")),
         .has_several_sources = yyjson_is_true(yyjson_obj_get(root, "several_sources")),
         .keeps_old_forms = yyjson_is_true(yyjson_obj_get(root, "old_forms")),

@@ -47,8 +47,11 @@ struct log_position {
 /* Zero is empty. The names are owned. */
 struct source_table {
     char *connector, *db, *schema, *table; /* as the events' `source` has them */
+    char *prefix;                          /* its `name`, which is the connector's topic.prefix */
+    char *old_db;                          /* before the database was renamed; "" = it never was */
     bool has_schema;                       /* without one, the fields are those that were seen */
     bool has_several_sources;              /* events of other tables came in this topic, too */
+    bool shares_keys;                      /* a sign has told that other topics may hit its rows */
     bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
     bool lacks_soft_deletes;               /* … among them, that kafka_deleted gets its field */
     struct config_list key;                /* the names of the key's fields; none = it has no key */
