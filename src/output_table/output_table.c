@@ -9,6 +9,7 @@
 #include "output_table/output_table_internal.h"
 
 #include "base/log.h"
+#include "base/wait.h"
 #include "config/config_list.h"
 #include "table/change_order.h"
 #include "table/compat.h"
@@ -239,6 +240,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = table_run_make_row(table_run, change, record, is_usual);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
+        output_table_check_topics(table_run->targets, table_run_topic(table_run, record), row);
         output_table_follow_repeats(table_run->run, &table_run->tombstones,
                                     table_run_topic(table_run, record), change, row);
     }
@@ -366,6 +368,9 @@ bool table_run_begin(struct output_table *table, struct batch_run *run, struct e
     table->run = table_run;
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
+        if (targets->items[i]->def != NULL) {
+            table_def_renew_warnings(targets->items[i]->def, wait_now_ms());
+        }
     }
     targets_rank(targets);
     fk_order_init(&table_run->fk_order, &table_run->rows, targets, run->is_retry);

@@ -97,8 +97,9 @@ void output_table_drop(struct output_table *table);              /* accepts NULL
 /* ---- output_table_source.c ---- */
 
 /* [txn] After a run that has succeeded: stores what its events have told of their source tables,
- * an event for each sign of drift (table/drift.h), and what they need altered (table/alter.h). */
-MUST_CHECK bool output_table_store(struct output_table *table, int64_t wall_ms, struct err *err);
+ * an event for each sign of drift and other warning (table/copy_warning.h), and what they need altered (table/alter.h). */
+MUST_CHECK bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms,
+                                   struct err *err);
 
 /* True: the next run begins by reading the ledger. */
 bool output_table_reads_ledger(const struct output_table *table);

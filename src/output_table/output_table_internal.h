@@ -54,6 +54,10 @@ MUST_CHECK bool output_table_load_alter(struct output_table *table, struct targe
  * ledger has committed that. */
 MUST_CHECK bool output_table_load_sources(struct output_table *table, struct err *err);
 
+/* After row_make: it is a sign of drift if change events of several topics share the row's key. */
+void output_table_check_topics(struct targets *targets, struct topic_target *topic,
+                               const struct row *row);
+
 /* After row_make: notes the event, warns of a repeat that may do harm, and sets the row's
  * `delete_follows`. `tombstones` are the run's. */
 void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,

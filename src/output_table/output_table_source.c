@@ -72,6 +72,32 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
     return true;
 }
 
+/* The settings tell of the other topic: a member of a shared job may never read it. */
+void output_table_check_topics(struct targets *targets, struct topic_target *topic,
+                               const struct row *row)
+{
+    const struct target *target = topic->target;
+    struct drift *drift = &topic->drift;
+    char *const *topics = target->topics.items;
+
+    if (target->topics.count < 2 || row->key == NULL || !drift_is_known(drift) ||
+        drift->source.shares_keys || config_list_has(&drift->source.key, CHANGE_ROUTER_FIELD)) {
+        return;
+    }
+    for (size_t i = 0; i < row->key->count; i++) {
+        if (target->def->columns[row->key->columns[i]].source == FROM_TOPIC) {
+            return;
+        }
+    }
+    for (size_t i = 0; i < target->topics.count; i++) { /* one sign for the table */
+        if (targets_find_topic(targets, topics[i])->drift.source.shares_keys) {
+            drift->source.shares_keys = drift->has_changed = true;
+            return;
+        }
+    }
+    drift_note_other_topic(drift, topics[topics[0] == topic->topic ? 1 : 0]);
+}
+
 /* The caller frees the text. */
 static char *source_sign_text(const struct topic_target *topic, size_t sign)
 {
@@ -79,24 +105,26 @@ static char *source_sign_text(const struct topic_target *topic, size_t sign)
                      topic->target->name, topic->topic, topic->drift.signs.items[sign]);
 }
 
-static bool source_store(struct output_table *table, struct topic_target *topic, int64_t wall_ms,
-                         struct err *err)
+static bool source_store(struct output_table *table, struct topic_target *topic, int64_t batch,
+                         int64_t wall_ms, struct err *err)
 {
     char *json = source_table_write(&topic->drift.source);
     bool ok = ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err);
 
     free(json);
     for (size_t i = 0; ok && i < topic->drift.signs.count; i++) {
-        char *text = source_sign_text(topic, i);
+        struct copy_warning sign = {.kind = COPY_DRIFT, .text = source_sign_text(topic, i)};
 
-        ok = ledger_event(table->ledger, EVENT_TOPIC, 0, wall_ms, err, LEDGER_DRIFT "%s", text);
-        free(text);
+        ok =
+            ledger_copy_warnings(table->ledger, &(struct copy_warnings){.items = &sign, .count = 1},
+                                 batch, wall_ms, err);
+        free(sign.text);
     }
     topic->is_published = false;
     return ok;
 }
 
-bool output_table_store(struct output_table *table, int64_t wall_ms, struct err *err)
+bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms, struct err *err)
 {
     bool ok = true;
 
@@ -104,10 +132,15 @@ bool output_table_store(struct output_table *table, int64_t wall_ms, struct err 
         struct topic_target *topic = table->targets->topics[i];
         char *deletes = topic->repeats.has_changed ? repeats_write(&topic->repeats) : NULL;
 
-        ok = (!topic->drift.has_changed || source_store(table, topic, wall_ms, err)) &&
+        ok = (!topic->drift.has_changed || source_store(table, topic, batch, wall_ms, err)) &&
              (deletes == NULL ||
               ledger_state_put(table->ledger, STATE_DELETES, topic->topic, deletes, wall_ms, err));
         free(deletes);
+    }
+    for (size_t i = 0; ok && i < table->targets->count; i++) {
+        const struct table_def *def = table->targets->items[i]->def;
+
+        ok = def == NULL || ledger_copy_warnings(table->ledger, def->warnings, batch, wall_ms, err);
     }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
         const struct target *target = table->targets->items[i];
@@ -123,7 +156,12 @@ bool output_table_store(struct output_table *table, int64_t wall_ms, struct err 
 void output_table_committed(struct output_table *table)
 {
     for (size_t i = 0; table != NULL && i < table->targets->count; i++) {
-        table->targets->items[i]->alter.has_changed = false;
+        struct target *target = table->targets->items[i];
+
+        target->alter.has_changed = false;
+        if (target->def != NULL) {
+            copy_warnings_deinit(target->def->warnings);
+        }
     }
     for (size_t i = 0; table != NULL && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];

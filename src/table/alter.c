@@ -210,8 +210,7 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
     const struct field_type *row =
         change->op == CHANGE_DELETE ? change->before.type : change->row.type;
 
-    if (!change->is_debezium || row == NULL ||
-        (change->value_schema != 0 && change->value_schema == alter->checked_schema)) {
+    if (!change->is_debezium || row == NULL || change->value_schema == alter->checked_schema) {
         return;
     }
     alter->checked_schema = change->value_schema;

@@ -5,12 +5,15 @@
 
 #include "base/log.h"
 #include "formats/json_writer.h"
+#include "protocol/rows.h"
 #include "table/ddl.h"
 #include "table/logical_type.h"
 #include "table/compat.h"
 #include "table/rounds.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <float.h>
 #include <math.h>
 #include <yyjson.h>
 
@@ -165,18 +168,22 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
     }
     if (column->kind == COLUMN_JSON && size >= 2 && strchr("{[", text[0]) != NULL &&
         text[size - 1] == text[0] + 2 && warn_once(&column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s gets a string with JSON in it, which stays one JSON string. "
-                    "To store the document, set output.table.types = debezium, or write SQL with "
-                    "json(value ->> 'FIELD')",
-                    rules->def->name, column->name);
+        copy_warning_add(
+            rules->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s gets a string with JSON in it, which stays one JSON string. "
+            "To store the document, set output.table.types = debezium, or write SQL with "
+            "json(value ->> 'FIELD')",
+            rules->def->name, column->name);
     }
     if (column->kind == COLUMN_DECIMAL && rules->change->is_debezium &&
         rules->change->row.type == NULL && size % 4 == 0 && strchr(text, '.') == NULL &&
         warn_once(&column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s gets \"%.40s\" as it is, but that may be a decimal in "
-                    "base64, as Debezium writes it by default. If so, set output.table.types = "
-                    "debezium",
-                    rules->def->name, column->name, text);
+        copy_warning_add(
+            rules->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s gets \"%.40s\" as it is, but that may be a decimal in "
+            "base64, as Debezium writes it by default. If so, set output.table.types = "
+            "debezium",
+            rules->def->name, column->name, text);
     }
 }
 
@@ -190,10 +197,12 @@ static void warn_of_encoding(const struct table_def *def, struct column *column,
 
     if ((item != NULL ? item->kind == FIELD_TEXT : is_hex) &&
         warn_once(&column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s is for bytes, but Debezium sends a string in an unknown "
-                    "encoding, so it may get other bytes than the source has. Leave the "
-                    "connector's binary.handling.mode at its default, bytes",
-                    def->name, column->name);
+        copy_warning_add(
+            def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s is for bytes, but Debezium sends a string in an unknown "
+            "encoding, so it may get other bytes than the source has. Leave the "
+            "connector's binary.handling.mode at its default, bytes",
+            def->name, column->name);
     }
 }
 
@@ -209,10 +218,12 @@ void cell_note_field_name(const struct table_def *def, struct column *column, st
     if (column->field_hash == 0) {
         column->field_hash = hash;
     } else if (column->field_hash != hash && warn_once(&column->warned, WARN_OF_NAME)) {
-        log_warning("%s: the field %.*s shares the column %s with another field, as PostgreSQL "
-                    "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
-                    "shorter names in the source",
-                    def->name, err_fit(name.at, 200), name.at, column->name);
+        copy_warning_add(
+            def->warnings, COPY_NAME_CLASH,
+            "%s: the field %.*s shares the column %s with another field, as PostgreSQL "
+            "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
+            "shorter names in the source",
+            def->name, err_fit(name.at, 200), name.at, column->name);
     }
 }
 
@@ -253,12 +264,90 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
         char *wider = def->dialect->type_for(
             &(struct ddl_column){.kind = type->kind, .is_list = column->is_list});
 
-        log_warning(
+        copy_warning_add(
+            def->warnings, COPY_NARROW_COLUMN,
             "%s: the column %s, a %s, keeps less than its field's type has, so values are "
             "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s",
             def->name, column->name, column->type, def->name, column->sql_name, wider);
         free(wider);
     }
+}
+
+/* ---- a guessed type ---- */
+
+/* A column of numbers takes the string, and gives back another one. */
+static bool number_changes_text(const struct column *column, struct bytes text)
+{
+    const char *digits = text.at + (text.at[0] == '-' ? 1 : 0);
+    int64_t integer;
+    double real;
+
+    if (!read_real(text, &real)) {
+        return false;
+    }
+    if (column->kind == COLUMN_INTEGER) {
+        return !column_tells_apart(column, text) && cell_read_integer(text, &integer);
+    }
+    return !rows_looks_like_number(text) || digits[0] == '.' || text.at[text.size - 1] == '.' ||
+           (digits[0] == '0' && isdigit((unsigned char)digits[1]));
+}
+
+/* SQLite stores a number with a fraction as a double. */
+static bool double_loses_digits(const char *number)
+{
+    const char *first = number + strspn(number, "-0.");
+    size_t size = strcspn(first, "eE");
+
+    while (size > 0 && (first[size - 1] == '0' || first[size - 1] == '.')) {
+        size--;
+    }
+    size -= memchr(first, '.', size) != NULL ? 1 : 0;
+    return size > DBL_DECIMAL_DIG && strpbrk(number, ".eE") != NULL;
+}
+
+/* No catalog tells that a column's type was guessed. So each type counts that ddl.c may guess. */
+static bool guess_changes_value(const struct table_def *def, const struct column *column,
+                                bool in_key, const struct cell *cell)
+{
+    bool is_for_numbers;
+
+    if (column->kind == COLUMN_ANY) {
+        return column->is_strict && cell->kind == CELL_NUMBER && double_loses_digits(cell->text.at);
+    }
+    if (column->kind == COLUMN_BOOLEAN) {
+        return !def->dialect->is_ledger && strcmp(cell->text.at, "true") != 0 &&
+               strcmp(cell->text.at, "false") != 0;
+    }
+    if (cell->kind != CELL_TEXT) {
+        return false;
+    }
+    is_for_numbers = def->dialect->is_ledger ? in_key && column->kind == COLUMN_INTEGER
+                                             : strcmp(column->type, "bigint") == 0 ||
+                                                   strcmp(column->type, "numeric") == 0;
+    return is_for_numbers && number_changes_text(column, cell->text);
+}
+
+/* For a cell that has its field's text. alter.c tells of the values that PostgreSQL refuses. */
+static void warn_of_guess(const struct cell_rules *rules, struct column *column, bool in_key,
+                          const struct cell *cell)
+{
+    const struct table_def *def = rules->def;
+    char *statement;
+
+    if (!(rules->settings->create_tables || rules->settings->create_columns) ||
+        column->kind == COLUMN_TEXT || column->is_list ||
+        !guess_changes_value(def, column, in_key, cell) ||
+        !warn_once(&column->warned, WARN_OF_GUESS)) {
+        return;
+    }
+    statement = def->dialect->retype(def, column, "text");
+    copy_warning_add(def->warnings, COPY_GUESSED_TYPE,
+                     "%s: the column %s can't keep \"%.40s\" as it is. Its type, %s, may be "
+                     "guessed from earlier values. To keep such values from now on: %s",
+                     def->name, column->name, cell->text.at, column->type,
+                     statement != NULL ? statement
+                                       : "create a table with TEXT there, and fill that one");
+    free(statement);
 }
 
 /* ---- a field ---- */
@@ -387,6 +476,9 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
     }
     if (form == LOGICAL_SAME) {
         cell_take_scalar(cell, field.json);
+        if (type == NULL || type->kind == FIELD_ANY) {
+            warn_of_guess(rules, column, in_key, cell);
+        }
     } else {
         cell_take_room(cell, KINDS[form]);
     }
@@ -417,5 +509,8 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         return cell_convert(cell, rules, column, in_key, field);
     }
     cell_take_scalar(cell, field.json);
+    if (column->kind == COLUMN_INTEGER && cell->kind == CELL_TEXT) {
+        warn_of_guess(rules, column, in_key, cell);
+    }
     return cell_check(cell, rules->def, column, in_key);
 }

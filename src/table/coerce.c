@@ -1,6 +1,5 @@
 #include "table/coerce.h"
 
-#include "base/log.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
@@ -97,18 +96,20 @@ static void warn_of_zone(const struct coercion *coercion)
     }
     if (column->kind == COLUMN_TIMESTAMP && has_offset(coercion->value) &&
         warn_once(&column->warned, WARN_OF_ZONE)) {
-        log_warning("%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
-                    "a timestamptz to keep the moment",
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at);
+        copy_warning_add(
+            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
+            "a timestamptz to keep the moment",
+            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at);
     }
     if (column->kind == COLUMN_INSTANT && !coercion->def->is_utc && has_no_zone(coercion->value) &&
         warn_once(&column->warned, WARN_OF_ZONE)) {
-        log_warning("%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
-                    "its own local time. For UTC put a Z after it, or add "
-                    "options=-cTimeZone%%3DUTC to output.database",
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at);
+        copy_warning_add(
+            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
+            "its own local time. For UTC put a Z after it, or add "
+            "options=-cTimeZone%%3DUTC to output.database",
+            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at);
     }
 }
 
@@ -130,9 +131,11 @@ static struct bytes convert_timestamp(const struct coercion *coercion, struct bu
     /* As milliseconds these are in the first months of 1970, or after the year 2286. */
     if (((digits >= 8 && digits <= 10) || digits >= 14) &&
         warn_once(&coercion->column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
-                    "another one. " DEBEZIUM_ADVICE,
-                    coercion->def->name, coercion->column->name, (int)number.size, number.at);
+        copy_warning_add(
+            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
+            "another one. " DEBEZIUM_ADVICE,
+            coercion->def->name, coercion->column->name, (int)number.size, number.at);
     }
     if (digits > TIME_DIGITS_MAX) {
         return coercion->value;
@@ -159,10 +162,12 @@ static void warn_of_number(const struct coercion *coercion)
         return;
     }
     if (rows_looks_like_number(coercion->value) && warn_once(&column->warned, WARN_OF_FORM)) {
-        log_warning("%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
-                    "all. " DEBEZIUM_ADVICE,
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at, READINGS[column->kind]);
+        copy_warning_add(
+            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
+            "all. " DEBEZIUM_ADVICE,
+            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at,
+            READINGS[column->kind]);
     }
 }
 

@@ -117,10 +117,12 @@ static bool make_new_row(struct row_builder *builder)
 
     if (builder->change->op != CHANGE_WRITE && builder->source->settings->key == TABLE_KEY_AUTO &&
         !table_is_log(def) && warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
-        log_warning("%s: an update or a delete became a new row, as the table has no primary key "
-                    "that a record's key can fill. For a copy of the source, set output.table.key "
-                    "= key; for a log of changes, output.table.key = none",
-                    def->name);
+        copy_warning_add(
+            def->warnings, COPY_WRONG_KEY,
+            "%s: an update or a delete became a new row, as the table has no primary key "
+            "that a record's key can fill. For a copy of the source, set output.table.key "
+            "= key; for a log of changes, output.table.key = none",
+            def->name);
     }
     builder->row->op = ROW_WRITE;
     builder->rules.is_log = true;

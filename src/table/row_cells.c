@@ -43,9 +43,11 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
         }
         if (column->source != FROM_FIELD && warn_once(&column->warned, WARN_OF_NAME)) {
-            log_warning("%s: the column %s gets a part of the record itself, and not the field of "
-                        "that name. To keep that field, rename it in the source",
-                        builder->def->name, column->name);
+            copy_warning_add(
+                builder->def->warnings, COPY_NAME_CLASH,
+                "%s: the column %s gets a part of the record itself, and not the field of "
+                "that name. To keep that field, rename it in the source",
+                builder->def->name, column->name);
         }
         cell_note_field_name(builder->def, column,
                              (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});

@@ -6,7 +6,6 @@
  *     none    no key: each record is a new row */
 #include "table/row_builder.h"
 
-#include "base/log.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
 
@@ -99,7 +98,8 @@ static void warn_of_surplus_field(const struct row_builder *builder, const struc
         return;
     }
     if (warn_once(&def->warned, WARN_OF_KEY)) {
-        log_warning(
+        copy_warning_add(
+            def->warnings, COPY_WRONG_KEY,
             "%s: a record's key has the field %.63s, which the primary key lacks. So records "
             "that differ only there take each other's place",
             def->name, surplus);
@@ -266,9 +266,11 @@ static void warn_of_contradiction(const struct row_builder *builder, const struc
 
     if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
         warn_once(&builder->def->warned, WARN_OF_KEY)) {
-        log_warning("%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. "
-                    "Say which is meant: output.table.key = key, or value",
-                    builder->def->name, key_text, column->name, value_text);
+        copy_warning_add(
+            builder->def->warnings, COPY_WRONG_KEY,
+            "%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. "
+            "Say which is meant: output.table.key = key, or value",
+            builder->def->name, key_text, column->name, value_text);
     }
 }
 
@@ -295,10 +297,12 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
     if (seen->number == number + 1 && seen->offset != offset &&
         warn_once(&def->warned, WARN_OF_KEY)) {
-        log_warning("%s: records with the same key take each other's place, as the serial column "
-                    "%s gets the record's key. If each record shall be a new row, set "
-                    "output.table.key = none; else output.table.key = key",
-                    def->name, column->name);
+        copy_warning_add(
+            def->warnings, COPY_WRONG_KEY,
+            "%s: records with the same key take each other's place, as the serial column "
+            "%s gets the record's key. If each record shall be a new row, set "
+            "output.table.key = none; else output.table.key = key",
+            def->name, column->name);
     }
     *seen = (struct serial_key){.number = number + 1, .offset = offset};
 }

@@ -68,11 +68,13 @@ void row_builder_doubt_before(struct row_builder *builder)
 void row_warn_of_null(const struct table_def *def, struct column *column)
 {
     if (warn_once(&column->warned, WARN_OF_NULL)) {
-        log_warning("%s: an update's null erases a large value in the column %s. The source may "
-                    "still have that value: for such types Debezium also sends null if an update "
-                    "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
-                    "a new snapshot brings lost values back, or: %s",
-                    def->name, column->name, advice_command("repair").text);
+        copy_warning_add(
+            def->warnings, COPY_ERASED_VALUE,
+            "%s: an update's null erases a large value in the column %s. The source may "
+            "still have that value: for such types Debezium also sends null if an update "
+            "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
+            "a new snapshot brings lost values back, or: %s",
+            def->name, column->name, advice_command("repair").text);
     }
 }
 
@@ -183,11 +185,13 @@ bool row_builder_check_key(struct row_builder *builder)
                                       "Give the table the primary key that its source has now");
         }
         if (warn_once(&def->warned, WARN_OF_OLD_KEY)) {
-            log_warning("%s: the table's key has the column %s, which the records' key lacks, and "
-                        "an event may not tell its old value. Then a delete misses its row, and an "
-                        "update of that column adds a row. Give the table its source's primary "
-                        "key, or set REPLICA IDENTITY FULL in the source",
-                        def->name, column->name);
+            copy_warning_add(
+                def->warnings, COPY_UNKNOWN_OLD_KEY,
+                "%s: the table's key has the column %s, which the records' key lacks, and "
+                "an event may not tell its old value. Then a delete misses its row, and an "
+                "update of that column adds a row. Give the table its source's primary "
+                "key, or set REPLICA IDENTITY FULL in the source",
+                def->name, column->name);
         }
     }
     return true;
@@ -218,12 +222,14 @@ void row_builder_doubt_key(struct row_builder *builder)
         if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
             yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0 &&
             warn_once(&builder->def->warned, WARN_OF_ZERO_KEY)) {
-            log_warning("%s: a delete's key has zero or nothing for %.63s. If the source's table "
-                        "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
-                        "Debezium has made the key up, and deletes miss their rows or hit others. "
-                        "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
-                        "all is well",
-                        builder->def->name, change_json_name(zero), advice_command("compare").text);
+            copy_warning_add(
+                builder->def->warnings, COPY_ZERO_KEY,
+                "%s: a delete's key has zero or nothing for %.63s. If the source's table "
+                "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
+                "Debezium has made the key up, and deletes miss their rows or hit others. "
+                "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
+                "all is well",
+                builder->def->name, change_json_name(zero), advice_command("compare").text);
         }
     }
 }

@@ -159,6 +159,7 @@ struct table_def *table_def_new(const char *json)
     struct table_def *def = mem_zero(sizeof(*def));
 
     def->text = mem_text(json);
+    def->warnings = mem_zero(sizeof(*def->warnings));
     def->doc = yyjson_read(json, strlen(json), YYJSON_READ_ALLOW_INVALID_UNICODE);
     if (!table_def_read(def, yyjson_doc_get_root(def->doc))) {
         table_def_free(def);
@@ -188,6 +189,8 @@ void table_def_free(struct table_def *def)
         free(def->keys[i].columns);
     }
     table_def_forget_usual(def);
+    copy_warnings_deinit(def->warnings);
+    free(def->warnings);
     free(def->columns);
     free(def->keys);
     free(def->serial_keys);
@@ -204,6 +207,9 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
     if (def == NULL || old == NULL) {
         return;
     }
+    *def->warnings = *old->warnings;
+    *old->warnings = (struct copy_warnings){0};
+    def->renewal_ms = old->renewal_ms;
     def->warned = old->warned & ~(1U << WARN_OF_EMPTY); /* a new column may stay empty, too */
     for (size_t i = 0; i < def->count; i++) {
         struct column *column = &def->columns[i];
@@ -214,6 +220,21 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
             column->has_field = before->has_field;
             column->field_hash = before->field_hash;
         }
+    }
+}
+
+void table_def_renew_warnings(struct table_def *def, int64_t now_ms)
+{
+    enum { HOUR_MS = 3600 * 1000 };
+
+    if (now_ms < def->renewal_ms) {
+        return;
+    }
+    def->renewal_ms = now_ms + HOUR_MS;
+    def->warned &= ~(1U << WARN_OF_OLD_KEY | 1U << WARN_OF_ZERO_KEY | 1U << WARN_OF_NO_ROW |
+                     1U << WARN_OF_REPEAT | 1U << WARN_OF_DUPLICATES);
+    for (size_t i = 0; i < def->count; i++) {
+        def->columns[i].warned &= ~(1U << WARN_OF_NULL);
     }
 }
 

@@ -11,6 +11,7 @@
 #define TABLE_DEF_H
 
 #include "protocol/records.h"
+#include "table/copy_warning.h"
 #include "table/dialect.h"
 
 enum column_kind {
@@ -166,6 +167,8 @@ struct table_def {
     bool
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
     unsigned warned;         /* for warn_once */
+    int64_t renewal_ms;      /* for table_def_renew_warnings */
+    struct copy_warnings *warnings; /* also those who only read the definition add to them */
     struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
     struct usual_field *usual_fields;
     size_t usual_count;
@@ -192,6 +195,8 @@ enum warning {
     WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
     WARN_OF_DUPLICATES,  /* … or events, in a table without a key */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
+    WARN_OF_GUESS,       /* a type that may be guessed changes a value */
+    WARN_OF_NO_ROW,      /* an update has found no row */
 };
 
 static inline bool was_warned(unsigned warned, enum warning warning)
@@ -208,13 +213,18 @@ static inline bool warn_once(unsigned *warned, enum warning warning)
     return is_first;
 }
 
+/* Some warnings tell of one event of Debezium, and not of a setting or a type. The next such event
+ * harms a copy that was repaired meanwhile, so they may come once in each hour. Call it before a
+ * batch, with CLOCK_MONOTONIC. */
+void table_def_renew_warnings(struct table_def *def, int64_t now_ms);
+
 /* NULL: the text is no such JSON. */
 struct table_def *table_def_new(const char *json);
 void table_def_free(struct table_def *def); /* accepts NULL */
 void table_def_forget_usual(struct table_def *def);
 
 /* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
- * the table and for each column whose type is unchanged. Either may be NULL. */
+ * the table and for each column whose type is unchanged. Takes its `warnings`. Either may be NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
 /* The table has changed. Release 0.4 has stored another text for the same table: if `old` is such a

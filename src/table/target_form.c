@@ -2,7 +2,6 @@
  * fields are the members of its envelope. That suits a log of events, and no copy of a table. */
 #include "table/target.h"
 
-#include "base/log.h"
 #include "table/compat.h"
 
 #include <yyjson.h>
@@ -113,9 +112,11 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
         return true;
     }
     if (warn_once(&def->warned, WARN_OF_ENVELOPE)) {
-        log_warning("%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
-                    "event deletes nothing. %s",
-                    def->name, form->name, form->advice);
+        copy_warning_add(
+            def->warnings, COPY_UNKNOWN_ENVELOPE,
+            "%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
+            "event deletes nothing. %s",
+            def->name, form->name, form->advice);
     }
     return true;
 }

@@ -111,10 +111,12 @@ void target_warnings_row(struct target *target, const struct change *change, con
         target->warnings.new_tombstones++;
     }
     if (change->has_lost_types && warn_once(&target->def->warned, WARN_OF_FORM)) {
-        log_warning("%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
-                    "set output.table.types = debezium. And a null comes as 0 or '', unless the "
-                    "converter has optional.for.nullables=true",
-                    target->def->name);
+        copy_warning_add(
+            target->def->warnings, COPY_AMBIGUOUS_VALUE,
+            "%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
+            "set output.table.types = debezium. And a null comes as 0 or '', unless the "
+            "converter has optional.for.nullables=true",
+            target->def->name);
     }
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
@@ -243,10 +245,12 @@ static void warnings_tombstones(struct target *target)
         return;
     }
     if (warn_once(&target->def->warned, WARN_OF_TOMBSTONES)) {
-        log_warning("%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
-                    "doesn't tell its row. To delete rows, give the records the table's whole key, "
-                    "and set output.table.key = key",
-                    target->def->name, warnings->tombstones);
+        copy_warning_add(
+            target->def->warnings, COPY_WRONG_KEY,
+            "%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
+            "doesn't tell its row. To delete rows, give the records the table's whole key, "
+            "and set output.table.key = key",
+            target->def->name, warnings->tombstones);
     } else {
         log_info("%s: %" PRId64 " tombstones were skipped since the start", target->def->name,
                  warnings->tombstones);

@@ -131,7 +131,8 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
     do {
         must(ledger_begin(ledger, &err));
         ok = pipeline_process(pipeline, run, &err) &&
-             (targets == NULL || output_table_store(pipeline->table, run->time_ms, &err));
+             (targets == NULL ||
+              output_table_store(pipeline->table, run->batch->number, run->time_ms, &err));
         ok = ledger_finish(ledger, ok, &err);
     } while (!ok && output_table_needs_ddl(pipeline->table) &&
              output_table_run_ddl(pipeline->table, 0, &err));

@@ -139,6 +139,47 @@ static void masked_and_truncated_fields_are_noted(void **state)
     assert_true(drift.source.fields[2].is_masked);
 }
 
+#define IN_DB(db, ms, more)                                                                        \
+    .fields = V_INT, .time_ms = (ms), .source = "'table':'t','db':'" db "','lsn':" #ms more
+#define SECOND "a second source table appears, or the first has another name now."
+
+static void a_renamed_database_is_followed_until_its_old_name_comes_back(void **state)
+{
+    (void)state;
+    assert_signs("", IN_DB("a", 1, ""));
+    assert_signs("the database a has the name b now.", IN_DB("b", 5, ""));
+    assert_signs("", IN_DB("a", 2, ""));
+    assert_signs("", IN_DB("b", 6, ""));
+    assert_false(drift.source.has_several_sources);
+    assert_signs(SECOND, IN_DB("a", 7, ""));
+}
+
+static void another_connector_or_a_snapshot_is_no_renamed_database(void **state)
+{
+    (void)state;
+    assert_signs("", IN_DB("a", 1, ",'name':'north'"));
+    assert_signs(SECOND, IN_DB("b", 2, ",'name':'south'"));
+    drift_reset(&drift, NULL);
+    assert_signs("", IN_DB("a", 1, ""));
+    assert_signs(SECOND, IN_DB("b", 2, ",'snapshot':'true'"));
+}
+
+static void a_warning_of_an_event_comes_again_after_an_hour(void **state)
+{
+    struct table_def *def = table_def_new("{\"name\":\"t\"}");
+
+    (void)state;
+    table_def_renew_warnings(def, 5);
+    assert_true(warn_once(&def->warned, WARN_OF_REPEAT));
+    assert_true(warn_once(&def->warned, WARN_OF_ENVELOPE));
+    table_def_renew_warnings(def, 3600004);
+    assert_false(warn_once(&def->warned, WARN_OF_REPEAT));
+    table_def_renew_warnings(def, 3600005);
+    assert_true(warn_once(&def->warned, WARN_OF_REPEAT));
+    assert_false(warn_once(&def->warned, WARN_OF_ENVELOPE));
+    table_def_free(def);
+}
+
 static struct source_table source_of(const char *text)
 {
     char *json = field_case_json(text);
@@ -152,8 +193,9 @@ static struct source_table source_of(const char *text)
 static void a_merge_has_the_later_fields_and_the_later_snapshot(void **state)
 {
     static const char *const TEXTS[] = {
-        "{'table':'t','since':[1,9],'snapshot':[7,0],'fields':[{'name':'old'}]}",
-        "{'table':'t','since':[2,0],'snapshot':[1,0],'fields':[{'name':'new'}]}"};
+        "{'db':'a','table':'t','since':[1,9],'snapshot':[7,0],'fields':[{'name':'old'}]}",
+        "{'db':'b','old_db':'a','table':'t','since':[2,0],'snapshot':[1,0],'fields':[{'name':'new'}"
+        "]}"};
 
     (void)state;
     for (size_t first = 0; first < 2; first++) {
@@ -183,6 +225,10 @@ int main(void)
         cmocka_unit_test_teardown(each_full_snapshot_after_the_first_is_one_sign, teardown),
         cmocka_unit_test_teardown(events_without_a_schema_tell_the_names, teardown),
         cmocka_unit_test_teardown(another_table_in_the_topic_is_noted_and_not_followed, teardown),
+        cmocka_unit_test_teardown(a_renamed_database_is_followed_until_its_old_name_comes_back,
+                                  teardown),
+        cmocka_unit_test_teardown(another_connector_or_a_snapshot_is_no_renamed_database, teardown),
+        cmocka_unit_test(a_warning_of_an_event_comes_again_after_an_hour),
         cmocka_unit_test_teardown(masked_and_truncated_fields_are_noted, teardown),
         cmocka_unit_test_teardown(a_merge_has_the_later_fields_and_the_later_snapshot, teardown),
     };

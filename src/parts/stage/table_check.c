@@ -49,5 +49,5 @@ bool table_check_run(struct ledger *ledger, struct output_table *table, struct b
     for (size_t i = 0; i < targets->count; i++) {
         target_warnings_end(targets->items[i], run->batch, run->records);
     }
-    return output_table_store(table, run->time_ms, err);
+    return output_table_store(table, run->batch->number, run->time_ms, err);
 }

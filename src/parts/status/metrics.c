@@ -52,7 +52,7 @@ static const struct number NUMBERS[] = {
      "Rows that the database has refused, and that were set aside."},
     {"doubled_records_total", COUNTER, NUMBER, AT(figures.doubled),
      "Duplicates noticed in an output."},
-    {"drift_signs_total", COUNTER, NUMBER, AT(figures.events[LEDGER_FIGURE_DRIFT]),
+    {"drift_signs_total", COUNTER, NUMBER, AT(figures.warnings[COPY_DRIFT]),
      "Signs in change events that a table may differ from its source."},
     {"in_doubt_batches", GAUGE, NUMBER, AT(in_doubt), "Batches planned and not settled, 0 or 1."},
     {"in_doubt_offsets", GAUGE, NUMBER, AT(planned), "Offsets of the batch that isn't settled."},
@@ -194,6 +194,12 @@ static void print_events(FILE *out, const struct metrics *metrics)
     for (size_t i = 0; i < COUNT(EVENTS); i++) {
         print_sample(out, metrics, "events_total", "kind", EVENTS[i].kind);
         fprintf(out, "} %" PRId64 "\n", metrics->figures.events[EVENTS[i].event]);
+    }
+    print_family(out, "copy_warnings_total", COUNTER,
+                 "Warnings that a table may be wrong, by kind.");
+    for (size_t kind = 0; kind < COPY_WARNING_KINDS; kind++) {
+        print_sample(out, metrics, "copy_warnings_total", "kind", COPY_WARNING_NAMES[kind]);
+        fprintf(out, "} %" PRId64 "\n", metrics->figures.warnings[kind]);
     }
 }
 
