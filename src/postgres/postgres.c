@@ -326,8 +326,13 @@ bool postgres_finish_rows(struct postgres *postgres, void (*take)(void *arg, siz
     wait_init(&wait, &postgres->patience);
     while (status != PGRES_PIPELINE_SYNC) {
         PGresult *result = NULL;
+        struct err trouble;
 
-        if (!postgres_next_result(postgres, &wait, &result, err)) {
+        if (!postgres_next_result(postgres, &wait, &result, &trouble)) {
+            /* A pooler may have said why it ends the connection. */
+            if (ok || err->kind != ERR_TEMPORARY || trouble.kind != ERR_TEMPORARY) {
+                *err = trouble;
+            }
             return false;
         }
         if (result == NULL && pq.PQstatus(postgres->connection) == CONNECTION_BAD) {

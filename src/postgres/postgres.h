@@ -103,6 +103,15 @@ bool postgres_has_met_duplicate(const struct postgres *postgres); /* … or any 
  * for transient errors. */
 bool postgres_may_be_transient(const struct postgres *postgres);
 
+/* The limit that the last error may come from, until postgres_disconnect. */
+enum postgres_limit {
+    POSTGRES_LIMIT_NONE,
+    POSTGRES_LIMIT_QUERY, /* the query was cancelled, lost its connection, or ran out of memory */
+    POSTGRES_LIMIT_LOCKS, /* the server's lock table is full */
+};
+
+enum postgres_limit postgres_limit_met(const struct postgres *postgres);
+
 /* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);
 

@@ -376,6 +376,7 @@ void postgres_disconnect(struct postgres *postgres)
     free(postgres->prepared);
     free(postgres->asked_ahead);
     postgres->prepared = postgres->asked_ahead = NULL;
+    postgres->limit_met = POSTGRES_LIMIT_NONE;
 }
 
 bool postgres_is_connected(const struct postgres *postgres)

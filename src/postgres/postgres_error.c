@@ -20,10 +20,11 @@ static bool field_begins(const PGresult *result, int field, const char *beginnin
     return text != NULL && strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
-bool postgres_lost(const struct postgres *postgres, struct err *err)
+bool postgres_lost(struct postgres *postgres, struct err *err)
 {
     const char *words = pq.PQerrorMessage(postgres->connection);
 
+    postgres->limit_met = POSTGRES_LIMIT_QUERY;
     err_set(err, ERR_TEMPORARY, 0, "PostgreSQL: %.*s", (int)strcspn(words, "\n"), words);
     text_clean(err->text, sizeof(err->text));
     return false;
@@ -110,6 +111,20 @@ static enum err_kind error_kind(const PGresult *result, bool names_column)
     return ERR_DECISION;
 }
 
+/* For a transient error. A proxy may give its time limit any code, so the list has the others. */
+static enum postgres_limit error_limit(const PGresult *result)
+{
+    static const char *const OTHERS[] = {"25006", "40", "53100", "55P03", "58"};
+
+    for (size_t i = 0; i < sizeof(OTHERS) / sizeof(OTHERS[0]); i++) {
+        if (field_begins(result, PG_DIAG_SQLSTATE, OTHERS[i])) {
+            return POSTGRES_LIMIT_NONE;
+        }
+    }
+    return field_begins(result, PG_DIAG_SOURCE_FILE, "lock.c") ? POSTGRES_LIMIT_LOCKS
+                                                               : POSTGRES_LIMIT_QUERY;
+}
+
 /* The context of an error in a COPY is "COPY t, line 7, column a: …", in the server's language.
  * Returns what follows the number. */
 static const char *postgres_read_context(struct postgres *postgres, const char *context)
@@ -139,6 +154,7 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
         return postgres_lost(postgres, err);
     }
     kind = error_kind(result, column[0] != '\0');
+    postgres->limit_met = kind == ERR_TEMPORARY ? error_limit(result) : POSTGRES_LIMIT_NONE;
     postgres->may_be_transient = strcmp(state, "XX000") == 0;
     postgres->is_duplicate = strcmp(state, "23505") == 0;
     postgres->has_met_duplicate |= postgres->is_duplicate;
@@ -181,6 +197,11 @@ bool postgres_has_met_duplicate(const struct postgres *postgres)
 bool postgres_may_be_transient(const struct postgres *postgres)
 {
     return postgres->may_be_transient;
+}
+
+enum postgres_limit postgres_limit_met(const struct postgres *postgres)
+{
+    return postgres->limit_met;
 }
 
 /* A COMMIT that is cancelled while it waits for a standby succeeds, with only this warning. */

@@ -43,6 +43,7 @@ struct postgres {
     PGconn *connection; /* NULL = none */
     PGresult *rows;
     size_t refused_line;
+    enum postgres_limit limit_met;
     bool may_be_value;      /* of the last error */
     bool is_duplicate;      /* of the last error */
     bool has_met_duplicate; /* of any error so far */
@@ -68,7 +69,7 @@ MUST_CHECK bool postgres_await(struct postgres *postgres, short events, const st
 
 /* Both fill `err`, and return false: the first for a lost connection, the second for a result that
  * is an error. */
-bool postgres_lost(const struct postgres *postgres, struct err *err);
+bool postgres_lost(struct postgres *postgres, struct err *err);
 bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct err *err);
 
 /* For PQsetNoticeReceiver. `arg` is the struct postgres. */
