@@ -72,14 +72,14 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
     bool has_index = false;
 
     for (size_t i = 0; i < writer->width; i++) {
-        columns += writer->slots[i].is_key ? 1 : 0;
+        columns += writer->slots[i].is_key || writer->slots[i].widens_key ? 1 : 0;
     }
     for (size_t k = 0; k < def->key_count; k++) {
         bool is_ours = def->keys[k].count == columns;
 
         for (size_t i = 0; is_ours && i < writer->width; i++) {
             is_ours =
-                !writer->slots[i].is_key ||
+                !(writer->slots[i].is_key || writer->slots[i].widens_key) ||
                 table_key_has(&def->keys[k], (size_t)(writer->slots[i].column - def->columns));
         }
         if (is_ours && def->keys[k].is_deferrable) {
@@ -96,6 +96,21 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
         }
     }
     return has_index;
+}
+
+/* Marks the slots that widen the key. In a table that isn't free, or has row security, an upsert
+ * may have other effects than a merge. */
+static bool writer_find_wider_key(struct postgres_writer *writer)
+{
+    const struct table_def *def = writer->def;
+
+    if (def->order != ORDER_FREE || !def->takes_copy) {
+        return false;
+    }
+    for (struct slot *slot = writer->slots; slot < writer->slots + writer->width; slot++) {
+        slot->widens_key = !slot->is_key && slot->column != NULL && slot->column->is_partition_key;
+    }
+    return writer_can_upsert(writer);
 }
 
 /* A cast doesn't check the length of a varchar(5). */
@@ -359,6 +374,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
         return false;
     }
     writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
+    writer->has_wider_key = writer->needs_merge && writer_find_wider_key(writer);
     /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
      * error in the server's log, so one such error is enough. */
     writer->omits_conflict = writer->is_keyed && rows->are_inserts && !writer->needs_merge &&
@@ -456,6 +472,9 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
         struct bytes value =
             postgres_writer_take_value(writer, &writer->slots[i], &line, &flags[i]);
 
+        if (writer->asks_place && !writer->slots[i].is_key && !writer->slots[i].widens_key) {
+            value.size = -1;
+        }
         if (writer->slots[i].column != NULL) {
             array_add(array++, value);
         } else {

@@ -20,7 +20,8 @@
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
     struct buffer excluded, updates, equal, deleted, filled, copied, from_copy;
-    bool overrides; /* an identity gets values */
+    struct buffer same_wider_key; /* same_key, and the slots that widen it */
+    bool overrides;               /* an identity gets values */
 };
 
 /* `at`: the number in the value's name, as in c1. For an `interval day`, 3 is three days. A cast
@@ -127,12 +128,15 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
         }
         strbuf_list(&lists->names, ", ", "%s", name);
         lists->overrides |= slot->column->generation == GENERATED_ALWAYS;
+        if (slot->is_key || slot->widens_key) {
+            strbuf_list(&lists->keys, ", ", "%s", name);
+            strbuf_list(&lists->same_wider_key, " AND ", "t.%s = s.%s", name, name);
+        }
         if (!slot->is_key) {
             lists_add_value(lists, slot, i + 1);
             continue;
         }
         strbuf_list(&lists->values, ", ", "s.%s", name);
-        strbuf_list(&lists->keys, ", ", "%s", name);
         strbuf_list(&lists->same_key, " AND ", "t.%s = s.%s", name, name);
         strbuf_list(&lists->new_key, ", ", "%s = n.%s", name, name);
         strbuf_list(&lists->has_new_key, " AND ", "o.%s = n.%s", name, name);
@@ -141,10 +145,11 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
 
 static void lists_deinit(struct lists *lists)
 {
-    struct buffer *all[] = {
-        &lists->names,       &lists->values,   &lists->keys,     &lists->same_key, &lists->new_key,
-        &lists->has_new_key, &lists->excluded, &lists->updates,  &lists->equal,    &lists->deleted,
-        &lists->filled,      &lists->copied,   &lists->from_copy};
+    struct buffer *all[] = {&lists->names,     &lists->values,        &lists->keys,
+                            &lists->same_key,  &lists->new_key,       &lists->has_new_key,
+                            &lists->excluded,  &lists->updates,       &lists->equal,
+                            &lists->deleted,   &lists->filled,        &lists->copied,
+                            &lists->from_copy, &lists->same_wider_key};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         buffer_deinit(all[i]);
@@ -350,6 +355,54 @@ static void add_deletion_or_refusal(struct buffer *text, const struct postgres_w
     free(guard);
 }
 
+/* If an index has the key, OFFSET 0 makes the planner look each row up. For a join it would expect
+ * each lookup to search all partitions, and might read them all instead. */
+static void add_old_values(struct buffer *text, const struct postgres_writer *writer,
+                           const struct lists *lists)
+{
+    strbuf_add(text, "SELECT " FLAGS ", o.filled FROM ");
+    add_source(text, writer, 1);
+    strbuf_add(
+        text, " s, LATERAL (SELECT array_to_string(ARRAY[%s], '') FROM %s t WHERE %s%s) o (filled)",
+        lists->filled.at, writer->def->name,
+        writer->needs_merge ? lists->same_key.at : lists->same_wider_key.at,
+        writer->needs_merge ? "" : " OFFSET 0");
+}
+
+static void add_numbered_source(struct buffer *text, const struct postgres_writer *writer)
+{
+    strbuf_add(text,
+               "SELECT oncesink_row FROM (SELECT row_number() OVER () AS oncesink_row, * FROM ");
+    add_source(text, writer, 1);
+    strbuf_add(text, " s) s");
+}
+
+/* With OFFSET 0 each row is looked up in its own partition; a join might read them all. The highest
+ * key costs one look into each partition's index. A key of several columns does without that, since
+ * the index may have them in another order. */
+static void add_not_in_place(struct buffer *text, const struct postgres_writer *writer,
+                             const struct lists *lists)
+{
+    const char *table = writer->def->name;
+    const char *key = NULL;
+    size_t key_count = 0;
+
+    add_numbered_source(text, writer);
+    strbuf_add(text, " WHERE CASE WHEN EXISTS (SELECT FROM %s t WHERE %s OFFSET 0) THEN false",
+               table, lists->same_wider_key.at);
+    for (const struct slot *slot = writer->slots; slot < writer->slots + writer->width; slot++) {
+        if (slot->is_key) {
+            key = slot->column->sql_name;
+            key_count++;
+        }
+    }
+    if (key_count == 1) {
+        strbuf_add(text, " WHEN s.%s > (SELECT t.%s FROM %s t ORDER BY 1 DESC LIMIT 1) THEN false",
+                   key, key, table);
+    }
+    strbuf_add(text, " ELSE true END ORDER BY 1");
+}
+
 char *statement_text(const struct postgres_writer *writer, enum statement statement)
 {
     struct buffer text = {0};
@@ -391,12 +444,17 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
     case STATEMENT_TRUNCATE:
         add_deletion_or_refusal(&text, writer, &lists, ROWS_TRUNCATE);
         break;
+    case STATEMENT_NOT_IN_PLACE:
+        add_not_in_place(&text, writer, &lists);
+        break;
+    case STATEMENT_ELSEWHERE:
+        add_numbered_source(&text, writer);
+        strbuf_add(&text, " WHERE EXISTS (SELECT FROM %s t WHERE %s) ORDER BY 1", writer->def->name,
+                   lists.same_key.at);
+        break;
     case STATEMENT_OLD_VALUES:
     case STATEMENTS:
-        strbuf_add(&text, "SELECT " FLAGS ", array_to_string(ARRAY[%s], '') FROM %s t, ",
-                   lists.filled.at, writer->def->name);
-        add_source(&text, writer, 1);
-        strbuf_add(&text, " s WHERE %s", lists.same_key.at);
+        add_old_values(&text, writer, &lists);
         break;
     }
     lists_deinit(&lists);

@@ -145,6 +145,18 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
         statement == STATEMENT_WRITE && writer->omits_conflict ? STATEMENT_INSERT : statement, err);
 }
 
+/* For the first statements after the chunk's savepoint. The rollback also frees their locks: a query
+ * of a partitioned table locks each partition. */
+static bool chunk_send_and_undo(struct chunk *chunk, enum statement statement,
+                                const struct round_row *last, struct err *err)
+{
+    if (!chunk_send(chunk, statement, last, err)) {
+        return false;
+    }
+    chunk_count_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
+}
+
 /* A truncate, a move to another key, or a row that replaces another one. */
 static bool chunk_send_special(struct chunk *chunk, const struct round_row *planned,
                                enum rows_op op, struct err *err)
@@ -185,11 +197,7 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
     if (last->statement != STATEMENT_WRITE || !chunk->writer->needs_trying) {
         return chunk_send(chunk, STATEMENT_READ, last, err);
     }
-    if (!chunk_send(chunk, STATEMENT_TRY, last, err)) {
-        return false;
-    }
-    chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
+    return chunk_send_and_undo(chunk, STATEMENT_TRY, last, err);
 }
 
 static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -260,9 +268,7 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
     return false;
 }
 
-/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But only a free
- * table is known to have no rules, which an INSERT follows and a COPY doesn't. An INSERT also names
- * types, and may fail for want of a permission that a COPY doesn't need. */
+/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But an INSERT names types, and may fail for want of a permission that a COPY doesn't need. */
 static bool writer_copies(const struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
@@ -393,7 +399,7 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 
         if (postgres_resets_collect(writer, from, until)) {
             ok = chunk_send_savepoint(chunk, err) &&
-                 postgres_writer_send(writer, STATEMENT_OLD_VALUES, err) &&
+                 chunk_send_and_undo(chunk, STATEMENT_OLD_VALUES, writer->rows, err) &&
                  (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
                   postgres_write_roll_back(writer->postgres, err));
         }
@@ -437,7 +443,8 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
     if (ok && rows->rows->count == 0) {
         ok = writer_try_statements(&writer, err);
     } else if (ok) {
-        ok = writer_warn_of_resets(&chunk, err) && writer_search(&chunk, err);
+        ok = (!writer.has_wider_key || postgres_partitions_choose_upserts(&writer, err)) &&
+             writer_warn_of_resets(&chunk, err) && writer_search(&chunk, err);
     }
     postgres_writer_deinit(&writer);
     free(chunk.sent);
@@ -466,7 +473,7 @@ static bool writer_goes_ahead(struct postgres_writer *writer)
 {
     struct err ignored; /* postgres_write reports it */
 
-    if (!postgres_writer_init(writer, &ignored) ||
+    if (!postgres_writer_init(writer, &ignored) || writer->has_wider_key ||
         (writer_copies(writer) && !writer->from->is_small)) {
         return false;
     }
@@ -492,7 +499,7 @@ static bool ahead_send(struct ahead *ahead, struct err *err)
 
         ok = chunk_send_savepoint(chunk, err);
         if (ok && postgres_resets_collect(&writer, 0, writer.count)) {
-            ok = chunk_send(chunk, STATEMENT_OLD_VALUES, writer.rows, err);
+            ok = chunk_send_and_undo(chunk, STATEMENT_OLD_VALUES, writer.rows, err);
         }
         span->head = chunk->sent_count;
         ok = ok && chunk_send_rounds(chunk, 0, writer.count, err);

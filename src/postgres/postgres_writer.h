@@ -3,6 +3,7 @@
  *     postgres_write.c       which rows are refused
  *     postgres_bad_value.c   which of a row's values is the cause
  *     postgres_resets.c      which old values the rows erase
+ *     postgres_partitions.c  which rows need only their own partition
  *     postgres_lines.c       what the rows are, and their values for PostgreSQL
  *     postgres_statement.c   the SQL
  *
@@ -24,6 +25,9 @@ enum statement {
     STATEMENT_MOVE,
     STATEMENT_TRUNCATE,
     STATEMENT_OLD_VALUES, /* for each column of an old row: 0 NULL, 2 a large value, else 1 */
+    /* The numbers of some of the rows, from 1 on: see postgres_partitions.c. */
+    STATEMENT_NOT_IN_PLACE,
+    STATEMENT_ELSEWHERE,
     STATEMENTS,
 };
 
@@ -49,6 +53,7 @@ struct slot {
     struct column *column; /* NULL = the table doesn't have it any more */
     int64_t size_max;      /* a longer text may be refused */
     bool is_key;
+    bool widens_key;     /* a partition column that the table's key has, and the rows' key lacks */
     bool is_unique;      /* it is in a unique index, and round_row.unique is wanted */
     bool skips_coercion; /* coerce_value has nothing to do */
     bool has_defaults;   /* in some row it is a default, */
@@ -70,12 +75,14 @@ struct postgres_writer {
     struct slot *slots;
     size_t width;
     bool is_keyed;
-    bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row */
+    bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row, */
+    bool has_wider_key;      /* … but only because some slot widens_key */
     bool omits_conflict;     /* the keys should be new, so this attempt does without it */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
     bool has_doubts; /* some null is doubtful, in a column that the log hasn't warned of */
     bool asks_old;   /* the arrays are for STATEMENT_OLD_VALUES */
+    bool asks_place; /* … or need only the columns of the table's key */
     bool only_writes;
     bool knows_unique; /* rows get their round_row.unique */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
@@ -135,6 +142,12 @@ void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes li
 MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statement statement,
                                      struct err *err);
 
+/* ---- postgres_partitions.c ---- */
+
+/* With has_wider_key, once the rows are read: turns merges into upserts where the result is the
+ * same. If all rows are upserts then, needs_merge ends. That takes one round trip or two. */
+MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct err *err);
+
 /* ---- postgres_resets.c ---- */
 
 /* Adds the rows that may erase an old value to the arrays, for STATEMENT_OLD_VALUES. False: there
@@ -146,7 +159,7 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only STATEMENT_OLD_VALUES returns rows. */
+/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 
