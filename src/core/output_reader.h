@@ -22,7 +22,7 @@ struct output_span {
 
 struct output_reader;
 
-/* `purpose`: CLIENT_OUTPUT; CLIENT_INPUT_LOG, to read inputs in the same way; or
+/* `purpose`: CLIENT_OUTPUT; CLIENT_INPUT or CLIENT_INPUT_LOG, to read inputs in the same way; or
  * CLIENT_OUTPUT_COMMITTED: records of aborted and open transactions aren't found, and spans end at
  * or below the last stable offset. */
 MUST_CHECK bool output_reader_new(const struct config *config, enum client_purpose purpose,

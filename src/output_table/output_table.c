@@ -13,6 +13,7 @@
 #include "config/config_list.h"
 #include "table/change_order.h"
 #include "table/compat.h"
+#include "table/later_events.h"
 
 #include <yyjson.h>
 
@@ -212,6 +213,23 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
            err_set(err, ERR_DECISION, 0, "output.table: " BATCH_RUN_NEEDS_MEMORY);
 }
 
+/* False: the retried record is refused. Only its topic tells that a tombstone is Debezium's. */
+static bool table_run_judge_retried(struct table_run *table_run, const struct change *change,
+                                    size_t at)
+{
+    const size_t record = table_run->order[at];
+    const struct topic_target *topic = table_run_topic(table_run, record);
+    const bool is_paired =
+        table_run->is_paired != NULL && table_run->is_paired[record] && at + 1 < table_run->count;
+
+    if (change->is_debezium || drift_is_known(&topic->drift)) {
+        later_events_judge(table_run->run->later, record,
+                           is_paired ? table_run->order[at + 1] : SIZE_MAX, topic->target->def,
+                           &table_run->targets->config->table, &table_run->row);
+    }
+    return table_run->row.fault[0] == '\0';
+}
+
 /* Writes the record's row, or sets the record aside. Once DDL is needed the run will be rolled
  * back, so later records only add their missing columns. */
 static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
@@ -250,6 +268,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     table_run_note_extras(table_run, target, change);
     if (table_run->needs_ddl) {
         return true;
+    }
+    if (fits && table_run->run->later != NULL) {
+        fits = table_run_judge_retried(table_run, change, at);
     }
     if (fits && !table_run_write(table_run, target, record, err)) {
         return false;
@@ -426,6 +447,9 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
     if (table_run->needs_ddl) {
         return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
     }
+    if (run->later != NULL && run->later->is_due) {
+        return err_set(err, ERR_TEMPORARY, 0, "output.table: later events must be read first");
+    }
     fk_order_finish(&table_run->fk_order);
     run->outbox->rows = table_run->rows;
     table_run->rows = (struct rows){0};
@@ -470,6 +494,26 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
     return table == NULL ? NULL : table->ends;
+}
+
+bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
+{
+    struct table_run table_run;
+    bool ok = table_run_init(&table_run, table, run, err);
+
+    for (size_t i = 0; ok && i < run->records->count; i++) {
+        struct change change;
+
+        if (records_raw(run->records, &run->records->items[i]).fault == NULL &&
+            table_run_target(&table_run, i)->def != NULL) {
+            table_run_read(&table_run, &change, i);
+            (void)table_run_make_row(&table_run, &change, i, false);
+            later_events_note(run->later, &change, &table_run.row);
+            change_deinit(&change);
+        }
+    }
+    table_run_deinit(&table_run);
+    return ok;
 }
 
 /* ---- for messages ---- */

@@ -70,6 +70,10 @@ MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *r
  * Accepts NULL. */
 const size_t *output_table_batch_ends(const struct output_table *table);
 
+/* After a retry's run that has failed with later->is_due. This run has records of the same ranges' partitions: tells run->later of their rows, and writes nothing. */
+MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch_run *run,
+                                        struct err *err);
+
 /* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
  * 7.5". The caller frees the text. */
 char *output_table_explain(struct output_table *table, struct batch_run *run,

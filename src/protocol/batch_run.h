@@ -23,16 +23,17 @@ struct batch_aside {
 
 struct batch_run {
     const struct batch *batch;
-    struct records *records;   /* sorted */
-    const int64_t *lines;      /* each record's line in a sample; NULL = they are Kafka's */
-    size_t first, limit;       /* the run takes the records [first, limit) */
-    const char *default_topic; /* where a row goes that names no topic; NULL = each must */
-    const int32_t *partitions; /* how many each input has; NULL = those of the ranges */
-    bool is_retry;             /* the records were set aside earlier */
-    bool two_clusters;         /* an output may have an input's name */
-    int64_t time_ms;           /* batch_time(), and the outputs' default timestamp */
-    int64_t memory_max;        /* bytes that SQLite may have meanwhile; 0 = no limit */
-    bool (*stopped)(void *);   /* asked now and then while a statement runs; NULL = never */
+    struct records *records;    /* sorted */
+    const int64_t *lines;       /* each record's line in a sample; NULL = they are Kafka's */
+    size_t first, limit;        /* the run takes the records [first, limit) */
+    const char *default_topic;  /* where a row goes that names no topic; NULL = each must */
+    const int32_t *partitions;  /* how many each input has; NULL = those of the ranges */
+    bool is_retry;              /* the records were set aside earlier */
+    struct later_events *later; /* of a retry (table/later_events.h); else NULL */
+    bool two_clusters;          /* an output may have an input's name */
+    int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
+    int64_t memory_max;         /* bytes that SQLite may have meanwhile; 0 = no limit */
+    bool (*stopped)(void *);    /* asked now and then while a statement runs; NULL = never */
     void *stopped_arg;
 
     /* Makes the bytes of a row for `output`, when its topic, `same` and parts are known. `input`:

@@ -495,8 +495,7 @@ static bool retry_from_ledger(struct survey *survey, struct err *err)
     return ok;
 }
 
-/* A deleted row leaves nothing that a retried record could be compared with. Only a person can know
- * of it, so the answer says that before --yes. */
+/* The job looks for later records only behind change events. Of others only a person can know, so the answer says that before --yes. */
 static bool retry_records(struct survey *survey, struct err *err)
 {
     const struct config *config = survey->config;
@@ -506,8 +505,10 @@ static bool retry_records(struct survey *survey, struct err *err)
     if (ok && !survey->nothing && config->output_table != NULL &&
         config->table.key != TABLE_KEY_NONE) {
         answer_add(&survey->answer,
-                   "A table with a key may have had later records for these rows. A retried record "
-                   "brings a deleted row back, unless the table has kafka_deleted. Without "
+                   "A table with a key may have had later records for these rows. For a change "
+                   "event the job looks in its partition first, and leaves it out if it is "
+                   "outdated. Any other record, or a row that is kept without its record, brings a "
+                   "deleted row back, unless the table has kafka_deleted. Without "
                    "kafka_offset and kafka_partition it may also replace a newer row, or lose "
                    "against an older one of its millisecond. If that can happen, choose records "
                    "with --record; for a copy of a database, repair is the safer command.");

@@ -451,7 +451,7 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
         return true;
     }
     if (!output_table_needs_ddl(job->pipeline->table)) {
-        return false;
+        return retry_read_later(staging, err);
     }
     if (create != NULL) {
         return create(job, err);
@@ -496,6 +496,7 @@ static void staging_finish(struct staging *staging)
     struct job *job = staging->job;
 
     staging_note_reached(staging);
+    retry_tell(staging->retry);
     if (staging->runs_pipeline) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }

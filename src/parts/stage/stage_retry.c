@@ -10,6 +10,9 @@
  * since the inputs may have deleted them. What fails again is set aside again, also with
  * on.bad.record=stop.
  *
+ * A change event for output.table must not undo a later one, so the job first reads its partition
+ * again (table/later_events.h). The command can't do that: a shared job goes on meanwhile.
+ *
  * Rows that the database has refused come the same way, if the ledger has their records. The others
  * come first, in batches of their own: these have the rows as they were, and the pipeline doesn't
  * run. */
@@ -18,8 +21,13 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/keeper.h"
+#include "core/output_reader.h"
+#include "core/topics_inputs.h"
+#include "kafka/list_offsets.h"
 #include "ledger/ledger_refused.h"
 #include "parts/stage/batch_load.h"
+#include "parts/stage/pipeline.h"
+#include "table/later_events.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -33,12 +41,14 @@ struct retry {
     size_t count;
     size_t strange; /* records of topics that the job doesn't read */
     bool has_rows;  /* and no records */
+    struct later_events later;
 };
 
 void retry_free(struct retry *retry)
 {
     if (retry != NULL) {
         batch_deinit(&retry->from);
+        later_events_deinit(&retry->later);
         free(retry->rows);
         free(retry);
     }
@@ -286,7 +296,9 @@ bool stage_plan_retry(struct job *job, const struct retry_source *source, struct
     records_sort(&records, retry->from.range_count);
     job->active.records = records;
     job->active.outbox.rows = loading.rows;
+    later_events_init(&retry->later, &job->active.records);
     job->staging->retry = retry;
+    job->staging->run.later = &retry->later;
     return true;
 }
 
@@ -315,4 +327,101 @@ bool retry_store(const struct staging *staging, struct err *err)
                          "%zu records that were set aside went through the SQL again, and %zu were "
                          "set aside again",
                          retry->count, staging->run.aside_count);
+}
+
+void retry_tell(const struct retry *retry)
+{
+    const size_t count = retry == NULL ? 0 : later_events_count_outdated(&retry->later);
+
+    if (count > 0) {
+        log_notice("%zu retried change events are left out: later events have replaced or deleted "
+                   "their rows",
+                   count);
+    }
+}
+
+/* ---- the events after the retried ones ---- */
+
+enum { LATER_BYTES_MAX = 1 << 20 }; /* are in memory at once */
+
+struct later_reading {
+    struct staging *staging;
+    struct patience patience;
+    struct records records;
+};
+
+static bool later_flush(struct later_reading *reading, struct err *err)
+{
+    const struct staging *staging = reading->staging;
+    struct batch_run run = {.batch = staging->run.batch,
+                            .records = &reading->records,
+                            .partitions = staging->partitions,
+                            .later = staging->run.later};
+    bool ok = output_table_note_later(staging->job->pipeline->table, &run, err);
+
+    records_deinit(&reading->records);
+    reading->records = (struct records){0};
+    return ok;
+}
+
+static bool later_take(void *arg, size_t range, const rd_kafka_message_t *message, struct err *err)
+{
+    struct later_reading *reading = arg;
+    const struct batch_loader loader = {.records = &reading->records,
+                                        .serde = reading->staging->job->serde,
+                                        .patience = &reading->patience};
+
+    return batch_load_message(&loader, range, message, err) &&
+           (records_size(&reading->records) < LATER_BYTES_MAX || later_flush(reading, err));
+}
+
+/* From the range's first record up to where the job is: what follows is written after the retry. */
+static bool later_find_span(const struct later_reading *reading, uint32_t index,
+                            struct output_span *span_out, struct err *err)
+{
+    const struct job *job = reading->staging->job;
+    const struct retry *retry = reading->staging->retry;
+    const struct range *range = &retry->from.ranges[index];
+    struct listed_offset start = {.topic = retry->from.definition.inputs[range->input].topic,
+                                  .partition = range->partition};
+    const struct ledger_input *input =
+        topics_inputs_find(&job->topics, start.topic, start.partition);
+
+    *span_out = (struct output_span){.topic = start.topic, .partition = start.partition};
+    if (input == NULL || !later_events_need_range(&retry->later, index)) {
+        return true;
+    }
+    if (!list_offsets_get(job->runtime.admin[SIDE_INPUTS], OFFSET_LOG_START, &start, 1,
+                          &reading->patience, err)) {
+        return false;
+    }
+    span_out->from = start.offset > range->from ? start.offset : range->from;
+    span_out->until = input->next_offset > span_out->from ? input->next_offset : span_out->from;
+    return true;
+}
+
+bool retry_read_later(struct staging *staging, struct err *err)
+{
+    struct retry *retry = staging->retry;
+    struct later_reading reading = {.staging = staging, .patience = stage_patience(staging->job)};
+    struct output_reader *reader = NULL;
+    struct output_span *spans;
+    bool ok = true;
+
+    if (retry == NULL || !retry->later.is_due || err->kind != ERR_TEMPORARY) {
+        return false;
+    }
+    spans = mem_array(retry->from.range_count, sizeof(*spans));
+    for (uint32_t i = 0; ok && i < retry->from.range_count; i++) {
+        ok = later_find_span(&reading, i, &spans[i], err);
+    }
+    ok = ok && output_reader_new(staging->job->runtime.config, CLIENT_INPUT, &reader, err) &&
+         output_reader_read(reader, spans, retry->from.range_count, later_take, &reading,
+                            &reading.patience, err) &&
+         later_flush(&reading, err);
+    retry->later.is_due = !ok;
+    output_reader_free(reader);
+    records_deinit(&reading.records);
+    free(spans);
+    return ok || err_wrap(err, "looking for the events after the retried ones");
 }
