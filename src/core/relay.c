@@ -160,11 +160,14 @@ static bool is_circle(const struct relay *relay, size_t range, const struct prov
     if (strcmp(provenance->topic, topic) != 0 || !is_from_home(relay, provenance)) {
         return false;
     }
+    if (!relay->is_near) {
+        return true; /* a mirror that is turned round would duplicate all that it has copied */
+    }
     index = outputs_find(relay->outputs, topic, provenance->partition);
     if (index < 0 || !relay->outputs->items[index].looked) {
         return false;
     }
-    /* Records from before this start may be copied back on purpose, as from a backup. */
+    /* Records from before this start may be copied back on purpose, such as dead letters. */
     return provenance->offset >= relay->outputs->items[index].began;
 }
 

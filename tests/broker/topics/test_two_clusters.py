@@ -1,6 +1,8 @@
 """Outputs on another cluster, under their inputs' names: two real Kafkas."""
 
 import base64
+import shlex
+import time
 
 import pytest
 
@@ -10,6 +12,7 @@ from full import in_full_size
 from job import noise
 from job_status import LISTEN, await_told, get
 from kafka import Kafka
+from manual import blocks
 from recover import do, recover, refused
 from service import wait_until
 
@@ -133,6 +136,42 @@ def test_two_jobs_that_copy_in_a_circle_between_clusters_are_noticed(new_job, to
         "input.topics": orders, "output.topic": "{topic}",
         "bootstrap.servers": berlin.bootstrap, "output.bootstrap.servers": topics.bootstrap})
     assert_a_circle_is_noticed(there, back, orders)
+
+
+def test_a_mirror_that_is_turned_round_is_refused_and_the_manual_leads_back(new_job, topics, peer, berlin):
+    paris, berlin = topics, peer.at(berlin.bootstrap)
+    forth = new_job(inputs={"orders": 1}, outputs={"orders": 1}, route="{topic}", outputs_at=berlin)
+    orders, = forth.inputs
+    back = new_job()
+    back.service.settings.update({"input.topics": orders, "output.topic": "{topic}",
+                                  "bootstrap.servers": berlin.bootstrap, "output.bootstrap.servers": paris.bootstrap})
+    failover_s = int(time.time()) - 60
+
+    def write(at, key, after_s):
+        at("produce", records=[{"topic": orders, "partition": 0, "key": base64.b64encode(key).decode(), "value": None,
+                                "timestamp": (failover_s + after_s) * 1000}])
+
+    def keys(at):
+        end = at("ends", topics=[orders])[orders]["0"]["high"]
+        return b"".join(base64.b64decode(record["key"]) for record in at("fetch", to={orders: {"0": end}})["records"])
+
+    write(paris, b"a", -2)
+    assert forth.service.run("--until-end") == 0, forth.service.log_tail()
+    write(paris, b"b", -1)
+    write(berlin, b"c", 1)
+    assert back.service.run("--until-end") == 77 and "FAILBACK" in back.service.log(), back.service.log_tail()
+    assert keys(paris) == b"ab"
+
+    recipe, again = blocks("oncesink-mirror.7", "FAILBACK WITHOUT A PREFIX")
+    when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(failover_s))
+    for line in (again + recipe).replace("$FAILOVER", when).splitlines():
+        program, *words, file = shlex.split(line)
+        service = {"paris-to-berlin.conf": forth, "berlin-to-paris.conf": back}[file].service
+        code = service.run(*words) if program == "oncesinkd" else recover(words[0], service.file, *words[1:]).code
+        assert code == 0, (line, service.log_tail())
+    write(paris, b"d", 2)
+    assert forth.service.run("--until-end") == 0, forth.service.log_tail()
+    assert (keys(paris), keys(berlin)) == (b"abcd", b"acd")
 
 
 def test_a_copy_with_the_name_of_an_error_topic_is_not_taken_for_one(new_job, peer, berlin):
