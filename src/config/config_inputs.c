@@ -143,11 +143,17 @@ static bool has_form(const char *form, const char *name)
     return has;
 }
 
+bool config_inputs_is_like_output(const struct config *config, const char *topic)
+{
+    return !config->two_clusters &&
+           (has_form(config->output_topic, topic) || has_form(config->error_topic, topic));
+}
+
 static bool may_be_chosen(const struct config *config, const char *topic)
 {
     return strncmp(topic, "__", 2) != 0 &&
            (config->two_clusters ||
-            (!has_form(config->output_topic, topic) && !has_form(config->error_topic, topic)));
+            (strcmp(config->output_topic, topic) != 0 && strcmp(config->error_topic, topic) != 0));
 }
 
 static bool gives_a_name(const char *form, const char *topic)
@@ -227,7 +233,10 @@ bool config_inputs_has(const struct config *config, const char *topic)
 
 bool config_inputs_check_output(const struct config *config, const char *topic, struct err *err)
 {
-    return !config->group_share || !config_inputs_has(config, topic) ||
+    bool is_read = config_inputs_is_like_output(config, topic) ? config_inputs_lists(config, topic)
+                                                               : config_inputs_has(config, topic);
+
+    return !config->group_share || !is_read ||
            err_set(err, ERR_DECISION, 0,
                    "'%s' is an output of the job, and input.topics matches it: other processes of "
                    "the job would read what this one writes. Add it to input.topics.exclude for "

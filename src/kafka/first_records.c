@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
+#include "kafka/record_headers.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -90,6 +91,10 @@ static void first_records_take(struct first_records *records, size_t at,
         item->answer = FIRST_RECORD_NONE;
         item->end_offset = message->offset;
     } else if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset >= item->offset) {
+        struct provenance provenance = {0};
+
+        (void)record_headers_provenance(message, &provenance);
+        memcpy(item->job, provenance.job, sizeof(item->job));
         item->answer = FIRST_RECORD_FOUND;
         item->timestamp_ms = rd_kafka_message_timestamp(message, NULL);
     } else {

@@ -1,4 +1,4 @@
-/* The timestamp of the first record at or after an offset, for some input partitions at once.
+/* The timestamp and the writer of the first record at or after an offset, for some input partitions at once.
  *
  *     first_records_new → (first_records_ask → first_records_wait… → first_records_end)…
  *     → first_records_free
@@ -11,6 +11,7 @@
 
 #include "base/err.h"
 #include "config/config.h"
+#include "protocol/provenance.h"
 
 /* Partitions in one question. Each may bring a whole record batch, so this bounds the traffic. */
 enum { FIRST_RECORDS_MAX = 100 };
@@ -29,8 +30,9 @@ struct first_record {
     int64_t offset;
     /* The answer. */
     enum first_record_answer answer;
-    int64_t timestamp_ms; /* FIRST_RECORD_FOUND; −1 = the record has none */
-    int64_t end_offset;   /* FIRST_RECORD_NONE */
+    int64_t timestamp_ms;          /* FIRST_RECORD_FOUND; −1 = the record has none */
+    char job[PROVENANCE_JOB_SIZE]; /* … the job in its header; "" = it has none */
+    int64_t end_offset;            /* FIRST_RECORD_NONE */
 };
 
 struct first_records;

@@ -27,6 +27,7 @@ static void free_mock(struct mock *mock)
 {
     config_list_deinit(&mock->config.input_topics);
     config_list_deinit(&mock->config.input_patterns);
+    config_list_deinit(&mock->config.input_skipped);
     free(mock->config.output_topic);
     free(mock->config.error_topic);
     mock_free(mock);

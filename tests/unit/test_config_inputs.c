@@ -65,12 +65,12 @@ static void a_pattern_chooses_topics_and_leaves_some_out(void **state)
     assert_chosen("^.*", "__consumer_offsets,__x,_y,a", "_y a ");
 }
 
-static void a_job_never_finds_its_own_outputs(void **state)
+static void a_name_alone_rules_out_only_an_output_that_the_settings_spell_out(void **state)
 {
     (void)state;
-    assert_chosen("^.*", "a,a_out,a_error,_out,out", "a _out out ");
+    assert_chosen("^.*", "a,a_out,a_error,_out,out", "a a_out a_error _out out ");
     assert_chosen("^.*\noutput.topic = to.{topic}.{topic}\nerror.topic = refused",
-                  "a,to.a.a,to.a.b,refused,a_error", "a to.a.b a_error ");
+                  "a,to.a.a,to.a.b,refused,a_error", "a to.a.a to.a.b a_error ");
     assert_chosen("^.*\noutput.topic = all", "a,all", "a ");
     assert_chosen("^.*\noutput.topic = {topic}\noutput.bootstrap.servers = b:1",
                   "a,a_out,a_error,__x", "a a_out a_error "); /* the outputs are elsewhere */
@@ -166,7 +166,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pattern_chooses_topics_and_leaves_some_out),
-        cmocka_unit_test(a_job_never_finds_its_own_outputs),
+        cmocka_unit_test(a_name_alone_rules_out_only_an_output_that_the_settings_spell_out),
         cmocka_unit_test(a_topic_whose_output_would_have_too_long_a_name_is_left_out),
         cmocka_unit_test(named_topics_stand_beside_patterns),
         cmocka_unit_test(what_can_t_work_with_a_pattern_is_refused),

@@ -4,6 +4,8 @@
  *     all topics of the cluster ─► config_inputs_choose ─► not our own outputs ─► the list
  *                                                    nothing yet: wait ◄── empty ──┘
  *
+ * A name like an output's proves nothing: `opt_out` may be a table's topic. Where settings and ledger don't tell, the topic's first records do (I5, the job's own topics).
+ *
  * auto.offset.reset is for the topics that are there at the job's first start. Whoever looks at the
  * ledger knows by its inputs that there was one. If that start found no topic, a note tells. */
 #include "parts/patterns/patterns.h"
@@ -14,7 +16,9 @@
 #include "base/wait.h"
 #include "config/config_inputs.h"
 #include "config/config_list.h"
+#include "ledger/ledger_state.h"
 #include "parts/clusters/clusters.h"
+#include "parts/patterns/topic_writers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,34 +39,169 @@ static bool patterns_list_has(const struct config_list *sorted, const char *name
 
 /* ---- the search ---- */
 
-/* What the job has sent stays an output, whatever the settings say now. Both lists are sorted. */
-static bool patterns_drop_outputs(const struct config *config, struct ledger *ledger,
-                                  struct config_list *found, struct err *err)
+struct pattern_search {
+    struct config *config;
+    struct ledger_inputs inputs; /* the ledger's; none without one */
+    struct config_list sent_to;  /* sorted: the ledger's outputs, whatever the settings say now */
+    struct config_list outputs;  /* sorted: those of today's inputs, by the settings */
+    bool keeps_inputs;           /* release 0.5 or an older one has begun the job */
+
+    /* Each topic that the patterns choose goes to one of these, unless it is an output. */
+    struct config_list found;
+    struct config_list skipped; /* as config->input_skipped */
+    struct config_list unsure;  /* their records must tell */
+};
+
+static void patterns_list_sort(struct config_list *list)
 {
-    struct ledger_outputs outputs;
-    bool ok = true;
-    size_t kept = 0;
-    size_t o = 0;
-
-    if (!ledger_outputs_load(ledger, &outputs, err)) {
-        return false;
+    if (list->count > 0) {
+        qsort(list->items, list->count, sizeof(*list->items), text_compare);
     }
-    for (size_t i = 0; i < found->count; i++) {
-        int order = 1;
+}
 
-        while (o < outputs.count && (order = strcmp(outputs.items[o].topic, found->items[i])) < 0) {
-            o++;
-        }
-        if (o < outputs.count && order == 0) {
-            ok = ok && config_inputs_check_output(config, found->items[i], err);
-            free(found->items[i]);
-        } else {
-            found->items[kept++] = found->items[i];
+static bool search_ask_ledger(struct pattern_search *search, struct ledger *ledger, struct err *err)
+{
+    struct ledger_outputs outputs = {0};
+    char *upgraded_from = NULL;
+    bool ok = ledger_inputs_load(ledger, &search->inputs, err) &&
+              ledger_outputs_load(ledger, &outputs, err) &&
+              ledger_state_find(ledger, STATE_UPGRADED_FROM, "", &upgraded_from, err);
+
+    for (size_t i = 0; ok && !search->config->two_clusters && i < outputs.count; i++) {
+        if (i == 0 || strcmp(outputs.items[i - 1].topic, outputs.items[i].topic) != 0) {
+            config_list_add(&search->sent_to, mem_text(outputs.items[i].topic));
         }
     }
-    found->count = kept;
+    search->keeps_inputs = upgraded_from != NULL;
+    free(upgraded_from);
     ledger_outputs_deinit(&outputs);
     return ok;
+}
+
+/* True: no look at its records is needed to read the topic. */
+static bool search_is_input(const struct pattern_search *search, const char *topic)
+{
+    return !config_inputs_is_like_output(search->config, topic) ||
+           config_inputs_lists(search->config, topic) ||
+           (!search->keeps_inputs && ledger_inputs_count(&search->inputs, topic) > 0);
+}
+
+static void search_add_outputs(struct pattern_search *search, const struct config_list *topics)
+{
+    for (size_t i = 0; !search->config->two_clusters && i < topics->count; i++) {
+        if (search_is_input(search, topics->items[i])) {
+            struct config_list outputs = topics_outputs_of(search->config, topics->items[i]);
+
+            for (size_t o = 0; o < outputs.count; o++) {
+                config_list_add(&search->outputs, mem_text(outputs.items[o]));
+            }
+            config_list_deinit(&outputs);
+        }
+    }
+    patterns_list_sort(&search->outputs);
+}
+
+static void patterns_warn_of_skipped(const char *topic, const char *why)
+{
+    log_warning("input.topics matches '%s', which isn't read: %s. To do without it, add it to "
+                "input.topics.exclude",
+                topic, why);
+}
+
+/* Warns once of each topic. `why`: NULL = nothing is lost by it. */
+static void search_skip(struct pattern_search *search, const char *topic, const char *why)
+{
+    if (why != NULL && !patterns_list_has(&search->config->input_skipped, topic)) {
+        patterns_warn_of_skipped(topic, why);
+    }
+    config_list_add(&search->skipped, mem_text(topic));
+}
+
+/* Topics that went while the job didn't run. patterns_tell_gone tells of the others. */
+static void search_note_missing(struct pattern_search *search, const struct config_list *there)
+{
+    for (size_t i = 0; i < search->inputs.count; i++) {
+        const struct ledger_input *input = &search->inputs.items[i];
+
+        if (input->partition == 0 && !patterns_list_has(there, input->topic) &&
+            config_inputs_has(search->config, input->topic)) {
+            search_skip(search, input->topic,
+                        config_inputs_lists(search->config, input->topic)
+                            ? NULL
+                            : "it was an input, but is deleted, or hidden from the job's user");
+        }
+    }
+}
+
+static const char ALSO_OUTPUT[] =
+    "the job writes to it, and so does another producer. To read it, change output.topic or "
+    "error.topic, and add its name to input.topics";
+
+static bool search_judge_name(struct pattern_search *search, const char *topic, struct err *err)
+{
+    const struct config *config = search->config;
+
+    if (config_inputs_names(config, topic)) {
+        return true;
+    }
+    if (patterns_list_has(&search->sent_to, topic)) {
+        if (ledger_inputs_count(&search->inputs, topic) > 0) {
+            search_skip(search, topic, "it was an input, but the job has written to it");
+        }
+        return config_inputs_check_output(config, topic, err);
+    }
+    if (search_is_input(search, topic) && !patterns_list_has(&search->outputs, topic)) {
+        config_list_add(&search->found, mem_text(topic));
+    } else if (patterns_list_has(&config->input_skipped, topic)) {
+        search_skip(search, topic, NULL);
+    } else {
+        config_list_add(&search->unsure, mem_text(topic));
+    }
+    return true;
+}
+
+#define NAME_IT ". To read it, add its name to input.topics"
+
+/* A topic that is neither found nor skipped is looked at again the next time. */
+static void search_judge_writer(struct pattern_search *search, const char *topic,
+                                enum topic_writer writer)
+{
+    bool has_headers = search->config->provenance == PROVENANCE_HEADERS;
+
+    if (patterns_list_has(&search->outputs, topic)) {
+        search_skip(search, topic, writer == WRITER_FOREIGN && has_headers ? ALSO_OUTPUT : NULL);
+        return;
+    }
+    switch (writer) {
+    case WRITER_NONE:
+        break;
+    case WRITER_UNKNOWN:
+        patterns_warn_of_skipped(
+            topic,
+            "it has a name like an output's, and its first records can't be fetched" NAME_IT);
+        break;
+    case WRITER_THIS_JOB:
+        search_skip(search, topic, NULL);
+        break;
+    case WRITER_OTHER_JOB:
+        search_skip(
+            search, topic,
+            "it has a name like an output's, and another Oncesink job writes to it" NAME_IT);
+        break;
+    case WRITER_FOREIGN:
+        if (!has_headers) {
+            search_skip(search, topic,
+                        "it has a name like an output's, and without headers (output.provenance) "
+                        "nothing tells whether the job wrote it" NAME_IT);
+        } else if (search->keeps_inputs) {
+            search_skip(search, topic,
+                        "an earlier release began this job, and skipped each name like an "
+                        "output's" NAME_IT);
+        } else {
+            config_list_add(&search->found, mem_text(topic));
+        }
+        break;
+    }
 }
 
 static bool patterns_check_count(const struct config *config, const struct config_list *found,
@@ -83,56 +222,63 @@ static bool patterns_check_count(const struct config *config, const struct confi
                    inputs, TOPICS_MAX);
 }
 
-/* Says it once of each topic. Takes the names. */
-static void patterns_warn_of_too_long(struct config *config, struct config_list *too_long)
-{
-    for (size_t i = 0; i < too_long->count; i++) {
-        const char *topic = too_long->items[i];
-
-        if (!config_list_has(&config->input_too_long, topic)) {
-            log_warning("input.topics finds '%s', which isn't read: with output.topic or "
-                        "error.topic, its output would have a name of more than %d bytes. Read it "
-                        "in a job of its own, with a shorter output.topic and error.topic",
-                        topic, TOPIC_NAME_MAX);
-        }
-    }
-    config_list_deinit(&config->input_too_long);
-    config->input_too_long = *too_long;
-}
-
 /* The topics that patterns choose now, sorted; those that are named, too, aren't among them. */
 static bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
                             const struct patience *patience, struct config_list *found_out,
                             struct err *err)
 {
+    struct pattern_search search = {.config = config};
+    enum topic_writer *writers;
     struct config_list there;
-    struct config_list found;
+    struct config_list chosen;
     struct config_list too_long;
-    size_t kept = 0;
+    bool ok;
 
     if (!topic_metadata_list(admin, patience, &there, err)) {
         return false;
     }
-    config_inputs_choose(config, &there, &found, &too_long);
-    config_list_deinit(&there);
-    patterns_warn_of_too_long(config, &too_long);
-    for (size_t i = 0; i < found.count; i++) {
-        if (config_inputs_names(config, found.items[i])) {
-            free(found.items[i]);
-        } else {
-            found.items[kept++] = found.items[i];
+    config_inputs_choose(config, &there, &chosen, &too_long);
+    ok = ledger == NULL || search_ask_ledger(&search, ledger, err);
+    patterns_list_sort(&there);
+    search_note_missing(&search, &there);
+    search_add_outputs(&search, &config->input_topics);
+    search_add_outputs(&search, &chosen);
+    for (size_t i = 0; i < too_long.count; i++) {
+        if (!patterns_list_has(&search.outputs, too_long.items[i])) {
+            search_skip(
+                &search, too_long.items[i],
+                "with output.topic or error.topic, its output would have a name of more than 249 "
+                "bytes. Read it in a job of its own, with a shorter output.topic and error.topic");
         }
     }
-    found.count = kept;
-    qsort(found.items, found.count, sizeof(*found.items), text_compare);
-    if ((!config->two_clusters && ledger != NULL &&
-         !patterns_drop_outputs(config, ledger, &found, err)) ||
-        !patterns_check_count(config, &found, err)) {
-        config_list_deinit(&found);
-        return false;
+    for (size_t i = 0; ok && i < chosen.count; i++) {
+        ok = search_judge_name(&search, chosen.items[i], err);
     }
-    *found_out = found;
-    return true;
+    writers = mem_array(search.unsure.count, sizeof(*writers));
+    ok = ok && (search.unsure.count == 0 ||
+                topic_writers_find(config, admin, &search.unsure, patience, writers, err));
+    for (size_t i = 0; ok && i < search.unsure.count; i++) {
+        search_judge_writer(&search, search.unsure.items[i], writers[i]);
+    }
+    ok = ok && patterns_check_count(config, &search.found, err);
+    if (ok) {
+        patterns_list_sort(&search.found);
+        *found_out = search.found;
+    } else {
+        config_list_deinit(&search.found);
+    }
+    patterns_list_sort(&search.skipped);
+    config_list_deinit(&config->input_skipped);
+    config->input_skipped = search.skipped;
+    free(writers);
+    config_list_deinit(&there);
+    config_list_deinit(&chosen);
+    config_list_deinit(&too_long);
+    config_list_deinit(&search.sent_to);
+    config_list_deinit(&search.outputs);
+    config_list_deinit(&search.unsure);
+    ledger_inputs_deinit(&search.inputs);
+    return ok;
 }
 
 /* Takes the names, in place of what was found before. */
@@ -180,7 +326,7 @@ static void patterns_keep_inputs(const struct topics *topics, struct config_list
             config_list_add(found, mem_text(topic));
         }
     }
-    qsort(found->items, found->count, sizeof(*found->items), text_compare);
+    patterns_list_sort(found);
 }
 
 /* Those of `now` that aren't in `before`, in one line. */

@@ -1,10 +1,14 @@
 """Inputs that regular expressions find, and outputs that are made like them, on a real Kafka."""
 
+import contextlib
+import re
+import sqlite3
 import time
 
 import pytest
 
 from full import in_full_size
+from shared_sql import POD, lose_ledger
 
 COUNT = 100     # records at a time
 TOPICS = 300    # of one job,
@@ -95,6 +99,69 @@ def test_an_output_is_made_like_its_input_and_grows_with_it(job, topics):
     job.service.stop()
     assert "replacing the producer" not in job.service.log()
     job.assert_exactly_once(2 * COUNT, counts={f"{source}_out": [3]})
+
+
+def with_default_outputs(new_case, names, **settings):
+    """Each topic has one record, whose value is the topic's name."""
+    case = new_case(dict.fromkeys(names, 2), **{"output.topic": "{topic}_out", "error.topic": "{topic}_error",
+                                                "output.create.topics": "true", **settings})
+    case.service.settings["input.topics"] = f"^{case.name}-"
+    for name in names:
+        case.feed((None, name), topic=name, partition=1)
+    return case
+
+
+def warned_of(case):
+    return sorted(re.findall(rf"matches '{case.name}-(\w+)', which isn't read", case.service.log()))
+
+
+KEEP = "CREATE TABLE IF NOT EXISTS seen (name TEXT); INSERT INTO seen SELECT value FROM batch"
+TABLES = ["job_error", "opt", "opt_out", "sync", "sync_error"]
+
+
+@pytest.mark.parametrize("policy, skipped", [("stop", []), ("set-aside", ["sync_error"])])
+def test_a_name_like_an_outputs_is_read_unless_the_job_writes_there(new_case, policy, skipped):
+    case = with_default_outputs(new_case, TABLES, sql=KEEP, **{"on.bad.record": policy})
+    case.until_end()
+    assert case.rows("SELECT name FROM seen ORDER BY 1") == [(name,) for name in TABLES if name not in skipped]
+    assert warned_of(case) == skipped
+
+
+def test_a_job_of_an_earlier_release_keeps_its_inputs_and_names_the_others(new_case):
+    case = with_default_outputs(new_case, TABLES, sql=KEEP)
+    assert case.service.run("--init") == 0, case.service.log_tail()
+    with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger, ledger:
+        ledger.execute("INSERT INTO oncesink_state VALUES ('upgraded_from', '', '22', 0)")
+    case.until_end()
+    assert case.rows("SELECT name FROM seen ORDER BY 1") == [("opt",), ("sync",)]
+    assert warned_of(case) == ["job_error", "opt_out", "sync_error"]
+    case.service.settings["input.topics"] += f",{case.name}-opt_out,{case.name}-sync_error"
+    case.until_end()
+    assert len(case.rows("SELECT name FROM seen")) == 4 and warned_of(case) == ["job_error"]
+
+
+def test_an_input_that_went_while_the_job_was_stopped_is_named(new_case, topics):
+    case = with_default_outputs(new_case, ["gone", "stays"], sql=KEEP)
+    case.until_end()
+    topics("delete_topics", topics=[f"{case.name}-gone"])
+    case.until_end()
+    assert warned_of(case) == ["gone"]
+
+
+def test_a_member_with_a_new_ledger_knows_the_outputs_of_a_deleted_input(new_case, topics):
+    case = with_default_outputs(new_case, ["gone", "opt_out"], **POD)
+    topics("create_topics", topics={f"{case.name}-later_out": {"partitions": 1}})
+    case.until_end()
+    topics("delete_topics", topics=[f"{case.name}-gone"])
+    lose_ledger(case.service)
+    case.until_end()
+    assert case.rows("SELECT DISTINCT topic FROM oncesink_input") == [(f"{case.name}-opt_out",)]
+    assert case.read("opt_out_out") == [(None, "opt_out")] and not warned_of(case)
+
+    lose_ledger(case.service)
+    case.service.settings["job.name"] += "-another"
+    case.until_end()
+    assert "gone_out" in warned_of(case)
 
 
 @in_full_size
