@@ -157,18 +157,21 @@ bool topics_inputs_take_up(struct topics *topics, struct err *err)
     return ok;
 }
 
+bool topics_inputs_is_other(const struct topics *topics, const struct ledger_input *input)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+
+    return info != NULL && info->topic_id[0] != '\0' && input->topic_id[0] != '\0' &&
+           strcmp(info->topic_id, input->topic_id) != 0;
+}
+
 static bool inputs_check_ids_of(const struct topics *topics, const struct definition *definition,
                                 struct err *err)
 {
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
-        const struct topic_info *info =
-            topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
 
-        if (info == NULL || info->topic_id[0] == '\0' || input->topic_id[0] == '\0') {
-            continue; /* there are no two ids to compare */
-        }
-        if (strcmp(info->topic_id, input->topic_id) == 0) {
+        if (!topics_inputs_is_other(topics, input)) {
             continue;
         }
         if (topics_is_paused(topics, input->topic) ||
@@ -182,8 +185,9 @@ static bool inputs_check_ids_of(const struct topics *topics, const struct defini
                 "input '%s' is another topic than the one that was read (id %s, was %s): it was "
                 "deleted and created again, and the ledger's offsets mean nothing in it. To read "
                 "it from its beginning: %s",
-                input->topic, info->topic_id, input->topic_id,
-                advice_command("forget --input %s", input->topic).text);
+                input->topic,
+                topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic)->topic_id,
+                input->topic_id, advice_command("forget --input %s", input->topic).text);
         return err_about(err, input->topic);
     }
     return true;
@@ -247,6 +251,24 @@ void topics_inputs_ask_ids(struct topics *topics)
     }
 }
 
+bool topics_inputs_await_ids(struct topics *topics, int timeout_ms)
+{
+    int64_t end_ms = wait_now_ms() + timeout_ms;
+
+    if (topic_sides_step(&topics->metadata, 0)) {
+        topic_sides_ask_ids(&topics->metadata);
+    } else {
+        topics_ask(topics); /* it replaces a question that may be about the settings, too */
+    }
+    while (!topic_sides_step(&topics->metadata, WAIT_STEP_MS)) {
+        if (wait_now_ms() >= end_ms) {
+            return false;
+        }
+        loop_alive(&topics->runtime->loop);
+    }
+    return true;
+}
+
 bool topics_inputs_recheck_ids(struct topics *topics, struct err *err)
 {
     /* If the end offsets took long, a topic may have gone and come back meanwhile. */
@@ -269,7 +291,7 @@ bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t 
     }
     err_set(err, ERR_DECISION, 0,
             "input '%s'[%d]: offset %" PRId64 " is needed next, but the log was truncated by an "
-                                              "unclean leader election (it ends at %" PRId64
+            "unclean leader election (it ends at %" PRId64
             "). To go on with the records that are there now: %s",
             topic, (int)partition, next, log_end, advice_command("rewind --to-cut").text);
     return err_about(err, topic);

@@ -9,8 +9,9 @@
  * written first. If we are killed between the two, the same command does the rest.
  *
  * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
- * the group's offsets themselves. */
+ * the group's offsets themselves. A shared copy needs none either: its outputs tell. */
 #include "recover/moved_inputs.h"
+#include "recover/reconcile_shared.h"
 #include "recover/shared_database.h"
 
 #include "config/config_inputs.h"
@@ -69,7 +70,7 @@ static bool find_old(struct survey *survey, struct err *err)
     return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
 }
 
-static bool begin_anew(struct survey *survey, struct err *err)
+static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const struct mark_text mark = survey_mark(survey);
@@ -79,8 +80,8 @@ static bool begin_anew(struct survey *survey, struct err *err)
         partitions->items[i].to = partitions->items[i].log[OFFSET_LOG_START];
         partitions->items[i].is_other = true; /* the person says so, if the brokers don't */
     }
-    ok = (!ledger_identity(survey->ledger)->batch_by_mark ||
-          config_shares_database(survey->config) || survey_write_marks(survey, &mark, err)) &&
+    ok = (!ledger_identity(survey->ledger)->batch_by_mark || keeps_marks ||
+          survey_write_marks(survey, &mark, err)) &&
          ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
          survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
     return ledger_finish(survey->ledger, ok, err);
@@ -100,6 +101,9 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
 bool run_forget(struct survey *survey, struct err *err)
 {
     bool has_database = config_shares_database(survey->config);
+    bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
+    bool has_begun = false;
+    bool in_outputs = false;
     bool in_database = false;
     bool in_ledger = false;
     bool same;
@@ -108,11 +112,17 @@ bool run_forget(struct survey *survey, struct err *err)
     if (has_database && !shared_forget(survey, &in_database, err)) {
         return false;
     }
-    if ((!has_database || access(survey->config->ledger_path, F_OK) == 0) &&
+    if (is_shared_copy && !reconcile_shared_has_begun(survey, &has_begun, err)) {
+        return false;
+    }
+    if ((!(has_database || is_shared_copy) || access(survey->config->ledger_path, F_OK) == 0) &&
         !look_in_ledger(survey, &in_ledger, err)) {
         return false;
     }
-    same = !in_database && !in_ledger;
+    if (is_shared_copy && !in_ledger && !reconcile_shared_forget(survey, &in_outputs, err)) {
+        return false;
+    }
+    same = !in_database && !in_ledger && !in_outputs;
     answer_add(&survey->answer,
                same ? "%s is still the topic that the job has read."
                     : "%s was created again: the job reads it from its beginning, and goes on with "
@@ -121,7 +131,10 @@ bool run_forget(struct survey *survey, struct err *err)
                survey->stages_batches
                    ? " The tables keep what the old topic's records have changed."
                    : "");
-    if (in_ledger && survey->line.yes && !begin_anew(survey, err)) {
+    if (in_ledger && has_begun) {
+        answer_add(&survey->answer, "Another process has begun that: the group's offsets stay.");
+    }
+    if (in_ledger && survey->line.yes && !begin_anew(survey, has_database || has_begun, err)) {
         return false;
     }
     survey->nothing = same;

@@ -26,6 +26,7 @@
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
 #include "core/topics_inputs.h"
+#include "parts/members/last_copies.h"
 #include "recover/shared_database.h"
 #include "runtime/runtime.h"
 
@@ -43,7 +44,6 @@ enum { MEMBERS_PAUSE_MS = 500 };
 struct last_copy {
     bool may_come; /* its records can go there */
     int64_t at;    /* where the copy stands in the output; −1 = none was found yet */
-    int64_t input; /* the input offset */
 };
 
 struct last_output {
@@ -55,6 +55,7 @@ struct last_search {
     struct survey *survey;
     struct last_copy *copies;    /* [output][input] */
     struct last_output *outputs; /* beside the survey's */
+    struct last_copies last;     /* beside the inputs */
     char **doubts;               /* beside the inputs: why nothing tells; NULL = it can be told */
 };
 
@@ -116,9 +117,12 @@ static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_m
     if (input != NULL) {
         struct last_copy *copy = &copies_in(it, output)[input_index(survey, input)];
 
+        if (copy->may_come) {
+            last_copies_note(&it->last.inputs[input_index(survey, input)],
+                             (size_t)(last - it->outputs), message, &provenance);
+        }
         if (message->offset > copy->at) {
             copy->at = message->offset;
-            copy->input = provenance.offset;
         }
     }
     if (message->offset > last->at) {
@@ -139,12 +143,23 @@ static bool has_shown_all(void *arg, const struct survey_partition *output)
     return !lacks;
 }
 
-/* Sets each input's `to` behind its last copy. */
+static void last_search_deinit(struct last_search *it)
+{
+    free(it->outputs);
+    free(it->copies);
+    last_copies_deinit(&it->last);
+}
+
+/* Finds each input's last copy, and compares it with its original. */
 static bool read_copies(struct last_search *it, struct err *err)
 {
     const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
     const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
 
+    survey_keep(it->survey, SIDE_OUTPUTS, is_reached, it->survey);
+    it->outputs = mem_array(outputs->count, sizeof(*it->outputs));
+    it->copies = mem_array(outputs->count * inputs->count, sizeof(*it->copies));
+    last_copies_init(&it->last, inputs->count);
     if (!survey_ask_stable(it->survey, err)) {
         return false;
     }
@@ -159,20 +174,10 @@ static bool read_copies(struct last_search *it, struct err *err)
                 .may_come = may_reach(it->survey, &inputs->items[i], output), .at = -1};
         }
     }
-    if (!survey_read_back(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy, has_shown_all,
-                          it, err)) {
-        return false;
-    }
-    for (size_t o = 0; o < outputs->count; o++) {
-        const struct last_copy *copies = copies_in(it, &outputs->items[o]);
-
-        for (size_t i = 0; i < inputs->count; i++) {
-            if (copies[i].may_come && copies[i].at >= 0 && copies[i].input >= inputs->items[i].to) {
-                inputs->items[i].to = copies[i].input + 1;
-            }
-        }
-    }
-    return true;
+    return survey_read_back(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy,
+                            has_shown_all, it, err) &&
+           last_copies_prove(&it->last, it->survey->config, it->survey->admin[SIDE_INPUTS],
+                             &it->survey->patience, err);
 }
 
 /* The first record that the job would copy now. */
@@ -220,9 +225,23 @@ static bool prove_copies(struct last_search *it, struct err *err)
     }
     for (size_t i = 0; i < inputs->count; i++) {
         struct survey_partition *input = &inputs->items[i];
+        const struct copied_input *copy = &it->last.inputs[i];
         bool is_new = false;
 
-        if (input->to < 0 && input->input != NULL) {
+        if (copy->proof == COPIES_OTHER) {
+            return last_copies_refuse(copy, err);
+        }
+        if (copy->proof == COPIES_UNPROVED) {
+            it->survey->must_decide = true;
+            answer_add(
+                &it->survey->answer,
+                "%s[%" PRId32
+                "] no longer has the last record that was copied. That is harmless after "
+                "compaction. If the topic was deleted and created again, use forget instead.",
+                input->topic, input->partition);
+        }
+        input->to = copy->next;
+        if (input->to < 0 && input->input != NULL && !input->is_other) {
             input->to = input->input->next_offset;
             is_new = input->to == input->input->first_offset;
         }
@@ -255,12 +274,8 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
     for (size_t i = 0; survey->config->provenance != PROVENANCE_HEADERS && i < inputs; i++) {
         doubts[i] = mem_text("records have no header (output.provenance)");
     }
-    survey_keep(survey, SIDE_OUTPUTS, is_reached, survey);
-    it.outputs = mem_array(survey->partitions[SIDE_OUTPUTS].count, sizeof(*it.outputs));
-    it.copies = mem_array(survey->partitions[SIDE_OUTPUTS].count * inputs, sizeof(*it.copies));
     ok = read_copies(&it, err) && prove_copies(&it, err);
-    free(it.outputs);
-    free(it.copies);
+    last_search_deinit(&it);
     return ok;
 }
 
@@ -496,4 +511,57 @@ bool reconcile_shared(struct survey *survey, struct err *err)
         answer_print(&survey->answer, &survey->line, survey->config, false);
     }
     return refuse_untold(survey, untold, survey->line.yes || count == 0, err);
+}
+
+/* ---- forget ---- */
+
+static bool is_read_on(const void *topic, const struct survey_partition *partition)
+{
+    return strcmp(partition->topic, topic) == 0 && partition->mark.offset > 0 &&
+           partition->mark.ours;
+}
+
+static bool lacks_offset(const void *topic, const struct survey_partition *partition)
+{
+    return strcmp(partition->topic, topic) == 0 && partition->mark.offset < 0;
+}
+
+bool reconcile_shared_has_begun(struct survey *survey, bool *has_out, struct err *err)
+{
+    struct last_search it = {.survey = survey};
+    bool ok = find_marks(survey, err);
+
+    survey_keep(survey, SIDE_INPUTS, is_read_on, survey->line.input);
+    ok = ok && read_copies(&it, err);
+    *has_out = false;
+    for (size_t i = 0; ok && i < it.last.count; i++) {
+        *has_out |= it.last.inputs[i].proof == COPIES_SAME;
+    }
+    last_search_deinit(&it);
+    return ok;
+}
+
+bool reconcile_shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct last_search it = {.survey = survey};
+    bool ok = find_marks(survey, err);
+
+    if (ok && survey_partitions(survey, SIDE_INPUTS, survey->line.input) == 0) {
+        return err_set(err, ERR_USAGE, 0, "the job reads no topic '%s'", survey->line.input);
+    }
+    survey_keep(survey, SIDE_INPUTS, lacks_offset, survey->line.input);
+    ok = ok && read_copies(&it, err) && survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    *is_old_out = false;
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct copied_input *copy = &it.last.inputs[i];
+
+        /* Where nothing is proved, the person's word counts. */
+        *is_old_out |= copy->proof == COPIES_OTHER || copy->proof == COPIES_UNPROVED;
+        inputs->items[i].to =
+            copy->proof == COPIES_SAME ? copy->next : inputs->items[i].log[OFFSET_LOG_START];
+    }
+    last_search_deinit(&it);
+    return ok && (!*is_old_out || !survey->line.yes ||
+                  (await_empty_group(survey, err) && write_marks(survey, inputs->count, err)));
 }

@@ -65,6 +65,12 @@ static bool check_topic_id(const struct database *database, const struct shared_
 {
     const struct job *job = database->job;
     const char *id = topics_inputs_find(&job->topics, row->topic, row->partition)->topic_id;
+    const struct topic_info *info =
+        topic_sides_find(&job->topics.metadata, SIDE_INPUTS, row->topic);
+
+    if (id[0] == '\0' && info != NULL) {
+        id = info->topic_id; /* the answer came after a new ledger had noted the topic */
+    }
 
     return !shared_offset_is_of_other_topic(row, id) ||
            err_set(err, ERR_DECISION, 0,

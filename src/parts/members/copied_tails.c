@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "core/output_scan.h"
-#include "core/topics_inputs.h"
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
 
@@ -13,6 +12,7 @@
 struct tail_scan {
     const struct recovery *recovery;
     struct copied_tails *copied;
+    bool *is_asked; /* beside the topics' inputs */
     struct output_span *spans;
     size_t count;
 };
@@ -67,6 +67,7 @@ static void choose_spans(struct tail_scan *scan, const size_t *inputs, size_t co
     int last = -1;
 
     for (size_t i = 0; i < count; i++) {
+        scan->is_asked[inputs[i]] = true;
         add_outputs(scan, &topics->inputs.items[inputs[i]], reached);
     }
     for (size_t i = 0; definition->on_bad_record == ON_BAD_RECORD_SET_ASIDE && i < count; i++) {
@@ -112,10 +113,9 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
     struct tail_scan *scan = arg;
     const struct recovery *recovery = scan->recovery;
     struct copied_tails *copied = scan->copied;
-    const struct ledger_input *input;
     struct provenance provenance;
+    int64_t input;
 
-    (void)span;
     (void)err;
     if (!record_headers_provenance(message, &provenance) ||
         strcmp(provenance.job, recovery->runtime->job_hash) != 0) {
@@ -127,11 +127,9 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
     } else {
         copied->by_others = true;
     }
-    input = topics_inputs_find(recovery->topics, provenance.topic, provenance.partition);
-    if (input != NULL) {
-        int64_t *behind = &copied->behind[input - recovery->topics->inputs.items];
-
-        *behind = provenance.offset >= *behind ? provenance.offset + 1 : *behind;
+    input = ledger_inputs_find(&recovery->topics->inputs, provenance.topic, provenance.partition);
+    if (input >= 0 && scan->is_asked[input]) {
+        last_copies_note(&copied->last.inputs[input], span, message, &provenance);
     }
     return true;
 }
@@ -159,22 +157,26 @@ static bool read_spans(struct tail_scan *scan, struct err *err)
 bool copied_tails_find(struct recovery *recovery, const size_t *inputs, size_t count,
                        struct copied_tails *copied_out, struct err *err)
 {
-    struct tail_scan scan = {.recovery = recovery, .copied = copied_out};
+    struct runtime *runtime = recovery->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct tail_scan scan = {.recovery = recovery,
+                             .copied = copied_out,
+                             .is_asked = mem_array(recovery->topics->inputs.count, sizeof(bool))};
     bool ok;
 
-    *copied_out = (struct copied_tails){
-        .behind = mem_array(recovery->topics->inputs.count, sizeof(*copied_out->behind))};
-    for (size_t i = 0; i < recovery->topics->inputs.count; i++) {
-        copied_out->behind[i] = -1;
-    }
+    *copied_out = (struct copied_tails){0};
+    last_copies_init(&copied_out->last, recovery->topics->inputs.count);
     choose_spans(&scan, inputs, count);
-    ok = find_ends(&scan, err) && read_spans(&scan, err);
+    ok = find_ends(&scan, err) && read_spans(&scan, err) &&
+         last_copies_prove(&copied_out->last, runtime->config, runtime->admin[SIDE_INPUTS],
+                           &patience, err);
+    free(scan.is_asked);
     free(scan.spans);
     return ok;
 }
 
 void copied_tails_deinit(struct copied_tails *copied)
 {
-    free(copied->behind);
+    last_copies_deinit(&copied->last);
     *copied = (struct copied_tails){0};
 }

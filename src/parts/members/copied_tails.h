@@ -3,13 +3,13 @@
 #define COPIED_TAILS_H
 
 #include "core/recovery.h"
+#include "parts/members/last_copies.h"
 
 struct copied_tails {
-    /* For each of the topics' inputs: the offset after the last record found; −1 = none. */
-    int64_t *behind;
-    bool by_us;     /* records of this ledger were found */
-    bool by_others; /* … and of the job's other ledgers */
-    bool is_cut;    /* some output has more records than were read */
+    struct last_copies last; /* beside the topics' inputs; only of those that were asked for */
+    bool by_us;              /* records of this ledger were found */
+    bool by_others;          /* … and of the job's other ledgers */
+    bool is_cut;             /* some output has more records than were read */
 };
 
 /* Reads the end of each output partition and dead-letter topic that records of these inputs can be

@@ -1,6 +1,7 @@
 /* Either nobody has read the partition yet, or Kafka has forgotten its offset.
  *
- *     a copy       its records name their input offsets: it goes on after the last one
+ *     a copy       its records name their input offsets: it goes on after the last one,
+ *                  if the input has that record (I4, this topic's offset)
  *     a SQL job    its records don't. It begins only if nothing can have been sent yet
  *                  (G11, the outputs that can't tell)
  *
@@ -159,6 +160,34 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         advice_command("reconcile --yes").text);
 }
 
+/* I4, this topic's offset. */
+static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, struct err *err)
+{
+    const struct config *config = unmarked->recovery->runtime->config;
+    const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
+    const struct copied_input *copy = &unmarked->copied.last.inputs[index];
+    bool has_one_output =
+        config->partitioner == PARTITIONER_SAME && config->on_bad_record != ON_BAD_RECORD_SET_ASIDE;
+    bool is_in_ledger =
+        input->next_offset != input->first_offset && input->next_offset >= copy->next;
+
+    if (copy->proof == COPIES_OTHER) {
+        /* The unread part of another output may have copies of the new topic. */
+        return unmarked->copied.is_cut && !has_one_output ? unmarked_refuse(unmarked, input, err)
+                                                          : last_copies_refuse(copy, err);
+    }
+    return copy->proof != COPIES_UNPROVED || is_in_ledger ||
+           err_set(
+               err, ERR_DECISION, 0,
+               "group '%s' has no offset for '%s'[%" PRId32
+               "], and the last record that was copied isn't at offset %" PRId64
+               " any more. Stop all processes of the job. If the topic was deleted and created "
+               "again, read it from its beginning (%s). If it is the same, and was compacted: %s",
+               config->group_id, input->topic, input->partition, copy->next - 1,
+               advice_command("forget --input %s", input->topic).text,
+               advice_command("reconcile --to-last-copied --yes").text);
+}
+
 static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,
                             const struct ledger_input *last, struct err *err)
 {
@@ -184,22 +213,26 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
     const struct ledger_input *last_new = NULL;
     size_t copied_count = 0;
     size_t new_count = 0;
+    bool skips_nothing = unmarked->recovery->runtime->config->start == CONFIG_START_EARLIEST;
 
     for (size_t i = 0; i < unmarked->count; i++) {
         size_t index = unmarked->inputs[i];
         const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
-        struct takeover_unmarked found = {.first = input->first_offset,
-                                          .next = input->next_offset,
-                                          .copied =
-                                              copied->behind == NULL ? -1 : copied->behind[index],
-                                          .by_us = copied->by_us,
-                                          .by_others = copied->by_others,
-                                          .is_cut = copied->is_cut,
-                                          .forgotten = unmarked->forgotten,
-                                          .is_untold = unmarked->is_untold};
+        struct takeover_unmarked found = {
+            .first = input->first_offset,
+            .next = input->next_offset,
+            .copied = copied->last.count == 0 ? -1 : copied->last.inputs[index].next,
+            .by_us = copied->by_us,
+            .by_others = copied->by_others,
+            .is_cut = copied->is_cut,
+            .forgotten = unmarked->forgotten,
+            .is_untold = unmarked->is_untold};
 
         if (unmarked->items[i].offset >= 0) {
             continue;
+        }
+        if (found.copied >= 0 && !unmarked_check_copy(unmarked, index, err)) {
+            return false;
         }
         if (!takeover_begin(&found, &unmarked->items[i].offset)) {
             return unmarked_refuse(unmarked, input, err);
@@ -219,7 +252,7 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
                unmarked->recovery->pipeline != NULL
                    ? "beginning where auto.offset.reset says, as if they were new"
                    : "beginning where auto.offset.reset says, as the outputs have nothing of them",
-               unmarked->forgotten ? 0 : new_count, last_new, err);
+               unmarked->forgotten && skips_nothing ? 0 : new_count, last_new, err);
 }
 
 bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,

@@ -141,7 +141,7 @@ static bool end_owners(struct takeover_run *run, struct err *err)
 /* ---- where to begin (G3, reading after that) ---- */
 
 /* Kafka deletes a topic's offsets with the topic. They aren't forgotten then, and there is nothing
- * to take over. */
+ * to take over. If the topic was created again, the next look at the topics refuses it. */
 static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
 {
     struct topics *topics = run->recovery->topics;
@@ -155,8 +155,13 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
     if (lacks_offset && !topic_sides_refresh(&topics->metadata, &patience, err)) {
         return false;
     }
+    if (lacks_offset) {
+        (void)topics_inputs_await_ids(topics, TOPIC_ANSWER_MS); /* the log tells of no answer */
+    }
     for (size_t i = 0; i < run->count; i++) {
-        if (topics_has_input(topics, input_of(run, i))) {
+        if (topics_inputs_is_other(topics, input_of(run, i))) {
+            topics_recheck_soon(topics);
+        } else if (topics_has_input(topics, input_of(run, i))) {
             run->items[kept] = run->items[i];
             run->inputs[kept++] = run->inputs[i];
         }
@@ -438,15 +443,18 @@ bool takeover_member_release(struct recovery *recovery,
 {
     struct group_offset *items = mem_array(count, sizeof(*items));
     enum membership_answer answer = MEMBERSHIP_WRITTEN;
+    /* The group knows a topic only by its name, and would give our offset to a recreated one (I4, this topic's offset). */
+    bool knows_ids = count > 0 && topics_inputs_await_ids(recovery->topics, RELEASE_MS);
     size_t ours = 0;
     bool ok;
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; knows_ids && i < count; i++) {
         const struct ledger_input *input =
             topics_inputs_find(recovery->topics, partitions[i].topic, partitions[i].partition);
 
-        if (input != NULL && group_assignment_state(&recovery->topics->assignment, input->topic,
-                                                    input->partition) == PARTITION_OWNED) {
+        if (input != NULL && !topics_inputs_is_other(recovery->topics, input) &&
+            group_assignment_state(&recovery->topics->assignment, input->topic, input->partition) ==
+                PARTITION_OWNED) {
             items[ours++] = (struct group_offset){
                 .topic = input->topic, .partition = input->partition, .offset = input->next_offset};
         }

@@ -1,0 +1,131 @@
+"""An input is created again, and no ledger knows the old one (I4, this topic's offset)."""
+
+import pytest
+
+from recover import copy_of, follow, put_back, recover, refused
+from shared_sql import POD, group_offsets, lose_ledger
+from trouble import await_true
+
+OTHER = "is another topic than the one that was read"
+
+
+class Copy:
+    """Has copied five records."""
+
+    def __init__(self, new_case, outputs=1, **settings):
+        self.case = new_case({"in": 1, "out": outputs}, **settings)
+        self.service, self.topics, self.input = self.case.service, self.case.topics, f"{self.case.name}-in"
+        self.service.settings["input.topics"] = self.input
+        self.fed = []
+        self.feed("old", 5)
+        self.case.until_end()
+
+    def feed(self, value, count, key=None):
+        records = [(key or str(number), value) for number in range(count)]
+        self.case.feed(*records)
+        self.fed += records
+
+    def recreate(self):
+        self.topics("delete_topics", topics=[self.input])
+        await_true("Kafka has deleted the offset", lambda: not group_offsets(self.topics, self.service))
+        self.topics("create_topics", topics={self.input: {"partitions": 1}})
+
+    def lose_all(self):
+        lose_ledger(self.service)
+        self.topics("alter_group", group=self.case.name, offsets={self.input: {"0": -1}})
+
+    def refuse_and_forget(self):
+        self.case.until_end(77)
+        assert OTHER in self.service.log(), self.service.log_tail()
+        follow(self.service, "forget")
+
+    def finish(self):
+        self.case.until_end()
+        await_true("the last commit shows", lambda: len(self.case.read("out")) >= len(self.fed))
+        assert sorted(self.case.read("out")) == sorted(self.fed)
+
+
+@pytest.mark.parametrize("value, count", [("new", 3), ("old", 8)], ids=["shorter", "only the timestamps differ"])
+def test_a_member_with_a_new_ledger_refuses_it(new_case, value, count):
+    copy = Copy(new_case, **POD)
+    old_ledger = copy_of(copy.service)
+    copy.recreate()
+    copy.feed(value, count)
+    lose_ledger(copy.service)
+    assert OTHER in refused("reconcile", copy.service.file, "--to-last-copied", "--yes")
+    copy.refuse_and_forget()
+    copy.finish()
+
+    put_back(copy.service, old_ledger)      # another machine's `forget` comes late
+    copy.refuse_and_forget()
+    copy.finish()
+
+
+def test_old_copies_do_not_hide_those_of_the_new_topic(new_case):
+    """One output partition gets the new records, and the others still end with old ones."""
+    copy = Copy(new_case, outputs=4, **POD, **{"output.partitioner": "key"})
+    copy.recreate()
+    copy.feed("new", 2, key="0")
+    lose_ledger(copy.service)
+    assert recover("forget", copy.service.file, "--input", "unknown", "--yes").code == 64
+    assert "created again" in recover("forget", copy.service.file, "--input", copy.input, "--yes").text
+    copy.finish()
+    copy.lose_all()
+    copy.feed("later", 6)
+    assert "still the topic" in recover("forget", copy.service.file, "--input", copy.input, "--yes").text
+    copy.finish()
+
+
+def test_a_goodbye_does_not_give_the_old_offset_to_the_new_topic(new_case):
+    copy = Copy(new_case, **POD, **{"batch.interval.ms": 600_000})
+    copy.service.start()
+    copy.service.await_log("this process' now")
+    copy.recreate()
+    copy.service.terminate()
+    assert copy.service.wait() in (0, 77)
+    assert not group_offsets(copy.topics, copy.service)
+
+
+def test_a_person_decides_where_no_record_has_the_offset(new_case):
+    """A transaction's marker leaves such a gap, as compaction does."""
+    copy = Copy(new_case, **POD)
+    copy.recreate()
+    writer = new_case({"in": 1}, **{"output.topic": copy.input, "delivery.mode": "transactional"})
+    copy.fed += [("k", "new")] * 4
+    writer.feed(*copy.fed[-4:])
+    writer.until_end()
+    await_true("the marker has offset 4", lambda: len(copy.case.read("in")) == 4)
+    lose_ledger(copy.service)
+    copy.case.until_end(77)
+    assert "isn't at offset 4 any more" in copy.service.log(), copy.service.log_tail()
+    assert "harmless after compaction" in recover("reconcile", copy.service.file, "--to-last-copied").text
+    follow(copy.service, "forget")
+    copy.finish()
+
+
+def test_retention_is_not_taken_for_another_topic(new_case):
+    copy = Copy(new_case, **POD)
+    copy.topics("delete_records", before={copy.input: {0: 5}})
+    copy.lose_all()
+    copy.feed("later", 2)
+    copy.finish()
+
+
+@pytest.mark.parametrize("command, mode", [("rebuild", "idempotent"), ("rebuild", "transactional"),
+                                           ("reconcile", "idempotent")])
+def test_a_restored_ledger_refuses_it_as_the_lost_one_would(new_case, command, mode):
+    copy = Copy(new_case, **{"delivery.mode": mode})
+    backup = copy_of(copy.service)
+    for value in ("older", "oldest"):
+        copy.feed(value, 1)
+        copy.case.until_end()
+    copy.recreate()
+    copy.feed("new", 10)
+    lose_ledger(copy.service)
+    if command == "reconcile":
+        put_back(copy.service, backup)
+    answer = recover(command, copy.service.file, "--yes")
+    assert answer.code == 0, answer
+    copy.refuse_and_forget()
+    assert "created again" in answer.complaint, answer
+    copy.finish()
