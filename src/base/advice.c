@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 
+#include <dirent.h>
 #include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
@@ -89,4 +90,44 @@ struct advice advice_command(const char *format, ...)
         advice_write(&advice, &TOO_LONG, command, options);
     }
     return advice;
+}
+
+char *advice_path(const char *path)
+{
+    char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
+    char *whole = here == NULL ? mem_text(path) : mem_print("%s/%s", here, path);
+    char *word = text_shell_word(whole);
+
+    free(whole);
+    free(here);
+    return word;
+}
+
+char *advice_ledger_files(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    const char *name = slash == NULL ? path : slash + 1;
+    char *folder = mem_print("%.*s.", (int)(name - path), path);
+    char *word = advice_path(path);
+    DIR *files = opendir(folder);
+    bool has_others = files == NULL;
+    char *words;
+
+    for (const struct dirent *file; !has_others && (file = readdir(files)) != NULL;) {
+        if (strncmp(file->d_name, name, strlen(name)) == 0) {
+            const char *end = file->d_name + strlen(name);
+
+            has_others = *end != '\0' && strcmp(end, "-wal") != 0 && strcmp(end, "-shm") != 0 &&
+                         strcmp(end, ".lock") != 0;
+        }
+    }
+    /* The pattern is better where it is safe: no command complains of a file that isn't there. */
+    words = has_others ? mem_print("%s %s-wal %s-shm %s.lock", word, word, word, word)
+                       : mem_print("%s*", word);
+    if (files != NULL) {
+        closedir(files);
+    }
+    free(word);
+    free(folder);
+    return words;
 }

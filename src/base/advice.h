@@ -26,4 +26,10 @@ void advice_set_job(const char *file, const char *options, bool needs_folder);
  * in its place that no shell runs. Any thread. */
 struct advice advice_command(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* For commands of other programs: the path from the root on, quoted. The caller frees it. */
+char *advice_path(const char *path);
+
+/* The same for all files of a ledger, and no others: PATH* may match another job's ledger. */
+char *advice_ledger_files(const char *path);
+
 #endif

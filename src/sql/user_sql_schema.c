@@ -350,7 +350,7 @@ static bool add_columns(struct user_sql *sql, const char *table, const struct sq
 static bool refuse_column(struct user_sql *sql, struct sql_piece statement, const char *table,
                           const char *column, struct err *err)
 {
-    char *file = text_shell_word(sql->ledger->path);
+    char *file = advice_path(sql->ledger->path);
     char *drop = mem_print("ALTER TABLE \"%s\" DROP COLUMN \"%s\"", table, column);
     char *command = text_shell_word(drop);
 
@@ -397,7 +397,7 @@ static bool refuse_other(struct user_sql *sql, struct sql_piece statement,
     char *drop = mem_print("DROP %.*s \"%s\"", (int)(create->kind.end - create->kind.at),
                            create->kind.at, create->name);
     char *command = text_shell_word(drop);
-    char *path = text_shell_word(sql->ledger->path);
+    char *path = advice_path(sql->ledger->path);
     char *restart = is_table ? mem_print("if the SQL fills it, %s; if you filled it, ",
                                          advice_command("restart-from-beginning").text)
                              : mem_text("");

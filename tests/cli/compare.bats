@@ -64,6 +64,6 @@ setup() {
     oncesink-recover repair --help | grep -oE -- '^ +(-., )?--[a-z-]+' | grep -oE -- '--[a-z-]+' >options
     [ "$(wc -l <options)" -ge 7 ]
     while read -r option; do
-        grep -qE -- "^\| .*\`$option( [A-Z]+)?\`" "$root/src/man/oncesink-recover.8.md" || { echo "$option is missing"; return 1; }
+        grep -qE -- "^\| .*\`$option( [A-Z=]+)?\`" "$root/src/man/oncesink-recover.8.md" || { echo "$option is missing"; return 1; }
     done <options
 }

@@ -280,7 +280,7 @@ sys.stdin.read()"; }
     [ "$status" -eq 65 ]
     [[ $output == *"the file is damaged"*"reconcile $PWD/orders.conf; "*"rebuild $PWD/orders.conf" ]]
     run "$build/oncesinkd" -X output.table=t orders.conf
-    [[ $output == *"the file is damaged"*"reconcile $PWD/orders.conf" ]]
+    [[ $output == *"the file is damaged"*"reconcile --set output.table=t $PWD/orders.conf" ]]
 }
 
 @test "a SQL pipeline's tables can't be made anew, and the refusal says what to do" {

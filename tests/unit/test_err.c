@@ -59,10 +59,26 @@ static void an_errors_text_ends_with_a_whole_letter(void **state)
     assert_int_equal(strlen(err.text), ERR_TEXT_MAX - 1);
 }
 
+static void a_text_that_is_cut_has_no_half_command(void **state)
+{
+    static const char COMMAND[] = "oncesink-recover rewind '/a. b/c.conf' --to-batch 1244";
+    struct err err;
+
+    (void)state;
+    for (int before = ERR_TEXT_MAX - 100; before < ERR_TEXT_MAX; before++) {
+        err_set(&err, ERR_FAILED, 0, "%s; and more", COMMAND);
+        err_wrap(&err, "%*s", before, "");
+        assert_true(strstr(err.text, COMMAND) != NULL || strstr(err.text, "rewind") == NULL);
+    }
+    err_set(&err, ERR_FAILED, 0, "run %s. These are: %*s", COMMAND, ERR_TEXT_MAX, "");
+    assert_non_null(strstr(err.text, COMMAND));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_text_is_cut_between_letters),
+        cmocka_unit_test(a_text_that_is_cut_has_no_half_command),
         cmocka_unit_test(an_errors_text_ends_with_a_whole_letter),
     };
 

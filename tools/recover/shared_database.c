@@ -64,8 +64,8 @@ bool shared_retry(struct survey *survey, struct err *err)
         return err_set(
             err, ERR_DECISION, 0,
             "several processes share this job, and nothing could tell whether a retry "
-            "was committed: it moves no offset. Send the dead letters to the input topic "
-            "again, or let a job of its own read the dead-letter topic");
+            "was committed: it moves no offset. Let a job of its own read the dead-letter topic. "
+            "Or, if only this job reads the input, send the dead letters to the input topic again");
     }
     if (!survey_ask_shared(survey, err) ||
         (survey->shared.has_tables && !wanting_choose(&wanting, false, err))) {

@@ -9,8 +9,8 @@
  *            └─► away: the next address, until one answers */
 #include "parts/serde/registry.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/wait.h"
 #include "config/config_renew.h"
 #include "web/fetch.h"
@@ -353,7 +353,7 @@ bool registry_recall(struct registry *registry, const char *key, yyjson_doc **an
 
 char *registry_forget_command(const struct registry *registry)
 {
-    char *path = text_shell_word(registry->config->ledger_path);
+    char *path = advice_path(registry->config->ledger_path);
     /* The table has the columns of PostgreSQL's tables, too. */
     char *command =
         mem_print("sqlite3 %s \"DELETE FROM oncesink_schema WHERE registry LIKE 'http%%'\"", path);
