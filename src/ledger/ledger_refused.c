@@ -27,18 +27,57 @@ void ledger_row_origin_deinit(struct ledger_row_origin *origin)
     free(origin->error_topic);
 }
 
+static struct outbox_record refused_dead_letter(const struct ledger_refused_row *row,
+                                                int64_t wall_ms, struct outbox *outbox)
+{
+    return (struct outbox_record){
+        .key.size = -1,
+        .value = {.at = row->value, .size = (int64_t)strlen(row->value)},
+        .headers.size = -1,
+        .timestamp_ms = wall_ms,
+        .topic = outbox_topic(outbox, row->origin.error_topic),
+        .partition = row->error_partition,
+        .reason = row->reason,
+    };
+}
+
 void ledger_refused_error_record(const struct ledger_refused_row *row, int64_t wall_ms,
                                  struct outbox *outbox)
 {
-    outbox_add(outbox, &(struct outbox_record){
-                           .key.size = -1,
-                           .value = {.at = row->value, .size = (int64_t)strlen(row->value)},
-                           .headers.size = -1,
-                           .timestamp_ms = wall_ms,
-                           .topic = outbox_topic(outbox, row->origin.error_topic),
-                           .partition = row->error_partition,
-                           .reason = row->reason,
-                       });
+    const struct outbox_record record = refused_dead_letter(row, wall_ms, outbox);
+
+    outbox_add(outbox, &record);
+}
+
+void *ledger_refused_pack(const struct ledger_refused_row *row, size_t *size_out)
+{
+    struct rows_table one = *row->table;
+    void *packed;
+
+    one.lines = (struct buffer){0};
+    one.count = 0;
+    buffer_put(&one.lines, row->line.at, (size_t)row->line.size);
+    rows_close(&one);
+    packed = rows_pack(&(struct rows){.tables = &one, .table_count = 1}, size_out);
+    buffer_deinit(&one.lines);
+    return packed;
+}
+
+/* As a parameter, SQLite would hold the blob in memory a second time. */
+static bool outbox_replace(struct ledger *ledger, size_t records, const void *blob, size_t size,
+                           struct err *err)
+{
+    sqlite3_blob *handle = NULL;
+    bool ok = ledger_run(ledger, err, "UPDATE oncesink_outbox SET records = ?, data = zeroblob(?)",
+                         (int64_t)records, (int64_t)size);
+
+    if (ok && (sqlite3_blob_open(ledger->db, "main", "oncesink_outbox", "data", 1, 1, &handle) !=
+                   SQLITE_OK ||
+               sqlite3_blob_write(handle, blob, (int)size, 0) != SQLITE_OK)) {
+        ok = ledger_error(ledger, err, "cannot write the outbox");
+    }
+    sqlite3_blob_close(handle);
+    return ok;
 }
 
 /* What the stored outbox names of the inputs (S3, references to the input) stays as it is. */
@@ -57,11 +96,12 @@ static bool outbox_extend(struct ledger *ledger, const struct batch *batch,
     free(blob);
     if (ok) {
         for (size_t i = 0; i < count; i++) {
-            ledger_refused_error_record(&rows[i], wall_ms, &outbox);
+            const struct outbox_record record = refused_dead_letter(&rows[i], wall_ms, &outbox);
+
+            outbox_borrow(&outbox, &record);
         }
         blob = outbox_pack(&outbox, batch, whole, &size);
-        ok = ledger_run(ledger, err, "UPDATE oncesink_outbox SET records = ?, data = ?",
-                        (int64_t)outbox.count, ledger_blob(blob, (int64_t)size));
+        ok = outbox_replace(ledger, outbox.count, blob, size, err);
         free(blob);
     }
     outbox_deinit(&outbox);
@@ -87,10 +127,15 @@ static bool refused_insert(struct ledger *ledger, int64_t batch,
         return false;
     }
     if (record->topic == NULL) {
-        return ledger_run(
+        size_t size;
+        void *packed = ledger_refused_pack(row, &size);
+        bool ok = ledger_run(
             ledger, err,
             "UPDATE oncesink_refused_row SET row = ? WHERE refused = last_insert_rowid()",
-            ledger_blob(row->packed, (int64_t)row->packed_size));
+            ledger_blob(packed, (int64_t)size));
+
+        free(packed);
+        return ok;
     }
     return ledger_run(ledger, err,
                       "UPDATE oncesink_refused_row SET record_timestamp_ms = ?, record_key = ?, "

@@ -31,10 +31,13 @@ struct ledger_refused_row {
     char *reason;
     int32_t error_partition; /* must have a place */
 
-    struct ledger_record record; /* that it was made of; without a topic = the row is kept: */
-    void *packed;                /* rows_pack of this row alone */
-    size_t packed_size;
+    struct ledger_record record;    /* that it was made of; without a topic = the row is kept: */
+    const struct rows_table *table; /* borrowed, as is the line */
+    struct bytes line;
 };
+
+/* rows_pack of this row alone. The caller frees it. */
+void *ledger_refused_pack(const struct ledger_refused_row *row, size_t *size_out);
 
 /* [txn] These rows of the staged batch are left out. Its outbox gets a record for each, behind the
  * others. */

@@ -74,6 +74,11 @@ static struct outbox_record *add(struct outbox *outbox)
     return &outbox->items[outbox->count++];
 }
 
+void outbox_borrow(struct outbox *outbox, const struct outbox_record *record)
+{
+    *add(outbox) = *record;
+}
+
 void outbox_add(struct outbox *outbox, const struct outbox_record *record)
 {
     struct outbox_record *added = add(outbox);
@@ -186,12 +191,29 @@ static void put_record(struct writer *writer, const struct outbox_record *record
     }
 }
 
+/* Dead letters come last, and may be several times as large as their batch. A blob that grew to
+ * their size step by step would leave as much memory behind. Room that isn't used takes none. */
+static void make_room_for_dead_letters(struct writer *writer, const struct outbox *outbox)
+{
+    size_t size = 0;
+
+    for (size_t i = outbox->count; i > 0 && outbox->items[i - 1].reason != NULL; i--) {
+        const struct outbox_record *record = &outbox->items[i - 1];
+
+        size += (size_t)(record->key.size + record->value.size + record->headers.size +
+                         NUMBER_SIZE_MAX) +
+                strlen(record->reason);
+    }
+    make_room(writer, size);
+}
+
 void *outbox_pack(const struct outbox *outbox, const struct batch *batch, const bool *whole,
                   size_t *size_out)
 {
     struct writer writer = {0};
     int64_t timestamp_ms = batch->planned_wall_ms;
 
+    make_room_for_dead_letters(&writer, outbox);
     put_number(&writer, VERSION);
     put_number(&writer, outbox->topic_count);
     for (size_t i = 0; i < outbox->topic_count; i++) {

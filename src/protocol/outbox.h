@@ -81,6 +81,9 @@ void outbox_reserve(struct outbox *outbox, size_t count);
  * outbox. */
 void outbox_add(struct outbox *outbox, const struct outbox_record *record);
 
+/* The same, but all its bytes must live as long as the outbox. */
+void outbox_borrow(struct outbox *outbox, const struct outbox_record *record);
+
 /* For a loop over all records that is at `index`: the processor loads the key of a later one. A
  * batch is larger than its cache. */
 static PREFETCHES void outbox_prefetch(const struct outbox *outbox, size_t index)

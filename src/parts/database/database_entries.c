@@ -30,6 +30,7 @@ static struct aside_entry entry_of_record(const struct batch_run *run,
     };
 }
 
+/* The caller frees its packed_row. */
 static struct aside_entry entry_of_row(const struct database_refused *refused,
                                        const struct ledger_refused_row *row)
 {
@@ -42,8 +43,11 @@ static struct aside_entry entry_of_row(const struct database_refused *refused,
     };
 
     if (!entry.has_record) {
+        size_t size;
+
         entry.record = database_refused_origin(refused, row);
-        entry.packed_row = (struct bytes){.at = row->packed, .size = (int64_t)row->packed_size};
+        entry.packed_row.at = ledger_refused_pack(row, &size);
+        entry.packed_row.size = (int64_t)size;
     }
     return entry;
 }
@@ -73,6 +77,7 @@ bool database_entries_put(struct database *database, struct database_refused *re
         const struct aside_entry entry = entry_of_row(refused, &refused->rows[i]);
 
         ok = postgres_aside_send(postgres, job, state, &entry, err);
+        free((void *)(uintptr_t)entry.packed_row.at);
     }
     return (ok && postgres_finish(postgres, err)) || err_wrap(err, "oncesink_set_aside");
 }

@@ -39,7 +39,6 @@ void database_refused_reset(struct database_refused *refused)
         ledger_row_origin_deinit(&refused->rows[i].origin);
         free(refused->rows[i].value);
         free(refused->rows[i].reason);
-        free(refused->rows[i].packed);
     }
     refused->count = refused->first = 0;
 }
@@ -119,22 +118,7 @@ static char *refused_json(const struct rows_table *table, struct bytes line,
     char *json = rows_json(table, line, name);
 
     free(name);
-    return json;
-}
-
-static void *refused_pack(const struct rows_table *table, struct bytes line, size_t *size_out)
-{
-    struct rows_table one = *table;
-    void *packed;
-
-    one.lines = (struct buffer){0};
-    one.count = 0;
-    buffer_grow(&one.lines, (size_t)line.size + 1);
-    buffer_put(&one.lines, line.at, (size_t)line.size);
-    rows_close(&one);
-    packed = rows_pack(&(struct rows){.tables = &one, .table_count = 1}, size_out);
-    buffer_deinit(&one.lines);
-    return packed;
+    return mem_grow(json, strlen(json) + 1, 1); /* all rows of a batch may be refused */
 }
 
 /* The row is all that its record has led to, so the record can be kept or skipped instead. */
@@ -308,7 +292,9 @@ bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *
     refused->rows = mem_grow(refused->rows, refused->count + 1, sizeof(*refused->rows));
     added = &refused->rows[refused->count++];
     *added = (struct ledger_refused_row){.position = refused->first + row,
-                                         .reason = mem_text(err->text)};
+                                         .reason = mem_text(err->text),
+                                         .table = refused->table,
+                                         .line = line};
     if (!refused_load_batch(refused, err)) {
         return false;
     }
@@ -316,7 +302,6 @@ bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *
                         ? refused_earlier_origin(definition, &refused->earlier[added->position])
                         : refused_line_origin(definition, refused->table, line);
     added->value = refused_json(refused->table, line, &added->origin);
-    added->packed = refused_pack(refused->table, line, &added->packed_size);
     refused_warn_of_columns(refused);
     return refused_check(refused, added, err);
 }
@@ -493,7 +478,7 @@ void database_refused_report(const struct database_refused *refused)
     }
     plan->sql.set_aside += (int64_t)refused->count;
     log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
-                                 "has them. Once the table takes them: %s",
+                "has them. Once the table takes them: %s",
                 plan->number, refused->count, refused->rows[0].reason,
                 refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
                 advice_command("retry").text);
