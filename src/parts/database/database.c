@@ -302,6 +302,7 @@ static bool database_write(struct database *database, void *arg, struct err *err
     struct job *job = database->job;
     struct postgres *postgres = database->postgres;
     struct database_refused refused;
+    int64_t began_ms;
     struct postgres_job found;
     bool is_there = false;
     bool ok;
@@ -320,11 +321,13 @@ static bool database_write(struct database *database, void *arg, struct err *err
     if (is_there) {
         return postgres_run(postgres, mem_text("COMMIT"), err);
     }
+    began_ms = wait_now_ms();
     database_refused_init(&refused, job);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
          database_commit(database, err);
     database_refused_deinit(&refused);
+    database_limit_learn(database, began_ms, ok, err);
     return ok;
 }
 

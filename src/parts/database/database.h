@@ -61,6 +61,10 @@ MUST_CHECK bool database_poll(struct database *database, struct err *err);
  * the ledger's offsets aren't the database's, or dead letters are unsent. */
 MUST_CHECK bool database_end_sharing(struct database *database, struct err *err);
 
+/* D6, the batch that is too large: lowers the planner's records_max to what the database takes.
+ * Accepts NULL. */
+void database_limit_batches(const struct database *database);
+
 /* The next four also accept a job that runs alone, and have nothing to do then. */
 
 /* M4, Kafka follows. Call it when the tick is due. If the group's offsets are behind the

@@ -2,6 +2,7 @@
  *
  *     database.c           the connection, and a batch of a job that runs alone
  *     database_rows.c      a batch's rows, table by table
+ *     database_limit.c     smaller queries, when a batch is too large
  *     database_shared.c    a member's partitions, and its batch
  *     database_entries.c   what a member sets aside, sends as dead letters, and retries
  *     database_source.c    the table oncesink_source
@@ -19,12 +20,25 @@
 #include "postgres/postgres_aside.h"
 #include "postgres/postgres_write.h"
 
+/* What the job has learned of limits on its queries. Zero at first. */
+struct database_limit {
+    enum {
+        LIMIT_PASSED, /* the last batch was written */
+        LIMIT_FAILED, /* since then, a try without a limit has failed */
+        LIMIT_STUCK,  /* the smallest one has failed, and the log has said so */
+    } state;
+    int64_t rows;            /* of one round trip at most; 0 = no limit */
+    int64_t failed_after_ms; /* how long the last failed try took */
+    int64_t probe_ms; /* CLOCK_MONOTONIC: from when on `rows` grows, however slow queries are */
+};
+
 struct database {
     struct job *job;
     struct postgres *postgres;
     struct postgres_tables tables;
     struct postgres_xact_start begun; /* of the last transaction for a batch */
     struct rows_written written;      /* as the ledger had it before the batch was staged */
+    struct database_limit limit;
     bool is_shared;
     bool is_altered_for_staged;
 
@@ -65,6 +79,13 @@ MUST_CHECK bool database_try(struct database *database, database_attempt *attemp
  * and gets those that PostgreSQL refuses. */
 MUST_CHECK bool database_write_rows(struct database *database, struct database_refused *refused,
                                     struct err *err);
+
+/* ---- database_limit.c ---- */
+
+/* After each try to write and commit the batch's rows, before the connection is ended. May add the
+ * way out to the `err` of a failed one. `began_ms`: of wait_now_ms. */
+void database_limit_learn(struct database *database, int64_t began_ms, bool is_written,
+                          struct err *err);
 
 /* ---- database_source.c ---- */
 

@@ -1,6 +1,6 @@
 /* Writes a batch's rows inside its transaction. That takes two round trips, however many tables the
- * batch has: one locks them all, and one has their rows. Only a COPY, or a table with a refused
- * row, takes more. */
+ * batch has: one locks them all, and one has their rows. Only a COPY, a table with a refused
+ * row, or a limit (database_limit.c) takes more. */
 #include "parts/database/database_internal.h"
 
 #include "base/mem.h"
@@ -40,6 +40,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
                 (struct postgres_rows){.rows = table,
                                        .is_small = table->count * COPIES_MAX < count,
                                        .left_out = tables->left_out + first,
+                                       .rows_max = (size_t)database->limit.rows,
                                        .refused = database_refused_add,
                                        .arg = refused};
         }

@@ -273,12 +273,14 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     struct job *job = database->job;
     struct postgres *postgres = database->postgres;
     struct database_refused refused;
+    int64_t began_ms;
     bool ok;
 
     if (!database_reach(database, err) || !database_publish_sources(database, err) ||
         !postgres_offset_begin(postgres, job_name(database), ranges, &database->begun, err)) {
         return false;
     }
+    began_ms = wait_now_ms();
     database_refused_init(&refused, job);
     database_refused_in_member(&refused, database->retried, database->retried_count);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
@@ -289,6 +291,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
         database_refused_report(&refused);
     }
     database_refused_deinit(&refused);
+    database_limit_learn(database, began_ms, ok, err);
     return ok;
 }
 

@@ -11,6 +11,7 @@
 #include "core/job_internal.h"
 #include "core/keeper.h"
 #include "kafka/client.h"
+#include "parts/database/database.h"
 
 #include <inttypes.h>
 
@@ -99,4 +100,5 @@ void members_settled(struct job *job)
         took_ms < config->max_poll_interval_ms / 4) {
         *records_max = *records_max < RECORDS_UNLIMITED ? 2 * *records_max : 0;
     }
+    database_limit_batches(job->database);
 }

@@ -64,6 +64,7 @@ struct loading {
     struct records *records;
     struct rows rows;
     size_t bytes_max;
+    size_t count_max; /* 0 = no limit */
     bool is_full;
 };
 
@@ -118,7 +119,8 @@ static bool loading_take_record(void *arg, int64_t row, const struct ledger_reco
                     .leader_epoch = -1,
                 });
     retry_note(retry, row);
-    loading->is_full = records_size(loading->records) >= loading->bytes_max;
+    loading->is_full =
+        retry->count == loading->count_max || records_size(loading->records) >= loading->bytes_max;
     return !loading->is_full;
 }
 
@@ -175,8 +177,9 @@ static bool loading_take_row(void *arg, int64_t id, struct rows *one)
         one->table_count = 0;
     }
     retry_note(loading->retry, id);
-    loading->is_full =
-        rows->table_count == RETRY_TABLES_MAX || rows_size(rows) >= loading->bytes_max;
+    loading->is_full = loading->retry->count == loading->count_max ||
+                       rows->table_count == RETRY_TABLES_MAX ||
+                       rows_size(rows) >= loading->bytes_max;
     return !loading->is_full;
 }
 
@@ -266,11 +269,14 @@ static bool loading_run(struct loading *loading, struct job *job, const struct r
 
 bool stage_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
 {
+    const struct rate_split split =
+        plan_split(&job->planner, &job->planner.estimate, clock_now_ms(&job->runtime.clock));
     struct retry *retry = mem_zero(sizeof(*retry));
     struct records records = {0};
     struct loading loading = {.retry = retry,
                               .records = &records,
-                              .bytes_max = (size_t)job->runtime.config->batch_max_bytes};
+                              .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
+                              .count_max = (size_t)split.records_max};
 
     definition_copy(&job->topics.definition, &retry->from.definition);
     retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
