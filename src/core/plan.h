@@ -32,8 +32,8 @@ struct planner {
     bool compared;      /* the settings with those of the last process's last batch */
     int64_t quiet_ms;   /* job clock: since when no record has come; −1 = SQL has run since */
     bool found_nothing; /* to read, when the ends were last looked at */
-    /* A member's SQL batch took too long for one transaction: so many records at most; 0 = none
-     * did (G10, the batch in memory). */
+    /* A member's batch was too large for one transaction: so many records at most; 0 = none was
+     * (G10, the batch in memory; D6, the batch that is too large). */
     int64_t records_max;
 
     /* plan_ends.c */

@@ -188,10 +188,10 @@ bool ledger_batch_began(struct ledger *ledger, int64_t batch, const struct ledge
 {
     struct ledger_beginning began;
 
-    if (batch <= ledger->identity.pruned || batch > ledger->identity.settled) {
+    if (batch <= ledger->identity.pruned || batch > ledger->identity.batch) {
         return err_set(err, ERR_USAGE, 0,
                        "the ledger has the batches %" PRId64 " to %" PRId64 ", and not %" PRId64,
-                       ledger->identity.pruned + 1, ledger->identity.settled, batch);
+                       ledger->identity.pruned + 1, ledger->identity.batch, batch);
     }
     if (!ledger_input_began(ledger, input, &began, err)) {
         return false;

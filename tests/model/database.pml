@@ -11,7 +11,8 @@
  *   -DNO_SYNC (COMMIT before the ledger's disk has the batch)  -DASYNC (synchronous_commit stays off)
  *   -DNOTE_LATE (COMMIT before the ledger has the refusal)  -DASK_AGAIN (a refused row is written again)
  *   -DKAFKA_FIRST (Kafka gets the outbox before PostgreSQL has the rows)  -DNO_COMPARE (any lower batch will do)
- *   -DNO_STAMP (batches are told apart by their numbers) */
+ *   -DNO_STAMP (batches are told apart by their numbers)
+ *   -DGIVE_UP_EARLY (a person gives the staged batch up without waiting for the lock) */
 #define R 3
 #ifndef FAULTS
 #define FAULTS 2
@@ -41,6 +42,11 @@ bool odd, may_run[N];
 #else
 #define IS_THERE (stamp == L.stamp)
 #define IS_LAST (stamp == L.written_stamp)
+#endif
+#ifdef GIVE_UP_EARLY
+#define HAS_WAITED true
+#else
+#define HAS_WAITED (!locked)
 #endif
 #define MAY_DIE if :: atomic { faults < FAULTS -> faults++; goto dead } :: true fi
 
@@ -142,6 +148,10 @@ dead:
         if :: mine -> locked = false :: else fi;
         if :: L.staged && !L.synced -> L.staged = false; L.batch--; L.noted = false :: true fi;     /* the power fails */
         mine = false; refused = false; batch = 0; stamp = 0 };
+    if                                        /* a person gives the staged batch up; its number stays used */
+    :: atomic { L.staged && db.stamp == L.written_stamp && HAS_WAITED -> L.staged = false; L.noted = false }
+    :: true
+    fi;
     goto start;
 fin:
     assert(odd || (db.rows == R && db.has_first + errors == 1))

@@ -63,7 +63,7 @@ def refused(command, file, *arguments, code=77):
 
 def follow(service, command):
     """Does what the log says: the command that it prints is shown first, then done."""
-    printed = re.search(rf"oncesink-recover ({command} \S+\.conf( --to-cut| --(input|record|row|reason) [\w.:'\[\]-]+)*)",
+    printed = re.search(rf"oncesink-recover ({command} \S+\.conf( --to-cut| --(input|record|row|reason|to-batch) [\w.:'\[\]-]+)*)",
                         service.log())
     assert printed, service.log_tail()
     arguments = shlex.split(printed[1])

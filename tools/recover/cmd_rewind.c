@@ -15,7 +15,7 @@
  *
  * A SQL pipeline can go back to a batch if it fills nothing but a database. That is the way out
  * when the database lacks batches (D3, the progress check). A staged batch is given up then: the
- * database hasn't got it. */
+ * database hasn't got it. It may be the only one that is missing (D6, the batch that is too large). */
 #include "recover/moved_inputs.h"
 
 #include "base/advice.h"
@@ -43,6 +43,9 @@ static bool refills_database(const struct survey *survey)
 {
     const struct database_progress *database = &survey->database;
 
+    if (database->fills_only_database && database->verdict == ROWS_LEVEL) {
+        return survey->batch.is_staged && survey->line.to_batch == survey->batch.number;
+    }
     return database->fills_only_database && database->verdict == ROWS_BEHIND &&
            survey->line.to_batch <= database->found.written.batch + 1;
 }
@@ -133,7 +136,8 @@ static bool choose_targets(struct survey *survey, struct err *err)
         return false;
     }
     /* An earlier rewind may have taken back the batches that the ledger has behind that one. */
-    if (refills_database(survey) && line->to_batch == survey->database.found.written.batch + 1) {
+    if (refills_database(survey) && survey->database.verdict == ROWS_BEHIND &&
+        line->to_batch == survey->database.found.written.batch + 1) {
         return survey_follow_database(survey, err);
     }
     survey->time_ms = line->to_time_ms;
@@ -172,6 +176,15 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
         int64_t start = partition->log[OFFSET_LOG_START];
         bool is_deleted = partition->to < start;
 
+        if (is_deleted && goes_back(NULL, partition) && survey->batch.is_staged &&
+            survey->database.verdict == ROWS_LEVEL) {
+            return err_set(
+                err, ERR_DECISION, 0,
+                "batch %" PRId64
+                " can't be given up: %s[%d] has lost records, whose rows only this batch still "
+                "has. Raise the database's limit until the job has written it",
+                survey->batch.number, partition->topic, (int)partition->partition);
+        }
         partition->to = is_deleted ? start : partition->to;
         if (goes_back(NULL, partition)) {
             answer_add(&survey->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",

@@ -17,6 +17,7 @@ from full import FULL, in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, answer
+from shared_sql import POD
 from wire import Error, asked, refusal
 
 MIB = 1 << 20
@@ -187,3 +188,32 @@ def test_records_that_wait_for_one_partition_do_not_hold_all_the_others(proxied,
     assert watch.end().peak <= 16 * MIB + BESIDE, f"{watch.peak / MIB:.1f} MiB"
     assert sum(job.output_ends().values()) == count
     drop_topics(job)
+
+
+# ── a backlog becomes dead letters ──
+
+def set_aside_within_a_pod(new_case, database, value, thousands, **settings):
+    """The manifests for Kubernetes allow 128 MiB. Returns the job."""
+    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "on.bad.record": "set-aside",
+                                 "output.create.topics": "true", **settings})
+    for _ in range(thousands):
+        job.feed(*[(None, value)] * 1000)
+    job.service.start("--until-end", ready=False)
+    watch = Watch(job.service.pid)
+    assert job.service.wait(RUN_S_MAX) == 0, job.service.log_tail()
+    print(f"\npeak {watch.end().peak / MIB:.1f} MiB", end="")
+    assert watch.peak <= 128 * MIB
+    return job
+
+
+def test_a_member_sets_a_backlog_with_schemas_aside(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY)")
+    value = '{"schema":{"type":"struct","doc":"' + "x" * 3000 + '","fields":[{"field":"n","type":"int32"}]},"payload":{"n":1}}'
+    set_aside_within_a_pod(new_case, database, value, 14, **POD)
+    assert database.rows("SELECT state, count(*) FROM oncesink_set_aside GROUP BY 1") == [("kept", 14000)]
+
+
+def test_postgresql_refuses_a_backlog_of_wide_rows(new_case, database):
+    database.run(f"CREATE TABLE t (n int CHECK (n < 0), {', '.join(f'c{i:060} int' for i in range(100))})")
+    job = set_aside_within_a_pod(new_case, database, {"n": 1}, 4)
+    assert job.rows("SELECT count(*) FROM set_aside_records") == [(4000,)]
