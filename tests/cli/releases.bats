@@ -1,8 +1,8 @@
 #!/usr/bin/env bats
 # What a release has promised holds today, too. tests/releases has a folder for each release, made by make_surface. What is
 # another thing today needs a line in tests/releases/changes, with the reason. Its lines about `results` are for people: they
-# list the records that give something else today, which CHANGELOG.md tells. Those about `values` are
-# for test_releases.py.
+# list the records that give something else today, which CHANGELOG.md tells. Those about `values` and
+# `costs` are for test_releases.py.
 
 setup_file() {
     export root build today
@@ -94,7 +94,7 @@ differences() {
     await_today
     differences | sort >there
     [ "$(grep -c . "$root/tests/releases/changes")" -ge 1 ]
-    sed '/^[^ ]* results /d; /^[^ ]* values /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
+    sed '/^[^ ]* results /d; /^[^ ]* \(values\|costs\) /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
 }
 
 # An older release would open the ledger, and misread the new flag.

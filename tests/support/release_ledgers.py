@@ -71,8 +71,9 @@ CASES = {
     "0.2": SINCE_0_2,
     "0.3": SINCE_0_2,
     "0.4": SINCE_0_2,
+    "0.5": SINCE_0_2,
 }
-WITH_TABLES = ["0.3", "0.4"]        # these have the cases of release_tables.py and release_values.py, too
+WITH_TABLES = ["0.3", "0.4", "0.5"]     # these have the cases of release_tables.py and release_values.py, too
 
 
 def clusters(release):

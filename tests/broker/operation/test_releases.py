@@ -1,9 +1,12 @@
 """Ledgers that releases have left, also in mid-batch, are finished by today's programs (tests/releases)."""
 
+import json
+
 import pytest
 
 from recover import recover
-from release_ledgers import CASES, FIRST, SECOND, WITH_TABLES, Left
+from release_costs import COST_CASES, WITH_COSTS, costs_of
+from release_ledgers import ARCHIVES, CASES, FIRST, SECOND, WITH_TABLES, Left
 from release_tables import TABLE_CASES, left_table_job
 from release_values import COLUMNS, ValuesJob, changes_on_purpose
 
@@ -75,3 +78,14 @@ def test_each_type_of_field_goes_on_in_the_form_that_the_release_has_stored(left
     unlisted = [f"{pair[0]}: {how}" for pair, how in changed.items() if pair not in on_purpose]
     assert not unlisted, "\n".join(unlisted)
     assert not on_purpose - changed.keys(), "tests/releases/changes lists what hasn't changed"
+
+
+@pytest.mark.parametrize("case", COST_CASES)
+def test_a_batch_costs_postgresql_no_more_than_with_a_release(topics, postgres, tmp_path, case):
+    today, changes = costs_of(case, tmp_path, topics, postgres), (ARCHIVES / "changes").read_text()
+    print(f"{case}: {today}")
+    for release in WITH_COSTS:
+        then = json.loads((ARCHIVES / release / "costs.json").read_text())[case]
+        for name, count in today.items():
+            has_reason = f"\n{release} costs {case} {name} {count}: " in changes
+            assert count <= then[name] or has_reason, f"{release} had {then}"
