@@ -94,6 +94,19 @@ bool ledger_origin_has_skipped_0_4(struct ledger *ledger, bool *has_out, struct 
                          "WHERE in_database AND name = " SKIPPED_0_4);
 }
 
+/* Releases 0.4 and 0.5 have the same schema. But in the definitions of the database's tables, 0.4
+ * has put a blank before each colon. */
+bool ledger_origin_partitioned_key(struct ledger *ledger, char **word_out, struct err *err)
+{
+    static const char SQL[] = "SELECT coalesce((SELECT value FROM main.oncesink_state "
+                              "WHERE kind = '" STATE_PARTITIONED_KEY "'), "
+                              "(SELECT CASE max(answer GLOB '{\"name\":*') WHEN 1 THEN 'record' "
+                              "WHEN 0 THEN 'primary' END "
+                              "FROM main.oncesink_schema WHERE registry = 'postgresql'), '')";
+
+    return ledger_take_text(ledger, ledger_rows(ledger, err, SQL), word_out, err);
+}
+
 bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
                           struct err *err)
 {

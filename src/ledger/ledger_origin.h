@@ -29,6 +29,14 @@ MUST_CHECK bool ledger_origin_of_table(struct ledger *ledger, const char *table,
 MUST_CHECK bool ledger_origin_has_skipped_0_4(struct ledger *ledger, bool *has_out,
                                               struct err *err);
 
+/* The kind of oncesink_state that has the job's rule for partitioned copies (table/compat.h). */
+#define STATE_PARTITIONED_KEY "partitioned_key"
+
+/* That rule's word, or else that of the release which has used the ledger last; "" = the ledger
+ * doesn't tell. The caller frees it. */
+MUST_CHECK bool ledger_origin_partitioned_key(struct ledger *ledger, char **word_out,
+                                              struct err *err);
+
 /* [txn] The table is filled anew: from now on it has ORIGIN_TODAY. */
 MUST_CHECK bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
                                      struct err *err);

@@ -59,6 +59,7 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
     const struct topic_target *topic = table_run_topic(table_run, record);
     const struct row_source source = {
         .settings = &table_run->targets->config->table,
+        .partitioned_key = table_run->targets->partitioned_key,
         .is_one_topic = topic->target->topics.count <= 1,
         .is_one_partition = table_run_has_one_partition(table_run, record),
         .is_retry = table_run->run->is_retry,

@@ -268,6 +268,7 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
                        int64_t wall_ms, struct output_table **table_out, struct err *err)
 {
     struct output_table *table;
+    char *word = NULL;
     bool ok;
 
     if (!ledger_begin(ledger, err)) {
@@ -275,7 +276,10 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
     }
     table = mem_zero(sizeof(*table));
     *table = (struct output_table){.ledger = ledger, .targets = targets_new(config)};
-    ok = sql == NULL || sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err);
+    ok = sql == NULL ? ledger_origin_partitioned_key(ledger, &word, err)
+                     : sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err);
+    table->targets->partitioned_key = compat_partitioned_key(word != NULL ? word : "");
+    free(word);
     for (size_t i = 0; ok && i < table->targets->count; i++) {
         ok = catalog_open_target(table, table->targets->items[i], wall_ms, err);
     }

@@ -1,6 +1,7 @@
 #include "postgres/postgres_job.h"
 
 #include "base/mem.h"
+#include "table/compat.h"
 #include "table/strbuf.h"
 
 #include <inttypes.h>
@@ -27,6 +28,13 @@
     "THEN set_config('transaction_timeout', '0', true) END; "                                      \
     "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
     "SAVEPOINT rows; SAVEPOINT chunk"
+
+/* The row's word for compat_partitioned_key; null before the first batch. Releases 0.4 and 0.5 have
+ * stored none, but only 0.5 has stored the old tables. */
+#define KEY_SQL                                                                                    \
+    "CASE WHEN batch > 0 THEN coalesce(coalesce(offsets -> 0, offsets) ->> 'partitioned_key', "    \
+    "CASE WHEN ledger = '" SHARED "' THEN 'unknown' "                                              \
+    "WHEN offsets -> 0 ? 'old_tables' THEN 'record' ELSE 'primary' END) END"
 
 enum { LEDGER, BATCH, STAMP, INCARNATION, WRITTEN_COUNT }; /* WRITTEN_COLUMNS */
 
@@ -130,6 +138,34 @@ bool postgres_job_read_old_tables(struct postgres *postgres, const char *job, ch
     return true;
 }
 
+bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
+                               enum partitioned_key ours, enum partitioned_key *key_out,
+                               struct err *err)
+{
+    enum partitioned_key key;
+    bool ok = true;
+
+    if (!postgres_job_run(postgres, "SELECT max(" KEY_SQL ") FROM oncesink_job", job, "", err)) {
+        return false;
+    }
+    key = compat_partitioned_key(postgres_text(postgres, 0, 0));
+    if (key == PARTITIONED_KEY_AUTO) {
+        key = ours != PARTITIONED_KEY_AUTO ? ours : PARTITIONED_KEY_RECORD;
+    } else if (key == PARTITIONED_KEY_UNKNOWN && ours != PARTITIONED_KEY_AUTO && ours != key) {
+        char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                              "UPDATE oncesink_job SET offsets = '{\"partitioned_key\":\"%s\"}'",
+                              compat_partitioned_word(ours));
+
+        ok = postgres_job_run(postgres, sql, job, " AND ledger = '" SHARED "'; COMMIT", err);
+        free(sql);
+        key = ours;
+    }
+    if (ok) {
+        *key_out = key;
+    }
+    return ok;
+}
+
 bool postgres_job_make_table(struct postgres *postgres, struct err *err)
 {
     return postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
@@ -189,7 +225,7 @@ bool postgres_job_begin(struct postgres *postgres, const char *job,
     return ok;
 }
 
-/* Names and ids of topics have nothing that needs quoting. The repeats and the old tables are
+/* Names and ids of topics have nothing that needs quoting. The facts about the whole job are
  * stored in the first input's item: the job may not be allowed to add a column, and readers expect
  * an input in each item. */
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
@@ -213,6 +249,8 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
             strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
                        now->repeats.retried, now->repeats.reread,
                        now->old_tables != NULL ? now->old_tables : "[]");
+            strbuf_add(&json, ",\"partitioned_key\":\"%s\"",
+                       compat_partitioned_word(now->partitioned_key));
         }
         strbuf_add(&json, "}");
     }
@@ -231,13 +269,18 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
 
 /* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their
  * oncesink-recover can't read these offsets, so it doesn't go on from them either. */
-bool postgres_job_commit_shared(struct postgres *postgres, const char *job, struct err *err)
+bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
+                                enum partitioned_key key, struct err *err)
 {
-    return postgres_job_run(postgres,
-                            "UPDATE oncesink_job SET ledger = '" SHARED
-                            "', batch = greatest(batch, 1), "
-                            "stamp = '', incarnation = '', offsets = '{}', written = now()",
-                            job, "; COMMIT", err);
+    char *sql =
+        mem_print("UPDATE oncesink_job SET ledger = '" SHARED "', "
+                  "batch = greatest(batch, 1), stamp = '', incarnation = '', written = now(), "
+                  "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'))",
+                  compat_partitioned_word(key));
+    bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
+
+    free(sql);
+    return ok;
 }
 
 bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err)

@@ -40,6 +40,7 @@ struct postgres_job {
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
+    enum partitioned_key partitioned_key; /* the job's (table/compat.h), likewise */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -59,6 +60,12 @@ MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *
  * has written the row, and *is_of_0_3_out tells which. The row must have a batch. */
 MUST_CHECK bool postgres_job_read_old_tables(struct postgres *postgres, const char *job,
                                              char **json_out, bool *is_of_0_3_out, struct err *err);
+
+/* The job's rule for partitioned copies (table/compat.h). `ours`: what the ledger has. That counts
+ * if the row doesn't tell, and a shared job's row then gets it for the other members. */
+MUST_CHECK bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
+                                          enum partitioned_key ours, enum partitioned_key *key_out,
+                                          struct err *err);
 
 MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *err);
 
@@ -90,9 +97,9 @@ MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct ledger_inputs *inputs, struct err *err);
 
 /* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
- * that runs alone stops when it reads the row. */
+ * that runs alone stops when it reads the row. `key` is for a row that has had no batch. */
 MUST_CHECK bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
-                                           struct err *err);
+                                           enum partitioned_key key, struct err *err);
 
 /* The job starts over: deletes its row, if there is one. */
 MUST_CHECK bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err);

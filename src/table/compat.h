@@ -8,6 +8,8 @@
 #include "config/config.h"
 #include "table/table_def.h"
 
+#include <string.h>
+
 /* Release 0.2 treated every value as the row itself, even a change event. */
 static inline bool compat_opens_envelopes(const struct table_def *def)
 {
@@ -83,6 +85,29 @@ static inline bool compat_has_soft_deletes(const struct table_def *def)
 static inline bool compat_may_share(const struct table_def *def)
 {
     return def->release != RELEASE_NONE;
+}
+
+/* In a partitioned copy, release 0.4 found a row by the whole primary key, and 0.5 by the record's
+ * key alone. A job keeps its rule for all its tables. The ledger and oncesink_job have it as one of
+ * these words. It is unknown if one of the two releases has shared the job, and no ledger is left. */
+static inline const char *compat_partitioned_word(enum partitioned_key key)
+{
+    static const char *const WORDS[] = {[PARTITIONED_KEY_AUTO] = "",
+                                        [PARTITIONED_KEY_RECORD] = "record",
+                                        [PARTITIONED_KEY_PRIMARY] = "primary",
+                                        [PARTITIONED_KEY_UNKNOWN] = "unknown"};
+
+    return WORDS[key];
+}
+
+static inline enum partitioned_key compat_partitioned_key(const char *word)
+{
+    enum partitioned_key key = PARTITIONED_KEY_AUTO;
+
+    while (key < PARTITIONED_KEY_UNKNOWN && strcmp(word, compat_partitioned_word(key)) != 0) {
+        key++;
+    }
+    return key;
 }
 
 #endif

@@ -23,10 +23,11 @@ enum row_op {
 /* What row_make needs to know besides the record and the table. */
 struct row_source {
     const struct table_settings *settings;
-    bool is_one_topic;                /* only one topic fills the table */
-    bool is_one_partition;            /* only one partition fills the table */
-    bool is_retry;                    /* the record was set aside earlier */
-    const struct source_table *table; /* what the topic's events have told; NULL = nothing */
+    enum partitioned_key partitioned_key; /* as in struct targets */
+    bool is_one_topic;                    /* only one topic fills the table */
+    bool is_one_partition;                /* only one partition fills the table */
+    bool is_retry;                        /* the record was set aside earlier */
+    const struct source_table *table;     /* what the topic's events have told; NULL = nothing */
     bool is_paired;  /* it is one half of a change of a key; the batch has both, the delete first */
     bool is_matched; /* row_match_usual has just returned true for this record */
 };

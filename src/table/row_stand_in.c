@@ -87,6 +87,42 @@ static bool builder_key_has(const struct row_builder *builder, size_t column)
     return row_part_field(def, &builder->change->key, &def->columns[column]).json != NULL;
 }
 
+/* Without the setting, the log says once which key the job takes. If the job's rule is unknown, that
+ * is the primary key: it may leave an old row, but it never overwrites another one. */
+static bool builder_takes_record_key(const struct row_builder *builder)
+{
+    enum partitioned_key setting = builder->source->settings->partitioned_key;
+    enum partitioned_key rule = builder->source->partitioned_key;
+    bool is_record = rule == PARTITIONED_KEY_AUTO || rule == PARTITIONED_KEY_RECORD;
+    const char *table = builder->def->name;
+
+    if (setting != PARTITIONED_KEY_AUTO) {
+        return setting == PARTITIONED_KEY_RECORD;
+    }
+    if (!warn_once(&builder->def->warned, WARN_OF_PARTITIONED)) {
+        return is_record;
+    }
+    if (is_record) {
+        log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
+                   "identifies a row without it. If several rows may share a record's key, set "
+                   "output.table.partitioned.key = primary",
+                   table);
+    } else if (rule == PARTITIONED_KEY_PRIMARY) {
+        log_notice(
+            "%s: the whole primary key identifies a row, as in release 0.4. If no two rows of the "
+            "source share a record's key, you may set output.table.partitioned.key = record",
+            table);
+    } else {
+        copy_warning_add(builder->def->warnings, COPY_WRONG_KEY,
+                         "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
+                         "table. The whole primary key identifies a row, as in 0.4, so updates and "
+                         "deletes may leave old rows. After 0.5, set output.table.partitioned.key "
+                         "= record; after 0.4, set it to primary",
+                         table);
+    }
+    return is_record;
+}
+
 /* Any other column may be there because the record's key doesn't identify a row: the connector's
  * message.key.columns can name a part of the source's key. Rows would then overwrite each other. */
 const struct table_key *row_builder_source_key(struct row_builder *builder,
@@ -110,14 +146,8 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
             return key;
         }
     }
-    if (found != size) {
+    if (found != size || !builder_takes_record_key(builder)) {
         return key;
-    }
-    if (own->count == 0) {
-        log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
-                   "identifies a row without it. If several rows may share a record's key, set "
-                   "output.table.key = auto",
-                   def->name);
     }
     own->columns = mem_grow(own->columns, size, sizeof(*own->columns));
     own->count = 0;

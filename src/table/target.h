@@ -63,7 +63,8 @@ struct targets {
     size_t count;
     struct topic_target **topics; /* by name */
     size_t topic_count;
-    bool needs_ranks; /* a definition has changed */
+    enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (compat.h) */
+    bool needs_ranks;                     /* a definition has changed */
 };
 
 /* With a target for each topic that the settings have now. `config` is borrowed. */

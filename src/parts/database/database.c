@@ -18,6 +18,8 @@
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_origin.h"
+#include "ledger/ledger_state.h"
+#include "table/compat.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
 
@@ -90,6 +92,36 @@ static bool database_store_name(void *arg, struct err *err)
                                 err);
 }
 
+static bool database_store_key(void *arg, struct err *err)
+{
+    const struct database *database = arg;
+    struct runtime *runtime = &database->job->runtime;
+
+    return ledger_state_put(runtime->ledger, STATE_PARTITIONED_KEY, "",
+                            compat_partitioned_word(database->partitioned_key),
+                            clock_wall_ms(&runtime->clock), err);
+}
+
+bool database_agree_on_key(struct database *database, struct err *err)
+{
+    struct runtime *runtime = &database->job->runtime;
+    struct targets *targets = output_table_targets(database->job->pipeline->table);
+    enum partitioned_key before = database->partitioned_key;
+    char *word = NULL;
+    bool ok =
+        ledger_origin_partitioned_key(runtime->ledger, &word, err) &&
+        postgres_job_agree_on_key(database->postgres, runtime->config->job_name,
+                                  compat_partitioned_key(word), &database->partitioned_key, err) &&
+        (database->partitioned_key == before ||
+         runtime_transaction(runtime, database_store_key, database, err));
+
+    if (ok && targets != NULL) {
+        targets->partitioned_key = database->partitioned_key;
+    }
+    free(word);
+    return ok;
+}
+
 /* A member doesn't check its progress here: it does so in each transaction (M3, the fence). */
 static bool database_on_connect(struct database *database, struct err *err)
 {
@@ -105,6 +137,9 @@ static bool database_on_connect(struct database *database, struct err *err)
         return false;
     }
     if (!found.has_table && !postgres_job_make_table(postgres, err)) {
+        return false;
+    }
+    if (!database_agree_on_key(database, err)) {
         return false;
     }
     return database->is_shared ? postgres_offset_make_tables(postgres, err)
@@ -268,6 +303,7 @@ static bool database_commit(struct database *database, struct err *err)
     bool ok = ledger_origin_export(job->runtime.ledger, &old_tables, err);
 
     now.old_tables = old_tables;
+    now.partitioned_key = database->partitioned_key;
     memcpy(now.written.ledger, job->runtime.identity->uuid, UUID_SIZE);
     memcpy(now.written.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
     memcpy(now.incarnation, job->runtime.incarnation, INCARNATION_SIZE);

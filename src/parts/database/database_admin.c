@@ -126,7 +126,7 @@ bool database_admin_move(struct database_admin *admin, const struct shared_offse
         ok = postgres_aside_delete_from(postgres, job, offsets, err);
     }
     return ok && postgres_offset_put(postgres, job, offsets, err) &&
-           postgres_job_commit_shared(postgres, job, err);
+           postgres_job_commit_shared(postgres, job, PARTITIONED_KEY_RECORD, err);
 }
 
 bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipeline *pipeline,

@@ -197,7 +197,7 @@ static bool sharing_start_attempt(struct database *database, void *arg, struct e
         }
     }
     return postgres_offset_put(database->postgres, job, &start->added, err) &&
-           postgres_job_commit_shared(database->postgres, job, err);
+           postgres_job_commit_shared(database->postgres, job, database->partitioned_key, err);
 }
 
 static bool sharing_start_read_offsets(struct database *database, void *arg, struct err *err)
@@ -371,6 +371,10 @@ static bool sharing_end_attempt(struct database *database, void *arg, struct err
     if (!found.is_shared) {
         return true;
     }
+    if (!database_agree_on_key(database, err)) {
+        return false;
+    }
+    end.now.partitioned_key = database->partitioned_key;
     ok = postgres_job_begin(postgres, name, NULL, &found, err) &&
          (!found.is_shared || sharing_end_commit(database, &end, err));
     shared_offsets_deinit(&end.rows);

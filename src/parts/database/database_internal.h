@@ -39,6 +39,7 @@ struct database {
     struct postgres_xact_start begun; /* of the last transaction for a batch */
     struct rows_written written;      /* as the ledger had it before the batch was staged */
     struct database_limit limit;
+    enum partitioned_key partitioned_key; /* of database_agree_on_key */
     bool is_shared;
     bool is_altered_for_staged;
 
@@ -59,6 +60,10 @@ struct database {
 /* ---- database.c ---- */
 
 typedef bool database_attempt(struct database *database, void *arg, struct err *err);
+
+/* After connecting: gives the ledger and the targets the job's rule for partitioned copies
+ * (table/compat.h). The job's row has it, too, so it survives the loss of either. */
+MUST_CHECK bool database_agree_on_key(struct database *database, struct err *err);
 
 /* Connects, unless it is connected. */
 MUST_CHECK bool database_reach(struct database *database, struct err *err);
