@@ -472,8 +472,9 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
         if ((is_refused || item->is_migration) && !alter_should_run(alter, item) &&
             !config_list_has(&alter->given_up, item->statement) &&
             !config_list_has(&alter->told, item->statement)) {
-            log_warning("%s can't take all values that its records may have. %s: %s", def->name,
-                        ADVICE[item->need], item->statement);
+            log_warning("%s can't take all values that its records may have. %s%s: %s", def->name,
+                        def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", ADVICE[item->need],
+                        item->statement);
             config_list_add(&alter->told, mem_text(item->statement));
         }
     }

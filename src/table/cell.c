@@ -343,8 +343,9 @@ static void warn_of_guess(const struct cell_rules *rules, struct column *column,
     statement = def->dialect->retype(def, column, "text");
     copy_warning_add(def->warnings, COPY_GUESSED_TYPE,
                      "%s: the column %s can't keep \"%.40s\" as it is. Its type, %s, may be "
-                     "guessed from earlier values. To keep such values from now on: %s",
+                     "guessed from earlier values. %sTo keep such values from now on: %s",
                      def->name, column->name, cell->text.at, column->type,
+                     def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
                      statement != NULL ? statement
                                        : "create a table with TEXT there, and fill that one");
     free(statement);

@@ -31,6 +31,9 @@ struct dialect {
     bool is_ledger;
 };
 
+/* SQLite changes a type in several statements. What the job writes between them would be lost. */
+#define DIALECT_STOP_FIRST "Stop the job before you change the table. "
+
 extern const struct dialect DIALECT_POSTGRES;
 extern const struct dialect DIALECT_SQLITE;
 

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { FEW = 1000, MANY = 20000, ANSWER_SIZE = 2048 };
+enum { FEW = 1000, MANY = 20000, ANSWER_SIZE = ERR_TEXT_MAX };
 
 /* Every hundredth of the few. */
 #define ALL_BAD "7 107 207 307 407 507 607 707 807 907 "
