@@ -46,7 +46,7 @@ void output_table_follow_repeats(const struct batch_run *run, struct tombstones 
         row->key == NULL && change_part_is_null(&change->key) && change->op < CHANGE_TOMBSTONE;
     struct log_position position;
 
-    if (!(deletes || lacks_key || row->lacks_values) || run->is_retry ||
+    if (!(deletes || lacks_key || row->lacks_values || row->may_have_new_key) || run->is_retry ||
         !drift_position(change, &position)) {
         return;
     }
@@ -60,6 +60,11 @@ void output_table_follow_repeats(const struct batch_run *run, struct tombstones 
     /* One source may lag behind another, so the positions of two tell nothing. */
     row->delete_follows =
         !topic->drift.source.has_several_sources && repeats_has(&topic->repeats, change, position);
+    /* A repeat may find its row deleted. A row that lacks values is never added. */
+    row->may_have_new_key &= !row->delete_follows && !row->lacks_values;
+    if (!row->lacks_values) {
+        return;
+    }
     if (row->delete_follows && change_old_key(change->record).size >= 0) {
         warn_of_repeated_key_change(topic->target->def);
     }

@@ -1,6 +1,7 @@
 #include "postgres/postgres_job.h"
 
 #include "base/mem.h"
+#include "config/config_inputs.h"
 #include "table/compat.h"
 #include "table/strbuf.h"
 
@@ -245,6 +246,9 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
                    ",\"topic_id\":\"%s\",\"began\":%" PRId64,
                    i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
                    input->topic_id, input->began_offset);
+        if (now->tables != NULL && now->tables[i] != 0) {
+            strbuf_add(&json, ",\"table\":%" PRId64, now->tables[i]);
+        }
         if (i == 0) {
             strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
                        now->repeats.retried, now->repeats.reread,
@@ -265,6 +269,28 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     free(offsets);
     free(sql);
     return ok;
+}
+
+bool postgres_job_find_other(struct postgres *postgres, const struct config *config, int64_t table,
+                             char **job_out, struct err *err)
+{
+    if (!postgres_run(postgres,
+                      mem_print("SELECT DISTINCT job, i ->> 'topic' FROM oncesink_job, "
+                                "jsonb_path_query(offsets, '$[*] ? (@.table == %" PRId64
+                                ")') i ORDER BY 1",
+                                table),
+                      err)) {
+        return false;
+    }
+    *job_out = NULL;
+    for (int row = 0; *job_out == NULL && row < postgres_row_count(postgres); row++) {
+        if (strcmp(postgres_text(postgres, row, 0), config->job_name) != 0 &&
+            !config_inputs_has(config, postgres_text(postgres, row, 1))) {
+#include "table/compat.h"
+            *job_out = mem_text(postgres_text(postgres, row, 0));
+        }
+    }
+    return true;
 }
 
 /* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their

@@ -41,6 +41,7 @@ struct postgres_job {
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
     enum partitioned_key partitioned_key; /* the job's (table/compat.h), likewise */
+    const int64_t *tables; /* likewise: the oid of the table that each input fills, or 0 */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -95,6 +96,10 @@ MUST_CHECK bool postgres_job_run_begin(struct postgres *postgres, char *sql, int
 MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);
+
+/* Finds another job that has filled the table from a topic which this one doesn't read. The caller frees its name; NULL = there is none. The rows of shared jobs name no tables. */
+MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct config *config,
+                                        int64_t table, char **job_out, struct err *err);
 
 /* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
  * that runs alone stops when it reads the row. `key` is for a row that has had no batch. */

@@ -354,6 +354,9 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     /* The values of `others` have flags, too. */
     writer->has_flags |= op == ROWS_REPLACE;
     writer->only_writes &= op == ROWS_WRITE;
+    writer->has_updates |= rows_is_update(writer->from->rows, writer->lines[row]) &&
+                           !writer->guard.is_retry &&
+                           !was_warned(writer->def->warned, WARN_OF_NO_ROW);
 }
 
 bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
@@ -460,7 +463,8 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
     size_t count = postgres_writer_array_count(writer);
     struct buffer *first = arrays->items + (is_second ? count : 0);
     struct buffer *array = first + 1;
-    char *flags = buffer_room(&writer->flags, writer->width);
+    char *flags = buffer_room(&writer->flags, writer->width + 1);
+    int64_t flag_count = writer->has_flags || writer->asks_old ? (int64_t)writer->width : -1;
 
     for (size_t i = 0; (arrays->rows == 0 || is_second) && i < count; i++) {
         array_begin(&first[i]);
@@ -481,10 +485,12 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
             flags[i] = FLAG_VALUE;
         }
     }
-    array_add(first,
-              (struct bytes){.at = flags,
-                             .size = writer->has_flags || writer->asks_old ? (int64_t)writer->width
-                                                                           : -1});
+    if (writer->adds_update) {
+        flags[writer->width] = FLAG_UPDATE;
+        flag_count = (int64_t)writer->width + 1;
+        writer->adds_update = false;
+    }
+    array_add(first, (struct bytes){.at = flags, .size = flag_count});
 }
 
 bool postgres_writer_send(struct postgres_writer *writer, enum statement statement, struct err *err)

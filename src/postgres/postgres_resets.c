@@ -1,6 +1,6 @@
 /* A row erases an old value if its field is missing, or has a doubtful null. The log warns of that
  * once for each column. Only the table knows whether there was a value, so it is asked before the
- * rows are written. */
+ * rows are written. That an update has found no row needs no question: its statement tells. */
 #include "postgres/postgres_writer.h"
 
 #include "table/row.h"
@@ -76,8 +76,24 @@ bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t
     return writer->arrays.rows > 0;
 }
 
+bool postgres_resets_expects_row(const struct postgres_writer *writer,
+                                 const struct round_row *planned)
+{
+    if (!writer->has_updates || planned->round == ROUND_LEFT_OUT) {
+        return false;
+    }
+    while (planned->earlier != NULL && planned->earlier->round == ROUND_LEFT_OUT) {
+        planned = planned->earlier;
+    }
+    return rows_is_update(writer->from->rows, writer->lines[planned->row]);
+}
+
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table)
 {
+    if (postgres_text(postgres, 0, 0)[0] == '\0') {
+        row_warn_of_no_row(table->def);
+        return;
+    }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
         const char *flags = postgres_text(postgres, row, 0);
         const char *old = postgres_text(postgres, row, 1);

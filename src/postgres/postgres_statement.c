@@ -207,15 +207,41 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
     buffer_deinit(&casts);
 }
 
+/* RETURNING has no system columns in a partitioned table, and is subject to row security. */
+static bool table_returns_xmax(const struct table_def *def)
+{
+    bool is_partitioned = false;
+
+    for (size_t i = 0; i < def->count; i++) {
+        is_partitioned |= def->columns[i].is_partition_key;
+    }
+    return def->shows_xmin && def->takes_copy && !is_partitioned;
+}
+
+/* An upsert locks the row that it updates, so only a new row has the xmax 0. If more rows are new
+ * than lack FLAG_UPDATE, an update has found no row. That costs no further look into the table. */
 static void add_write(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists, bool upserts)
 {
+    bool counts_new = upserts && writer->has_updates && table_returns_xmax(writer->def);
+
+    if (counts_new) {
+        strbuf_add(text, "WITH oncesink_written AS (");
+    }
     add_insert_of_all(text, writer, lists);
     if (upserts && lists->excluded.size == 0) {
         strbuf_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
     } else if (upserts) {
         strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s", lists->keys.at, lists->excluded.at);
         add_condition(text, "WHERE", version_guard_for_write(&writer->guard, "excluded"));
+    }
+    if (counts_new) {
+        strbuf_add(
+            text,
+            " RETURNING t.xmax = 0 AS is_new) SELECT NULL FROM oncesink_written WHERE is_new "
+            "HAVING count(*) > (SELECT count(*) FROM unnest($1) m WHERE m IS NULL OR strpos(m, "
+            "'%c') = 0)",
+            FLAG_UPDATE);
     }
 }
 
@@ -253,6 +279,10 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                "SELECT " RAISE("strpos(" FLAGS ", '%c')") " FROM oncesink_new WHERE strpos(" FLAGS
                                                           ", '%c') > 0",
                FLAG_NEEDED, FLAG_OBSOLETE, FLAG_NEEDED, FLAG_NEEDED);
+    if (writer->has_updates) {
+        strbuf_add(text, " UNION SELECT NULL FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0",
+                   FLAG_UPDATE);
+    }
 }
 
 /* With the column kafka_deleted, rows stay. `which`: a condition for t and s; NULL = all rows. The
@@ -270,6 +300,9 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
     }
     add_source(text, writer, 1);
     strbuf_add(text, " s WHERE %s", which == NULL ? "true" : which);
+    if (which == NULL) {
+        add_condition(text, "AND", version_guard_for_truncate(&writer->guard, "s"));
+    }
     if (deleted != NULL) {
         strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
@@ -343,10 +376,13 @@ static void add_deletion_or_refusal(struct buffer *text, const struct postgres_w
 {
     char *guard = version_guard_for_delete(&writer->guard, "s");
     bool needs_age = op == ROWS_TRUNCATE || writer->guard.version != NULL;
+    int refusal = op == ROWS_TRUNCATE && writer->from->other_job != NULL ? REFUSAL_OTHER_JOB : 0;
 
     if (writer->guard.is_retry && guard == NULL && needs_age) {
-        strbuf_add(text, "SELECT " RAISE("'%c'") " FROM ",
-                   op == ROWS_TRUNCATE ? REFUSAL_TRUNCATE : REFUSAL_DELETE);
+        refusal = op == ROWS_TRUNCATE ? REFUSAL_TRUNCATE : REFUSAL_DELETE;
+    }
+    if (refusal != 0) {
+        strbuf_add(text, "SELECT " RAISE("'%c'") " FROM ", refusal);
         add_source(text, writer, 1);
         strbuf_add(text, " s");
     } else {

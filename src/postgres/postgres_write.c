@@ -219,6 +219,7 @@ static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, st
             ok = chunk_send_special(chunk, planned, op, err);
             continue;
         }
+        writer->adds_update = op == ROWS_WRITE && postgres_resets_expects_row(writer, planned);
         postgres_writer_add_to_arrays(writer, writer->lines[planned->row], false);
         if (is_last || is_full) {
             ok = planned->round == ROUND_LEFT_OUT
@@ -240,6 +241,12 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
     if (cause[0] == REFUSAL_TRUNCATE || cause[0] == REFUSAL_DELETE) {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_AGE,
                 cause[0] == REFUSAL_DELETE ? "delete" : "truncate");
+    } else if (cause[0] == REFUSAL_OTHER_JOB && writer->from->other_job != NULL) {
+        err_set(err, ERR_CONTENT, 0,
+                "PostgreSQL: truncate: the job '%s' fills the table from another topic, and no "
+                "column kafka_topic tells whose rows are which. See oncesink-tables(7), Several "
+                "sources in one table",
+                writer->from->other_job);
     } else if (cause[0] == REFUSAL_NO_EQUAL) {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
     } else if (position > 0 && position <= writer->width) {
@@ -251,13 +258,21 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
     return true;
 }
 
+static void writer_take_old_values(void *arg, size_t statement)
+{
+    const struct postgres_writer *writer = arg;
+
+    (void)statement;
+    postgres_resets_warn(writer->postgres, writer->from);
+}
+
 static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     struct postgres *postgres = chunk->writer->postgres;
 
     chunk->sent_count = 0;
     if (chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, from, until, err) &&
-        postgres_finish(postgres, err)) {
+        postgres_finish_rows(postgres, writer_take_old_values, chunk->writer, err)) {
         return true;
     }
     chunk->may_be_value =
@@ -378,14 +393,6 @@ static bool writer_search(struct chunk *chunk, struct err *err)
         search = (struct search){.at = until, .size = until - search.after, .after = until};
     }
     return true;
-}
-
-static void writer_take_old_values(void *arg, size_t statement)
-{
-    const struct postgres_writer *writer = arg;
-
-    (void)statement;
-    postgres_resets_warn(writer->postgres, writer->from);
 }
 
 /* An error is ignored here: a row whose key PostgreSQL can't read is refused later. */

@@ -19,7 +19,8 @@ struct postgres_rows {
     const struct rows_table *rows;
     bool is_small;        /* the batch has many more rows: these aren't worth a round trip */
     const bool *left_out; /* of each row: it isn't written; NULL = all are */
-    size_t rows_max;      /* of one round trip; 0 = no limit */
+    char *other_job; /* its rows are in the table, too, so a truncate is refused; NULL = none */
+    size_t rows_max; /* of one round trip; 0 = no limit */
 
     /* Called when PostgreSQL refuses a row; `err` has the server's message. True: the others are
      * written without it. */

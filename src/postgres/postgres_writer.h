@@ -41,12 +41,18 @@ enum {
     FLAG_NEEDED = 'u',
     FLAG_OBSOLETE = 'o',
     FLAG_DOUBTFUL = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
+    FLAG_UPDATE = 'x',   /* after the flags of all values: the row should be in the table */
 };
 
 /* A statement that can't do what a row asks for fails with this text in its error. One of these
  * letters follows, or the position of a FLAG_NEEDED in a new row, from 1 on. */
 #define REFUSAL "oncesink refuses a row: "
-enum { REFUSAL_NO_EQUAL = 'e', REFUSAL_TRUNCATE = 't', REFUSAL_DELETE = 'd' };
+enum {
+    REFUSAL_NO_EQUAL = 'e',
+    REFUSAL_TRUNCATE = 't',
+    REFUSAL_DELETE = 'd',
+    REFUSAL_OTHER_JOB = 'j'
+};
 
 /* One column of the staged rows, and the table's column that it goes to. */
 struct slot {
@@ -80,9 +86,11 @@ struct postgres_writer {
     bool omits_conflict;     /* the keys should be new, so this attempt does without it */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
-    bool has_doubts; /* some null is doubtful, in a column that the log hasn't warned of */
-    bool asks_old;   /* the arrays are for STATEMENT_OLD_VALUES */
-    bool asks_place; /* … or need only the columns of the table's key */
+    bool has_doubts;  /* some null is doubtful, in a column that the log hasn't warned of */
+    bool asks_old;    /* the arrays are for STATEMENT_OLD_VALUES */
+    bool asks_place;  /* … or need only the columns of the table's key */
+    bool has_updates; /* some row is one (rows_is_update), and the log hasn't warned of one */
+    bool adds_update; /* the next row of the arrays gets FLAG_UPDATE */
     bool only_writes;
     bool knows_unique; /* rows get their round_row.unique */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
@@ -157,9 +165,13 @@ bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t
 /* Logs a warning for each column that the answer of that statement shows to lose a value. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
+/* After rounds_plan. True: the row is an update, or the first of those that were left out for it is one. */
+bool postgres_resets_expects_row(const struct postgres_writer *writer,
+                                 const struct round_row *planned);
+
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. */
+/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. But a write or a merge returns one NULL if it has added a row with FLAG_UPDATE. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 

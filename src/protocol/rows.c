@@ -269,6 +269,11 @@ void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_ta
     buffer_put(&table->lines, (char[]){(char)op}, 1);
 }
 
+void rows_put_update(struct rows_table *table)
+{
+    buffer_put(&table->lines, (char[]){'\t', ROWS_UPDATE, ROWS_WRITE}, 3);
+}
+
 void rows_close(struct rows_table *table)
 {
     PUT(&table->lines, "\n");
@@ -333,6 +338,12 @@ struct rows_origin rows_origin(struct bytes line)
 enum rows_op rows_op(const struct rows_table *table, struct bytes line)
 {
     return rows_follow_topic(table) ? (enum rows_op)line.at[line.size - 1] : ROWS_WRITE;
+}
+
+bool rows_is_update(const struct rows_table *table, struct bytes line)
+{
+    return table->roles != NULL && rows_op(table, line) == ROWS_WRITE &&
+           line.at[line.size - 2] == ROWS_UPDATE;
 }
 
 void rows_others(struct bytes line, struct buffer *out)

@@ -32,7 +32,7 @@
  *
  * With output.table the last column is oncesink_deletes. Its last letter says what the row does:
  * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
- * first. A line with the other values comes before m and r.
+ * first. A line with the other values comes before m and r. u0 is a write that should find its row.
  *
  * A section without \R comes from SQL, or from release 0.3. There the primary key identifies a row,
  * and beside oncesink_deletes a null means the default. */
@@ -54,6 +54,10 @@ enum rows_op {
     ROWS_TRUNCATE = 't',
     ROWS_MOVE = 'm', /* before this letter, and the next one, stands a line with the other values */
     ROWS_REPLACE = 'r',
+};
+
+enum {
+    ROWS_UPDATE = 'u', /* may stand before ROWS_WRITE */
 };
 
 /* Behind a backslash at the beginning of a value. table/cell.h tells what they mean. */
@@ -137,6 +141,7 @@ void rows_put_real(struct rows_table *table, double number);
 void rows_put_blob(struct rows_table *table, struct bytes blob);
 /* `others`: the one row of another table with the same columns; NULL = the op has none. */
 void rows_put_op(struct rows_table *table, enum rows_op op, const struct rows_table *others);
+void rows_put_update(struct rows_table *table); /* instead: a ROWS_WRITE that should find its row */
 void rows_close(struct rows_table *table);
 
 /* ---- rows are read ---- */
@@ -165,6 +170,7 @@ static inline enum rows_flag rows_take_flag(struct bytes *value)
 struct rows_origin rows_origin(struct bytes line);
 
 enum rows_op rows_op(const struct rows_table *table, struct bytes line);
+bool rows_is_update(const struct rows_table *table, struct bytes line);
 
 /* Of a ROWS_MOVE or a ROWS_REPLACE: appends the line with its other values to `out`. */
 void rows_others(struct bytes line, struct buffer *out);

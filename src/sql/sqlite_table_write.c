@@ -189,6 +189,8 @@ static void statement_delete(struct buffer *text, const struct sqlite_writer *wr
     } else if (!is_all) {
         strbuf_add(text, " AND _rowid_ = (SELECT _rowid_ FROM %s WHERE %s AND %s LIMIT 1)", table,
                    is_alive, lists->equal.at);
+    } else {
+        statement_add_guard(text, lists, version_guard_for_truncate(guard, "s"));
     }
     statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
     free(is_alive);
@@ -479,6 +481,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     bool is_partial = false;
     bool may_lose = false;
     bool is_there = false;
+    bool expects_row = row->may_have_new_key && !was_warned(def->warned, WARN_OF_NO_ROW);
     bool needs_lookup;
 
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
@@ -490,7 +493,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
     /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
-    needs_lookup = is_partial || row_has_doubts(row, def) ||
+    needs_lookup = is_partial || expects_row || row_has_doubts(row, def) ||
                    (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
     if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
         return false;
@@ -500,6 +503,9 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
             row_refuse(row, unavailable->name, ROW_NO_OLD_VALUE);
         }
         return true;
+    }
+    if (expects_row && !is_there) {
+        row_warn_of_no_row(writer->def);
     }
     return writer_run(writer, is_partial && is_there ? TABLE_UPDATE : TABLE_WRITE, row->cells, NULL,
                       err);

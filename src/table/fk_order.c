@@ -270,7 +270,11 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     fk_order->size -= rows->lines.size;
     rows_open(rows, origin);
     line_put_cells(rows, def, row->cells, roles, row->delete_follows);
-    rows_put_op(rows, OPS[row->op], has_others ? &fk_order->others : NULL);
+    if (row->may_have_new_key) {
+        rows_put_update(rows);
+    } else {
+        rows_put_op(rows, OPS[row->op], has_others ? &fk_order->others : NULL);
+    }
     rows_close(rows);
     fk_order->size += rows->lines.size;
 }

@@ -246,6 +246,7 @@ static bool make_upsert(struct row_builder *builder)
     if (!row_builder_fill_key(builder, row->cells, &change->key, &change->row)) {
         return false;
     }
+    row->may_have_new_key = row_builder_may_hide_key_change(builder);
     if (change->op == CHANGE_UPDATE && change->before.json != NULL) {
         if (row_builder_fill_key(builder, row->others, &change->key, &change->before) &&
             !keys_are_equal(row) && row_builder_fill_deletion(builder, row->others)) {
@@ -270,7 +271,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->fault[0] = '\0';
     row->culprit = NULL;
-    row->lacks_values = row->delete_follows = false;
+    row->may_have_new_key = row->lacks_values = row->delete_follows = false;
     row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
     for (size_t i = 0; i < def->count; i++) {
         row->cells[i].is_doubtful = false;

@@ -13,7 +13,7 @@ enum row_op {
     ROW_SKIP,     /* a tombstone whose key identifies no row */
     ROW_WRITE,    /* an upsert; without a key a new row */
     ROW_DELETE,   /* without a key, of one row that equals the cells */
-    ROW_TRUNCATE, /* all rows are deleted */
+    ROW_TRUNCATE, /* all rows are deleted, but those with another kafka_topic */
     /* The row gets the key in `others`; if that key exists, the row is deleted. With kafka_deleted
      * the row stays, and a deleted copy of it gets that key, unless a living row has it. */
     ROW_MOVE,
@@ -57,6 +57,7 @@ struct row {
     struct cell *cells, *others; /* one for each of the table's columns */
     bool has_usual_fields;       /* as source->is_matched */
     bool is_insert;              /* the source had no row with its key before */
+    bool may_have_new_key;       /* an update that wouldn't tell that: warn if it finds no row */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
@@ -105,5 +106,8 @@ void row_warn_of_reset(const struct table_def *def, struct column *column);
 
 /* Warns, once for each column, that a doubtful null has overwritten ROW_LARGE_BYTES or more. */
 void row_warn_of_null(const struct table_def *def, struct column *column);
+
+/* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */
+void row_warn_of_no_row(struct table_def *def);
 
 #endif

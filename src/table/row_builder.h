@@ -70,6 +70,9 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
  * may not tell their old values. False: the source's key has lost one; the record is refused. */
 bool row_builder_check_key(struct row_builder *builder);
 
+/* True: the record is an update that would look the same if it had changed its row's key. */
+bool row_builder_may_hide_key_change(const struct row_builder *builder);
+
 /* For a delete: warns if a field of the record's key may be a stand-in. */
 void row_builder_doubt_key(struct row_builder *builder);
 

@@ -229,6 +229,39 @@ bool row_builder_check_key(struct row_builder *builder)
 
 /* ---- a key that the log lacks ---- */
 
+/* The log has an old key only if a column of the REPLICA IDENTITY has changed. An index for that
+ * has only NOT NULL columns. So if the table has just one of them, the index is the key. */
+bool row_builder_may_hide_key_change(const struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    const struct field_type *type = change->row.type;
+    size_t required = 0;
+
+    if (change->op != CHANGE_UPDATE || change->before.json != NULL || builder->source->is_retry) {
+        return false;
+    }
+    for (size_t i = 0; type != NULL && i < type->count && required < 2; i++) {
+        required += type->members[i].is_required ? 1 : 0;
+    }
+    /* A column that the records' key lacks has its own warning. */
+    return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
+           !was_warned(builder->def->warned, WARN_OF_OLD_KEY) && change_is_from_postgres(change);
+}
+
+void row_warn_of_no_row(struct table_def *def)
+{
+    if (warn_once(&def->warned, WARN_OF_NO_ROW)) {
+        copy_warning_add(
+            def->warnings, COPY_UPDATE_WITHOUT_ROW,
+            "%s: an update has found no row with its key, and has added one. If the source's table "
+            "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
+            "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
+            "insert, as without a snapshot or from a compacted topic. See oncesink-tables(7), When "
+            "the copy may be wrong",
+            def->name);
+    }
+}
+
 /* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With
  * FULL it is true as well, but no event tells FULL from an index. */
 void row_builder_doubt_key(struct row_builder *builder)

@@ -109,3 +109,12 @@ char *version_guard_for_delete(const struct version_guard *guard, const char *va
 {
     return guard->is_retry ? version_guard_for_retry(guard, values) : NULL;
 }
+
+char *version_guard_for_truncate(const struct version_guard *guard, const char *values)
+{
+    const struct column *topic = guard->parts[FROM_TOPIC];
+
+    return topic == NULL
+               ? NULL
+               : mem_print("(%s.%s = t.%s) IS NOT FALSE", values, topic->sql_name, topic->sql_name);
+}

@@ -22,6 +22,9 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
 /* The same for a delete. */
 char *version_guard_for_delete(const struct version_guard *guard, const char *values);
 
+/* For a truncate, besides the condition of a delete: the row isn't another topic's. */
+char *version_guard_for_truncate(const struct version_guard *guard, const char *values);
+
 /* True: a table with these kafka_* columns tells whether a row is newer than a retried delete. */
 bool version_guard_knows_age(struct column *const *parts, bool is_one_partition);
 

@@ -295,10 +295,33 @@ const struct retry_source *database_retry_source(const struct database *database
 
 /* ---- a batch ---- */
 
+static int topic_compare(const void *name, const void *item)
+{
+    return strcmp(name, (*(struct topic_target *const *)item)->topic);
+}
+
+/* For postgres_job.tables; the caller frees them. */
+static int64_t *database_list_tables(const struct job *job)
+{
+    const struct targets *targets = output_table_targets(job->pipeline->table);
+    const struct ledger_inputs *inputs = &job->topics.inputs;
+    int64_t *tables = mem_array(inputs->count, sizeof(*tables));
+
+    for (size_t i = 0; targets != NULL && targets->topic_count > 0 && i < inputs->count; i++) {
+        struct topic_target *const *found =
+            bsearch(inputs->items[i].topic, targets->topics, targets->topic_count,
+                    sizeof(*targets->topics), topic_compare);
+
+        tables[i] = found != NULL && (*found)->target->def != NULL ? (*found)->target->def->id : 0;
+    }
+    return tables;
+}
+
 static bool database_commit(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
-    struct postgres_job now = {.written.batch = job->active.plan.number};
+    int64_t *tables = database_list_tables(job);
+    struct postgres_job now = {.written.batch = job->active.plan.number, .tables = tables};
     char *old_tables = NULL;
     bool ok = ledger_origin_export(job->runtime.ledger, &old_tables, err);
 
@@ -313,6 +336,7 @@ static bool database_commit(struct database *database, struct err *err)
                              &job->topics.inputs, err) &&
          failpoint("database-after-commit", err);
     free(old_tables);
+    free(tables);
     return ok;
 }
 

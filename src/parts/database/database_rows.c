@@ -19,6 +19,25 @@ struct batch_tables {
     bool *left_out; /* for each row of the batch */
 };
 
+/* The rows have a truncate that can't spare the rows of other topics. */
+static bool table_gets_emptied(const struct postgres_rows *table)
+{
+    static const char END[] = {'\t', ROWS_TRUNCATE, '\n'};
+    const struct rows_table *rows = table->rows;
+
+    if (rows->roles == NULL || rows->are_plain ||
+        memmem(rows->lines.at, rows->lines.size, END, sizeof(END)) == NULL) {
+        return false;
+    }
+    /* The table may have got that column after the rows were staged. */
+    for (size_t i = 0; table->def->parts[FROM_TOPIC] != NULL && i < rows->column_count; i++) {
+        if (strcmp(rows->columns[i], table->def->parts[FROM_TOPIC]->name) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool batch_tables_init(struct batch_tables *tables, struct database *database,
                               struct database_refused *refused, struct err *err)
 {
@@ -54,6 +73,10 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
         if (tables->items[i].def != NULL) {
             table_def_renew_warnings(tables->items[i].def, wait_now_ms());
+            ok =
+                !table_gets_emptied(&tables->items[i]) ||
+                postgres_job_find_other(database->postgres, database->job->runtime.config,
+                                        tables->items[i].def->id, &tables->items[i].other_job, err);
         }
     }
     free((void *)names);
@@ -150,6 +173,9 @@ static bool database_write_tables(struct database *database, struct database_ref
         ok = database_write_table(database, &tables.items[at++], refused, err);
     }
     ok = ok && batch_tables_commit_warnings(&tables, err);
+    for (size_t i = 0; i < tables.count; i++) {
+        free(tables.items[i].other_job);
+    }
     free(tables.items);
     free(tables.left_out);
     return ok;
