@@ -7,7 +7,7 @@ setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     PATH=$root/build/${ONCESINK_PRESET:-debug}:$PATH
     mkdir "$BATS_TEST_TMPDIR/Bob's jobs"
-    cd "$BATS_TEST_TMPDIR/Bob's jobs"
+    cd "$BATS_TEST_TMPDIR/Bob's jobs" || return
     printf '%s = %s\n' job.name other bootstrap.servers 127.0.0.1:1 input.topics a >job.conf
 }
 
