@@ -193,7 +193,7 @@ def test_records_that_wait_for_one_partition_do_not_hold_all_the_others(proxied,
 # ── a backlog becomes dead letters ──
 
 def set_aside_within_a_pod(new_case, database, value, thousands, **settings):
-    """The manifests for Kubernetes allow 128 MiB. Returns the job."""
+    """The manifests for Kubernetes allow 128 MiB, also for what is beside the process. Returns the job."""
     job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "on.bad.record": "set-aside",
                                  "output.create.topics": "true", **settings})
     for _ in range(thousands):
@@ -202,7 +202,7 @@ def set_aside_within_a_pod(new_case, database, value, thousands, **settings):
     watch = Watch(job.service.pid)
     assert job.service.wait(RUN_S_MAX) == 0, job.service.log_tail()
     print(f"\npeak {watch.end().peak / MIB:.1f} MiB", end="")
-    assert watch.peak <= 128 * MIB
+    assert watch.peak <= 128 * MIB - BESIDE
     return job
 
 
