@@ -17,6 +17,7 @@ const char *const COPY_WARNING_NAMES[COPY_WARNING_KINDS] = {
     [COPY_UPDATE_WITHOUT_ROW] = "update-without-row",
     [COPY_REPEATED_KEY_CHANGE] = "repeated-key-change",
     [COPY_REPEATED_EVENTS] = "repeated-events",
+    [COPY_EXPIRED_RETRY] = "expired-retry",
     [COPY_UNKNOWN_ENVELOPE] = "unknown-envelope",
     [COPY_WRONG_KEY] = "wrong-key",
     [COPY_NARROW_COLUMN] = "narrow-column",

@@ -180,13 +180,13 @@ static void spare_second_key(struct later_events *later, size_t record, size_t n
     if (history_has_event(second, items[record].offset)) {
         row->op = row->op == ROW_MOVE ? ROW_DELETE : ROW_WRITE;
     } else if (row->op == ROW_MOVE && insert != NULL && insert->history != NULL &&
-               (!insert->is_in_log || history_has_event(insert->history, items[next].offset))) {
+               history_has_event(insert->history, items[next].offset)) {
         row->op = ROW_DELETE;
     }
 }
 
 void later_events_judge(struct later_events *later, size_t record, size_t next,
-                        const struct table_def *def, const struct table_settings *settings,
+                        struct table_def *def, const struct table_settings *settings,
                         struct row *row)
 {
     const struct input_record *input = &later->retried->items[record];
@@ -214,11 +214,13 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
         row_refuse(
             row, "retry",
             "a later event has replaced only a part of this one, which would undo it. " WAY_OUT);
-    } else if (!event->is_in_log) {
+    } else if (!event->is_in_log && warn_once(&def->warned, WARN_OF_RETRY)) {
         /* Retention and compaction remove a record before the later ones of its key. */
-        row_refuse(row, "retry",
-                   "the topic no longer has this event, so later ones of its row may be gone, "
-                   "too. " WAY_OUT);
+        copy_warning_add(
+            def->warnings, COPY_EXPIRED_RETRY,
+            "%s: the topic no longer has a retried event, so later ones of its row may be gone, "
+            "too. The event is written, and may undo them. " WAY_OUT,
+            def->name);
     }
 }
 

@@ -25,10 +25,10 @@ void later_events_init(struct later_events *later, const struct records *retried
 void later_events_deinit(struct later_events *later); /* accepts zero */
 
 /* `row` fits, and is made of that retried record. It becomes ROW_SKIP if a later event has replaced
- * or deleted it, and gets a fault if that can't be told. `next`: the record that the run takes after
+ * or deleted it, and gets a fault if one did in part. `next`: the record that the run takes after
  * it, if the two are a change of a key; else SIZE_MAX. */
 void later_events_judge(struct later_events *later, size_t record, size_t next,
-                        const struct table_def *def, const struct table_settings *settings,
+                        struct table_def *def, const struct table_settings *settings,
                         struct row *row);
 
 /* True: records of that range were judged, so its partition must be read, from the range's first

@@ -232,7 +232,7 @@ void table_def_renew_warnings(struct table_def *def, int64_t now_ms)
     }
     def->renewal_ms = now_ms + HOUR_MS;
     def->warned &= ~(1U << WARN_OF_OLD_KEY | 1U << WARN_OF_ZERO_KEY | 1U << WARN_OF_NO_ROW |
-                     1U << WARN_OF_REPEAT | 1U << WARN_OF_DUPLICATES);
+                     1U << WARN_OF_REPEAT | 1U << WARN_OF_DUPLICATES | 1U << WARN_OF_RETRY);
     for (size_t i = 0; i < def->count; i++) {
         def->columns[i].warned &= ~(1U << WARN_OF_NULL);
     }

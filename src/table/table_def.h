@@ -197,6 +197,7 @@ enum warning {
     WARN_OF_PARTITIONED, /* no setting says which key finds a partitioned table's rows */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
     WARN_OF_GUESS,       /* a type that may be guessed changes a value */
+    WARN_OF_RETRY,       /* the topic no longer has a retried event */
     WARN_OF_NO_ROW,      /* an update has found no row */
 };
 

@@ -89,14 +89,13 @@ def test_a_retried_delete_or_change_of_a_key_spares_later_rows(new_case, databas
     assert job.retry() == ([(1, "again", "")], [])
 
 
-def test_an_event_stays_set_aside_if_its_topic_has_lost_what_came_later(new_case, database):
+def test_an_event_is_written_with_a_warning_if_its_topic_has_lost_what_came_later(new_case, database):
     job = Copy(new_case, database, "database")
     job.copy(event("c", 1, "bad"), event("c", 2, "bad"))
     job.copy(event("d", 1), event("d", 2), event("c", 3, "bad"))
     job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 3}})
-    rows, reasons = job.retry()
-    assert rows == [(3, "bad", "")]
-    assert len(reasons) == 1 and "no longer has this event" in reasons[0]
+    assert job.retry() == ([(1, "bad", ""), (3, "bad", "")], [])
+    assert job.case.rows("SELECT count(*) FROM events WHERE text LIKE 'expired-retry:%'") == [(1,)]
 
 
 def test_a_log_of_changes_gets_each_retried_event(new_case, database):
