@@ -169,10 +169,15 @@ void output_table_committed(struct output_table *table)
         for (size_t sign = 0; sign < topic->drift.signs.count; sign++) {
             char *text = source_sign_text(topic, sign);
 
-            log_warning("%s. If source and copy are in PostgreSQL, %s finds the rows that differ. "
-                        "Otherwise fill the table again from a new snapshot of Debezium; see "
-                        "oncesink-tables(7), Signs of drift",
-                        text, advice_command("compare").text);
+            if (topic->target->topics.count > 1) { /* compare leaves such a table out */
+                log_warning("%s; see oncesink-tables(7), Signs of drift", text);
+            } else {
+                log_warning(
+                    "%s. If source and copy are in PostgreSQL, %s finds the rows that differ. "
+                    "Otherwise fill the table again from a new snapshot of Debezium; see "
+                    "oncesink-tables(7), Signs of drift",
+                    text, advice_command("compare").text);
+            }
             free(text);
         }
         config_list_deinit(&topic->drift.signs);

@@ -288,7 +288,7 @@ static bool number_changes_text(const struct column *column, struct bytes text)
     if (column->kind == COLUMN_INTEGER) {
         return !column_tells_apart(column, text) && cell_read_integer(text, &integer);
     }
-    return !rows_looks_like_number(text) || digits[0] == '.' || text.at[text.size - 1] == '.' ||
+    return !rows_looks_like_number(text) || text.at[text.size - 1] == '.' ||
            (digits[0] == '0' && isdigit((unsigned char)digits[1]));
 }
 
@@ -306,17 +306,18 @@ static bool double_loses_digits(const char *number)
 }
 
 /* No catalog tells that a column's type was guessed. So each type counts that ddl.c may guess. */
-static bool guess_changes_value(const struct table_def *def, const struct column *column,
+static bool guess_changes_value(const struct cell_rules *rules, const struct column *column,
                                 bool in_key, const struct cell *cell)
 {
+    const struct table_def *def = rules->def;
     bool is_for_numbers;
 
     if (column->kind == COLUMN_ANY) {
         return column->is_strict && cell->kind == CELL_NUMBER && double_loses_digits(cell->text.at);
     }
-    if (column->kind == COLUMN_BOOLEAN) {
-        return !def->dialect->is_ledger && strcmp(cell->text.at, "true") != 0 &&
-               strcmp(cell->text.at, "false") != 0;
+    if (column->kind == COLUMN_BOOLEAN) { /* Debezium sends MySQL's booleans as numbers */
+        return !def->dialect->is_ledger && !rules->change->is_debezium &&
+               strcmp(cell->text.at, "true") != 0 && strcmp(cell->text.at, "false") != 0;
     }
     if (cell->kind != CELL_TEXT) {
         return false;
@@ -336,7 +337,7 @@ static void warn_of_guess(const struct cell_rules *rules, struct column *column,
 
     if (!(rules->settings->create_tables || rules->settings->create_columns) ||
         column->kind == COLUMN_TEXT || column->is_list ||
-        !guess_changes_value(def, column, in_key, cell) ||
+        !guess_changes_value(rules, column, in_key, cell) ||
         !warn_once(&column->warned, WARN_OF_GUESS)) {
         return;
     }
