@@ -4,8 +4,8 @@
  *     [env -C FOLDER] oncesinkd [--set …] OPTION… FILE
  *
  * The job's --set comes before FILE, so that half a command names no job at all. It also comes
- * before the advised options, so that these win. Unlike `cd`, `env -C` works behind sudo and kubectl
- * exec. */
+ * before the advised options, so that these win. Unlike `cd`, `env -C` works behind sudo and
+ * kubectl exec. */
 #include "base/advice.h"
 
 #include "base/mem.h"

@@ -306,7 +306,8 @@ static void clean_letters(char *text, size_t room)
     free(rest);
 }
 
-/* Where the last command begins, if the text ends inside it; else NULL. The sentence goes on behind a command with a sign and a blank, outside of quotes. */
+/* Where the last command begins, if the text ends inside it; else NULL. The sentence goes on behind
+ * a command with a sign and a blank, outside of quotes. */
 static char *find_open_command(char *text)
 {
     static const char *const BEGINS[] = {" env -C ", " oncesink-recover ", " oncesinkd ", ".sh --",

@@ -59,7 +59,8 @@ enum { TEXT_CLEAN_GROWTH = 4 }; /* a byte becomes as many at most */
 
 /* Makes a text fit for logs, terminals and JSON, in its own `room` (with the zero byte): line ends
  * and tabs become blanks, other control characters \x1b, and bytes that aren't UTF-8 the letter
- * U+FFFD. Ends with a whole letter. A text that fills its room may have been cut, so a command at its end is left out: half a command may do something else than the whole one. */
+ * U+FFFD. Ends with a whole letter. A text that fills its room may have been cut, so a command at
+ * its end is left out: half a command may do something else than the whole one. */
 void text_clean(char *text, size_t room);
 
 /* How many bytes a letter of UTF-8 has that begins with this one; 0 = it continues a letter. */

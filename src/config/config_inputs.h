@@ -13,12 +13,13 @@ void config_inputs_split(struct config *config);
 
 /* Those of the topics in `there` that a pattern chooses, in their order. It never chooses topics
  * that begin with __, those of input.topics.exclude, nor, with one cluster, the one that
- * output.topic or error.topic names without {topic}. `too_long_out`: those that it would choose if their
- * outputs' names weren't longer than Kafka allows. config_list_deinit frees both. */
+ * output.topic or error.topic names without {topic}. `too_long_out`: those that it would choose if
+ * their outputs' names weren't longer than Kafka allows. config_list_deinit frees both. */
 void config_inputs_choose(const struct config *config, const struct config_list *there,
                           struct config_list *chosen_out, struct config_list *too_long_out);
 
-/* output.topic or error.topic could give this name, on the inputs' cluster. Whether the job does write there, parts/patterns finds out. */
+/* output.topic or error.topic could give this name, on the inputs' cluster. Whether the job does
+ * write there, parts/patterns finds out. */
 bool config_inputs_is_like_output(const struct config *config, const char *topic);
 
 /* input.topics has the topic's name; a pattern isn't enough. */

@@ -1,10 +1,13 @@
-/* What the settings add to the commands that messages print: to ours, and to those of Kafka's tools. The caller frees each text. */
+/* What the settings add to the commands that messages print: to ours, and to those of Kafka's
+ * tools. The caller frees each text. */
 #ifndef CONFIG_TOOLS_H
 #define CONFIG_TOOLS_H
 
 #include "config/config.h"
 
-/* Adds a --set to config->options, if a command that reads the job's file in another shell wouldn't find this setting. `written` has its references, and `value` has them filled in, unless one names a file. A secret becomes ${env:ONCESINK_NAME}: the command then fails until the user gives it. */
+/* Adds a --set to config->options, if a command that reads the job's file in another shell wouldn't
+ * find this setting. `written` has its references, and `value` has them filled in, unless one names
+ * a file. A secret becomes ${env:ONCESINK_NAME}: the command then fails until the user gives it. */
 void config_tools_note(struct config *config, const char *name, const char *written,
                        const char *value, bool from_file);
 

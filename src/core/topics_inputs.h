@@ -42,7 +42,8 @@ MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err
 /* Asks for the topic ids, and waits for them. False: no answer has come in time. */
 bool topics_inputs_await_ids(struct topics *topics, int timeout_ms);
 
-/* Both ids are known, and the ledger's offset is of another topic than the one that has the name now (I4, this topic's offset). */
+/* Both ids are known, and the ledger's offset is of another topic than the one that has the name
+ * now (I4, this topic's offset). */
 bool topics_inputs_is_other(const struct topics *topics, const struct ledger_input *input);
 
 #endif

@@ -1,4 +1,5 @@
-/* The timestamp and the writer of the first record at or after an offset, for some input partitions at once.
+/* The timestamp and the writer of the first record at or after an offset, for some input partitions
+ * at once.
  *
  *     first_records_new → (first_records_ask → first_records_wait… → first_records_end)…
  *     → first_records_free

@@ -70,7 +70,8 @@ MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *r
  * Accepts NULL. */
 const size_t *output_table_batch_ends(const struct output_table *table);
 
-/* After a retry's run that has failed with later->is_due. This run has records of the same ranges' partitions: tells run->later of their rows, and writes nothing. */
+/* After a retry's run that has failed with later->is_due. This run has records of the same ranges'
+ * partitions: tells run->later of their rows, and writes nothing. */
 MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch_run *run,
                                         struct err *err);
 
@@ -101,7 +102,8 @@ void output_table_drop(struct output_table *table);              /* accepts NULL
 /* ---- output_table_source.c ---- */
 
 /* [txn] After a run that has succeeded: stores what its events have told of their source tables,
- * an event for each sign of drift and other warning (table/copy_warning.h), and what they need altered (table/alter.h). */
+ * an event for each sign of drift and other warning (table/copy_warning.h), and what they need
+ * altered (table/alter.h). */
 MUST_CHECK bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms,
                                    struct err *err);
 

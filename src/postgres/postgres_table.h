@@ -39,9 +39,9 @@ MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct post
                                      const char *name, struct table_def **def_out, struct err *err);
 
 /* Inside a transaction: as postgres_tables_read, but the columns are those of this moment, and
- * nobody can alter them until the transaction ends. The lock is that of a write, ROW EXCLUSIVE: with
- * a weaker one, the job would deadlock with a migration that makes an index and then adds a column.
- * No partition is locked. */
+ * nobody can alter them until the transaction ends. The lock is that of a write, ROW EXCLUSIVE:
+ * with a weaker one, the job would deadlock with a migration that makes an index and then adds a
+ * column. No partition is locked. */
 MUST_CHECK bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *const *names, size_t count, struct err *err);
 

@@ -145,8 +145,8 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
         statement == STATEMENT_WRITE && writer->omits_conflict ? STATEMENT_INSERT : statement, err);
 }
 
-/* For the first statements after the chunk's savepoint. The rollback also frees their locks: a query
- * of a partitioned table locks each partition. */
+/* For the first statements after the chunk's savepoint. The rollback also frees their locks: a
+ * query of a partitioned table locks each partition. */
 static bool chunk_send_and_undo(struct chunk *chunk, enum statement statement,
                                 const struct round_row *last, struct err *err)
 {
@@ -283,7 +283,8 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
     return false;
 }
 
-/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But an INSERT names types, and may fail for want of a permission that a COPY doesn't need. */
+/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But an INSERT
+ * names types, and may fail for want of a permission that a COPY doesn't need. */
 static bool writer_copies(const struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;

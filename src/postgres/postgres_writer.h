@@ -165,13 +165,15 @@ bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t
 /* Logs a warning for each column that the answer of that statement shows to lose a value. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
-/* After rounds_plan. True: the row is an update, or the first of those that were left out for it is one. */
+/* After rounds_plan. True: the row is an update, or the first of those that were left out for it is
+ * one. */
 bool postgres_resets_expects_row(const struct postgres_writer *writer,
                                  const struct round_row *planned);
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. But a write or a merge returns one NULL if it has added a row with FLAG_UPDATE. */
+/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. But a write or a
+ * merge returns one NULL if it has added a row with FLAG_UPDATE. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 

@@ -158,7 +158,8 @@ static const struct known_schema *change_schemas_find(struct change_schemas *sch
     return NULL;
 }
 
-/* Adds the schema unless it is known. Blanks and the order of the envelope's members don't count. */
+/* Adds the schema unless it is known. Blanks and the order of the envelope's members don't
+ * count. */
 static const struct known_schema *change_schemas_add(struct change_schemas *schemas,
                                                      yyjson_val *json)
 {
@@ -199,7 +200,8 @@ static bool part_read_payload(struct change *change, const struct known_schema *
     return true;
 }
 
-/* False: the schema is new, or the text isn't byte for byte as Connect's JsonConverter writes it. */
+/* False: the schema is new, or the text isn't byte for byte as Connect's JsonConverter writes
+ * it. */
 static bool part_read_known(struct change *change, struct change_schemas *schemas,
                             struct bytes text, struct change_part *part_out)
 {

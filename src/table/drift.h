@@ -41,7 +41,8 @@ static inline bool drift_is_known(const struct drift *drift)
  * purpose. */
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def);
 
-/* Adds the sign that the keys of `other_topic` may hit this topic's rows, and sets `shares_keys`. */
+/* Adds the sign that the keys of `other_topic` may hit this topic's rows, and sets
+ * `shares_keys`. */
 void drift_note_other_topic(struct drift *drift, const char *other_topic);
 
 /* False: the record doesn't tell its position in the source's log, or is a snapshot's row. */

@@ -62,7 +62,8 @@ bool row_builder_doubts_null(const struct row_builder *builder, const struct col
 void row_builder_doubt_before(struct row_builder *builder);
 
 /* The key that identifies the event's row in the source, if `key` has only been widened by the
- * columns that the table is partitioned by, and output.table.partitioned.key allows it. Otherwise `key`. */
+ * columns that the table is partitioned by, and output.table.partitioned.key allows it. Otherwise
+ * `key`. */
 const struct table_key *row_builder_source_key(struct row_builder *builder,
                                                const struct table_key *key);
 

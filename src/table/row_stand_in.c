@@ -87,8 +87,8 @@ static bool builder_key_has(const struct row_builder *builder, size_t column)
     return row_part_field(def, &builder->change->key, &def->columns[column]).json != NULL;
 }
 
-/* Without the setting, the log says once which key the job takes. If the job's rule is unknown, that
- * is the primary key: it may leave an old row, but it never overwrites another one. */
+/* Without the setting, the log says once which key the job takes. If the job's rule is unknown,
+ * that is the primary key: it may leave an old row, but it never overwrites another one. */
 static bool builder_takes_record_key(const struct row_builder *builder)
 {
     enum partitioned_key setting = builder->source->settings->partitioned_key;

@@ -226,7 +226,8 @@ void table_def_free(struct table_def *def); /* accepts NULL */
 void table_def_forget_usual(struct table_def *def);
 
 /* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
- * the table and for each column whose type is unchanged. Takes its `warnings`. Either may be NULL. */
+ * the table and for each column whose type is unchanged. Takes its `warnings`. Either may be
+ * NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
 /* The table has changed. Release 0.4 has stored another text for the same table: if `old` is such a

@@ -495,7 +495,8 @@ static bool retry_from_ledger(struct survey *survey, struct err *err)
     return ok;
 }
 
-/* The job looks for later records only behind change events. Of others only a person can know, so the answer says that before --yes. */
+/* The job looks for later records only behind change events. Of others only a person can know, so
+ * the answer says that before --yes. */
 static bool retry_records(struct survey *survey, struct err *err)
 {
     const struct config *config = survey->config;

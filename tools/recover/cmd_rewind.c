@@ -15,7 +15,8 @@
  *
  * A SQL pipeline can go back to a batch if it fills nothing but a database. That is the way out
  * when the database lacks batches (D3, the progress check). A staged batch is given up then: the
- * database hasn't got it. It may be the only one that is missing (D6, the batch that is too large). */
+ * database hasn't got it. It may be the only one that is missing (D6, the batch that is too
+ * large). */
 #include "recover/moved_inputs.h"
 
 #include "base/advice.h"

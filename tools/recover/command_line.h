@@ -90,7 +90,8 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 
 struct config;
 
-/* Reads FILE, each --set and LEDGER into new settings, which aren't finished yet. Advice is about this job from then on. */
+/* Reads FILE, each --set and LEDGER into new settings, which aren't finished yet. Advice is about
+ * this job from then on. */
 MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
                                        struct err *err);
 
@@ -114,7 +115,8 @@ int command_line_failed(const struct err *err);
 /* Prints the text as a JSON string. */
 void command_line_print_json_text(FILE *out, const char *text);
 
-/* Says which job and ledger a command is about: as a line, or as two members of a JSON object, each behind a comma. */
+/* Says which job and ledger a command is about: as a line, or as two members of a JSON object, each
+ * behind a comma. */
 void command_line_print_job(const struct config *config, bool json);
 
 /* ---- the answer of a command that takes --yes, in whole sentences ---- */

@@ -1,4 +1,6 @@
-/* Each round reads one record of each input that is still open: the original of its highest copy. Mostly there is one round. But after `forget`, one output may end with a copy of the old topic, and another with a lower one of the new topic. */
+/* Each round reads one record of each input that is still open: the original of its highest copy.
+ * Mostly there is one round. But after `forget`, one output may end with a copy of the old topic,
+ * and another with a lower one of the new topic. */
 #include "parts/members/last_copies.h"
 
 #include "base/advice.h"

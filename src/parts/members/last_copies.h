@@ -1,4 +1,6 @@
-/* How far input partitions were copied, by their last copies in the outputs. A copy's header has a topic's name, but not its id. So a copy counts only if the input has the same record at that offset (I4, this topic's offset).
+/* How far input partitions were copied, by their last copies in the outputs. A copy's header has a
+ * topic's name, but not its id. So a copy counts only if the input has the same record at that
+ * offset (I4, this topic's offset).
  *
  *     last_copies_init → last_copies_note… → last_copies_prove → last_copies_deinit
  *
@@ -43,7 +45,8 @@ void last_copies_deinit(struct last_copies *copies); /* accepts zero */
 void last_copies_note(struct copied_input *input, size_t output, const rd_kafka_message_t *message,
                       const struct provenance *provenance);
 
-/* Reads the originals. Of an input's copies, the highest one counts that isn't another topic's. `admin`: of the inputs' cluster. */
+/* Reads the originals. Of an input's copies, the highest one counts that isn't another topic's.
+ * `admin`: of the inputs' cluster. */
 MUST_CHECK bool last_copies_prove(struct last_copies *copies, const struct config *config,
                                   rd_kafka_t *admin, const struct patience *patience,
                                   struct err *err);

@@ -443,7 +443,8 @@ bool takeover_member_release(struct recovery *recovery,
 {
     struct group_offset *items = mem_array(count, sizeof(*items));
     enum membership_answer answer = MEMBERSHIP_WRITTEN;
-    /* The group knows a topic only by its name, and would give our offset to a recreated one (I4, this topic's offset). */
+    /* The group knows a topic only by its name, and would give our offset to a recreated one (I4,
+     * this topic's offset). */
     bool knows_ids = count > 0 && topics_inputs_await_ids(recovery->topics, RELEASE_MS);
     size_t ours = 0;
     bool ok;

@@ -4,7 +4,8 @@
  *     all topics of the cluster ─► config_inputs_choose ─► not our own outputs ─► the list
  *                                                    nothing yet: wait ◄── empty ──┘
  *
- * A name like an output's proves nothing: `opt_out` may be a table's topic. Where settings and ledger don't tell, the topic's first records do (I5, the job's own topics).
+ * A name like an output's proves nothing: `opt_out` may be a table's topic. Where settings and
+ * ledger don't tell, the topic's first records do (I5, the job's own topics).
  *
  * auto.offset.reset is for the topics that are there at the job's first start. Whoever looks at the
  * ledger knows by its inputs that there was one. If that start found no topic, a note tells. */

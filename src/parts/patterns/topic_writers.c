@@ -1,4 +1,5 @@
-/* The end offsets come first: most dead-letter topics are empty, and need no consumer. No wait is endless, since a partition without a leader mustn't hold up the job's other topics. */
+/* The end offsets come first: most dead-letter topics are empty, and need no consumer. No wait is
+ * endless, since a partition without a leader mustn't hold up the job's other topics. */
 #include "parts/patterns/topic_writers.h"
 
 #include "base/mem.h"

@@ -1,4 +1,5 @@
-/* Who has written a topic of the inputs' cluster, by the first record of each partition. Main thread. */
+/* Who has written a topic of the inputs' cluster, by the first record of each partition. Main
+ * thread. */
 #ifndef TOPIC_WRITERS_H
 #define TOPIC_WRITERS_H
 

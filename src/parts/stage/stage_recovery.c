@@ -78,7 +78,7 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
         return err_set(
             err, ERR_DECISION, 0,
             "batch %" PRId64 " is in doubt, and %zu of its output records need input records that "
-                             "are gone, first '%s'[%d] offset %" PRId64
+            "are gone, first '%s'[%d] offset %" PRId64
             ". To go on without these output records: %s; on.data.loss=continue always goes on",
             batch->number, outbox->lost, topic, (int)range->partition, record->offset,
             advice_command("accept-loss").text);
