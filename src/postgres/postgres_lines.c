@@ -99,12 +99,12 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
 }
 
 /* Marks the slots that widen the key. In a table that isn't free, or has row security, an upsert
- * may have other effects than a merge. */
+ * may have other effects than a merge. An upsert also needs SELECT on each column that it writes: shows_xmin tells that the role has that. */
 static bool writer_find_wider_key(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    if (def->order != ORDER_FREE || !def->takes_copy) {
+    if (def->order != ORDER_FREE || !def->takes_copy || !def->shows_xmin) {
         return false;
     }
     for (struct slot *slot = writer->slots; slot < writer->slots + writer->width; slot++) {

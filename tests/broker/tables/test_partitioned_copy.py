@@ -88,6 +88,18 @@ def test_each_key_has_one_row_wherever_its_events_put_it(new_copy, database):
     assert case.rows("SELECT count(*) FROM set_aside_records") == [(refused,)]
 
 
+def test_a_role_that_may_read_only_the_primary_key_fills_the_copy(new_copy, database):
+    """That is enough for a merge, as in release 0.5. An upsert reads each column of `excluded`."""
+    case = new_copy()
+    role = f'"{case.name}"'
+    database.run(f"CREATE ROLE {role} LOGIN PASSWORD 'p'; GRANT CREATE ON SCHEMA public TO {role}; "
+                 f"GRANT SELECT (id, day), INSERT, UPDATE, DELETE ON t TO {role}")
+    case.service.settings["output.database"] = database.address_for(f"{case.name}:p")
+    case.feed(event("c", 1, 1, "old", list=[1]), event("u", 1, 1, list=[2]))
+    case.until_end()
+    assert database.rows("SELECT id, v FROM t") == [(1, "new")]
+
+
 # ── which key finds a row ──
 
 def key_in_use(case, database):
