@@ -12,7 +12,7 @@ struct retried_event {
     bool is_outdated;
 };
 
-/* The offsets of the last events that aren't part of the retry. 0 is later than no record. */
+/* The offsets of the last events that aren't part of the retry. 0 = there is none. */
 struct row_history {
     uint64_t name;
     int64_t written;
@@ -108,7 +108,7 @@ void later_events_note(struct later_events *later, const struct change *change,
         later->events[own].is_in_log = true;
     }
     if (change->op == CHANGE_TRUNCATE) {
-        /* One that the job refuses may be about other rows. */
+        /* A truncate that the job refuses may not have deleted the retried rows. */
         history = history_find(later, history_name(record->range, NULL, NULL));
         *(fits ? &history->deleted : &history->patched) = record->offset;
         return;
@@ -174,7 +174,7 @@ static void spare_second_key(struct later_events *later, size_t record, size_t n
     const struct input_record *items = later->retried->items;
     const struct row_history *second =
         history_ask(later, history_name(items[record].range, row->key, row->others));
-    /* It may be in another partition. */
+    /* The new key's insert may be in another partition. */
     const struct retried_event *insert = next == SIZE_MAX ? NULL : &later->events[next];
 
     if (history_has_event(second, items[record].offset)) {

@@ -57,7 +57,7 @@ struct row {
     struct cell *cells, *others; /* one for each of the table's columns */
     bool has_usual_fields;       /* as source->is_matched */
     bool is_insert;              /* the source had no row with its key before */
-    bool may_have_new_key;       /* an update that wouldn't tell that: warn if it finds no row */
+    bool may_have_new_key;       /* an update may hide a change of key: warn if it finds no row */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
