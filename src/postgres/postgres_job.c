@@ -37,6 +37,9 @@
     "CASE WHEN ledger = '" SHARED "' THEN 'unknown' "                                              \
     "WHEN offsets -> 0 ? 'old_tables' THEN 'record' ELSE 'primary' END) END"
 
+/* postgres_job.tables, whether the job is shared or not. */
+#define TABLES_SQL "coalesce(offsets -> 0 -> 'tables', offsets -> 'tables', '[]')"
+
 enum { LEDGER, BATCH, STAMP, INCARNATION, WRITTEN_COUNT }; /* WRITTEN_COLUMNS */
 
 static void job_from_row(const struct postgres *postgres, struct postgres_job *found)
@@ -153,9 +156,10 @@ bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
     if (key == PARTITIONED_KEY_AUTO) {
         key = ours != PARTITIONED_KEY_AUTO ? ours : PARTITIONED_KEY_RECORD;
     } else if (key == PARTITIONED_KEY_UNKNOWN && ours != PARTITIONED_KEY_AUTO && ours != key) {
-        char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                              "UPDATE oncesink_job SET offsets = '{\"partitioned_key\":\"%s\"}'",
-                              compat_partitioned_word(ours));
+        char *sql =
+            mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                      "UPDATE oncesink_job SET offsets = offsets || '{\"partitioned_key\":\"%s\"}'",
+                      compat_partitioned_word(ours));
 
         ok = postgres_job_run(postgres, sql, job, " AND ledger = '" SHARED "'; COMMIT", err);
         free(sql);
@@ -246,15 +250,12 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
                    ",\"topic_id\":\"%s\",\"began\":%" PRId64,
                    i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
                    input->topic_id, input->began_offset);
-        if (now->tables != NULL && now->tables[i] != 0) {
-            strbuf_add(&json, ",\"table\":%" PRId64, now->tables[i]);
-        }
         if (i == 0) {
             strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
                        now->repeats.retried, now->repeats.reread,
                        now->old_tables != NULL ? now->old_tables : "[]");
-            strbuf_add(&json, ",\"partitioned_key\":\"%s\"",
-                       compat_partitioned_word(now->partitioned_key));
+            strbuf_add(&json, ",\"partitioned_key\":\"%s\",\"tables\":%s",
+                       compat_partitioned_word(now->partitioned_key), now->tables);
         }
         strbuf_add(&json, "}");
     }
@@ -271,13 +272,31 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     return ok;
 }
 
+/* Each member knows only some of the tables, so none takes any away. */
+bool postgres_job_add_tables(struct postgres *postgres, const char *job, const char *tables,
+                             struct err *err)
+{
+    char *sql = mem_print(
+        POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+        "UPDATE oncesink_job SET offsets = offsets || jsonb_build_object('tables', "
+        "(SELECT jsonb_agg(DISTINCT i) FROM jsonb_array_elements(" TABLES_SQL " || added) i)) "
+        "FROM (SELECT jsonb '%s' AS added) a",
+        tables);
+    bool ok =
+        postgres_job_run(postgres, sql, job,
+                         " AND ledger = '" SHARED "' AND NOT " TABLES_SQL " @> added; COMMIT", err);
+
+    free(sql);
+    return ok;
+}
+
 bool postgres_job_find_other(struct postgres *postgres, const struct config *config, int64_t table,
                              char **job_out, struct err *err)
 {
     if (!postgres_run(postgres,
                       mem_print("SELECT DISTINCT job, i ->> 'topic' FROM oncesink_job, "
-                                "jsonb_path_query(offsets, '$[*] ? (@.table == %" PRId64
-                                ")') i ORDER BY 1",
+                                "jsonb_array_elements(" TABLES_SQL ") i "
+                                "WHERE i ->> 'oid' = '%" PRId64 "' ORDER BY 1",
                                 table),
                       err)) {
         return false;
@@ -286,7 +305,6 @@ bool postgres_job_find_other(struct postgres *postgres, const struct config *con
     for (int row = 0; *job_out == NULL && row < postgres_row_count(postgres); row++) {
         if (strcmp(postgres_text(postgres, row, 0), config->job_name) != 0 &&
             !config_inputs_has(config, postgres_text(postgres, row, 1))) {
-#include "table/compat.h"
             *job_out = mem_text(postgres_text(postgres, row, 0));
         }
     }
@@ -301,7 +319,8 @@ bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
     char *sql =
         mem_print("UPDATE oncesink_job SET ledger = '" SHARED "', "
                   "batch = greatest(batch, 1), stamp = '', incarnation = '', written = now(), "
-                  "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'))",
+                  "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'), "
+                  "'tables', " TABLES_SQL ")",
                   compat_partitioned_word(key));
     bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
 

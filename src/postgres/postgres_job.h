@@ -41,7 +41,7 @@ struct postgres_job {
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
     enum partitioned_key partitioned_key; /* the job's (table/compat.h), likewise */
-    const int64_t *tables; /* likewise: the oid of the table that each input fills, or 0 */
+    const char *tables; /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -97,7 +97,13 @@ MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);
 
-/* Finds another job that has filled the table from a topic which this one doesn't read. The caller frees its name; NULL = there is none. The rows of shared jobs name no tables. */
+/* Adds to a shared job's postgres_job.tables, in a transaction of its own. A batch's transaction
+ * can't do that: it holds rows of oncesink_offset, and others lock the job's row before these. */
+MUST_CHECK bool postgres_job_add_tables(struct postgres *postgres, const char *job,
+                                        const char *tables, struct err *err);
+
+/* Finds another job that has filled the table from a topic which this one doesn't read. The caller
+ * frees its name; NULL = there is none. */
 MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct config *config,
                                         int64_t table, char **job_out, struct err *err);
 

@@ -19,9 +19,10 @@
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_origin.h"
 #include "ledger/ledger_state.h"
-#include "table/compat.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
+#include "table/compat.h"
+#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -54,6 +55,7 @@ void database_free(struct database *database)
         shared_offsets_deinit(&database->held);
         shared_offsets_deinit(&database->sent);
         database_entries_forget_retried(database);
+        free(database->published_tables);
         free(database);
     }
 }
@@ -130,6 +132,8 @@ static bool database_on_connect(struct database *database, struct err *err)
     struct postgres_job found;
     bool is_there;
 
+    free(database->published_tables); /* the database may be restored */
+    database->published_tables = NULL;
     if (!postgres_job_read(postgres, job, false, &found, err)) {
         return false;
     }
@@ -295,36 +299,53 @@ const struct retry_source *database_retry_source(const struct database *database
 
 /* ---- a batch ---- */
 
-static int topic_compare(const void *name, const void *item)
+static void table_list_add(struct buffer *list, const char *topic, const struct table_def *def)
 {
-    return strcmp(name, (*(struct topic_target *const *)item)->topic);
+    if (def != NULL) {
+        strbuf_list(list, ",", "{\"topic\":\"%s\",\"oid\":%" PRId64 "}", topic, def->id);
+    }
 }
 
-/* For postgres_job.tables; the caller frees them. */
-static int64_t *database_list_tables(const struct job *job)
+bool database_list_tables(struct database *database, char **json_out, struct err *err)
 {
+    const struct job *job = database->job;
     const struct targets *targets = output_table_targets(job->pipeline->table);
-    const struct ledger_inputs *inputs = &job->topics.inputs;
-    int64_t *tables = mem_array(inputs->count, sizeof(*tables));
+    const struct rows *shape = pipeline_shape(job->pipeline);
+    const struct definition *definition = &job->topics.definition;
+    struct buffer list = {0};
+    bool ok = true;
 
-    for (size_t i = 0; targets != NULL && targets->topic_count > 0 && i < inputs->count; i++) {
-        struct topic_target *const *found =
-            bsearch(inputs->items[i].topic, targets->topics, targets->topic_count,
-                    sizeof(*targets->topics), topic_compare);
-
-        tables[i] = found != NULL && (*found)->target->def != NULL ? (*found)->target->def->id : 0;
+    for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
+        table_list_add(&list, targets->topics[i]->topic, targets->topics[i]->target->def);
     }
-    return tables;
+    /* The user's SQL may fill each of its tables from each input. */
+    for (size_t i = 0; ok && i < shape->table_count; i++) {
+        const char *name = shape->tables[i].name;
+        struct table_def *def = postgres_tables_peek(&database->tables, name);
+
+        ok = def != NULL ||
+             postgres_tables_find(&database->tables, database->postgres, name, &def, err);
+        for (size_t input = 0; ok && input < definition->input_count; input++) {
+            table_list_add(&list, definition->inputs[input].topic, def);
+        }
+    }
+    if (ok) {
+        *json_out = mem_print("[%s]", strbuf_text(&list));
+    }
+    buffer_deinit(&list);
+    return ok;
 }
 
 static bool database_commit(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
-    int64_t *tables = database_list_tables(job);
-    struct postgres_job now = {.written.batch = job->active.plan.number, .tables = tables};
+    struct postgres_job now = {.written.batch = job->active.plan.number};
+    char *tables = NULL;
     char *old_tables = NULL;
-    bool ok = ledger_origin_export(job->runtime.ledger, &old_tables, err);
+    bool ok = database_list_tables(database, &tables, err) &&
+              ledger_origin_export(job->runtime.ledger, &old_tables, err);
 
+    now.tables = tables;
     now.old_tables = old_tables;
     now.partitioned_key = database->partitioned_key;
     memcpy(now.written.ledger, job->runtime.identity->uuid, UUID_SIZE);

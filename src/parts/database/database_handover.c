@@ -361,6 +361,7 @@ static bool sharing_end_attempt(struct database *database, void *arg, struct err
     const char *name = database->job->runtime.config->job_name;
     struct sharing_end end = {.job = database->job};
     struct postgres_job found;
+    char *tables;
     bool ok;
 
     (void)arg;
@@ -371,12 +372,14 @@ static bool sharing_end_attempt(struct database *database, void *arg, struct err
     if (!found.is_shared) {
         return true;
     }
-    if (!database_agree_on_key(database, err)) {
+    if (!database_agree_on_key(database, err) || !database_list_tables(database, &tables, err)) {
         return false;
     }
+    end.now.tables = tables;
     end.now.partitioned_key = database->partitioned_key;
     ok = postgres_job_begin(postgres, name, NULL, &found, err) &&
          (!found.is_shared || sharing_end_commit(database, &end, err));
+    free(tables);
     shared_offsets_deinit(&end.rows);
     return ok;
 }

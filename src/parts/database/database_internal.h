@@ -40,6 +40,7 @@ struct database {
     struct rows_written written;      /* as the ledger had it before the batch was staged */
     struct database_limit limit;
     enum partitioned_key partitioned_key; /* of database_agree_on_key */
+    char *published_tables; /* of a member's last postgres_job_add_tables; NULL = none */
     bool is_shared;
     bool is_altered_for_staged;
 
@@ -64,6 +65,9 @@ typedef bool database_attempt(struct database *database, void *arg, struct err *
 /* After connecting: gives the ledger and the targets the job's rule for partitioned copies
  * (table/compat.h). The job's row has it, too, so it survives the loss of either. */
 MUST_CHECK bool database_agree_on_key(struct database *database, struct err *err);
+
+/* For postgres_job.tables. The caller frees the text. */
+MUST_CHECK bool database_list_tables(struct database *database, char **json_out, struct err *err);
 
 /* Connects, unless it is connected. */
 MUST_CHECK bool database_reach(struct database *database, struct err *err);

@@ -267,6 +267,22 @@ static void list_ranges(const struct database *database, struct shared_offsets *
     }
 }
 
+/* The job's row names a table before that table gets rows, so another job's truncate is refused.
+ * This takes a query only after connecting, and when the tables change. */
+static bool publish_tables(struct database *database, struct err *err)
+{
+    char *tables = NULL;
+    bool ok = database_list_tables(database, &tables, err);
+
+    if (ok &&
+        (database->published_tables == NULL || strcmp(tables, database->published_tables) != 0)) {
+        ok = postgres_job_add_tables(database->postgres, job_name(database), tables, err);
+    }
+    free(database->published_tables);
+    database->published_tables = tables; /* after a failure the member connects again */
+    return ok;
+}
+
 static bool write_attempt(struct database *database, void *arg, struct err *err)
 {
     const struct shared_offsets *ranges = arg;
@@ -277,6 +293,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     bool ok;
 
     if (!database_reach(database, err) || !database_publish_sources(database, err) ||
+        !publish_tables(database, err) ||
         !postgres_offset_begin(postgres, job_name(database), ranges, &database->begun, err)) {
         return false;
     }

@@ -104,9 +104,17 @@ def test_a_truncate_leaves_the_rows_of_another_topic(new_job):
 
 
 @pytest.mark.parametrize("where", ["alone"])
-def test_a_truncate_is_refused_while_another_job_has_rows_that_no_column_tells_apart(new_job, database):
-    north, south = new_job(), new_job()
-    run(north, PLAIN.event(1, 1))
+@pytest.mark.parametrize("has_sql, shares", [(False, [False, True]), (False, [True]), (False, [True, False]), (True, [False]), (True, [True])],
+                         ids=["shared later", "shared", "alone later", "SQL", "shared SQL"])
+def test_a_truncate_is_refused_while_another_job_has_rows_that_no_column_tells_apart(new_job, new_case, database, has_sql, shares):
+    """`shares`: the other job's group.share at each start. Only its first start has a record."""
+    south = new_job(columns="id int PRIMARY KEY, v int")
+    sql = "INSERT INTO db.t (id, v) SELECT 1, 1 FROM batch;"
+    north = new_case({"in": 1}, sql=sql, **{"output.database": database.address}) if has_sql else new_job()
+    north.feed(PLAIN.event(1, 1))
+    for is_shared in shares:
+        north.service.settings |= POD | ({} if is_shared else {"group.share": "false", "group.leave.on.stop": "false"})
+        north.until_end()
     run(south, PLAIN.event(2, 2), truncate(), code=77)
     assert f"the job '{north.name}' fills the table" in south.service.log()
     assert database.rows("SELECT id FROM t") == [(1,)]
