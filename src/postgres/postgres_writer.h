@@ -89,7 +89,7 @@ struct postgres_writer {
     bool has_doubts;  /* some null is doubtful, in a column that the log hasn't warned of */
     bool asks_old;    /* the arrays are for STATEMENT_OLD_VALUES */
     bool asks_place;  /* … or need only the columns of the table's key */
-    bool has_updates; /* some row is one (rows_is_update), and the log hasn't warned of one */
+    bool has_updates; /* rows_is_update of some row, and WARN_OF_NO_ROW is still to come */
     bool adds_update; /* the next row of the arrays gets FLAG_UPDATE */
     bool only_writes;
     bool knows_unique; /* rows get their round_row.unique */
@@ -162,11 +162,12 @@ MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *write
  * are none. It looks at the rows of a range, and the first range begins at 0. */
 bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until);
 
-/* Logs a warning for each column that the answer of that statement shows to lose a value. */
+/* Logs a warning for each column that the answer of that statement shows to lose a value. A
+ * NULL is the answer of a write instead: an update has found no row. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
-/* After rounds_plan. True: the row is an update, or the first of those that were left out for it is
- * one. */
+/* After rounds_plan. True: the row is an update, so the table should have its key. If the row
+ * replaces earlier rows that were left out, the first of these decides. */
 bool postgres_resets_expects_row(const struct postgres_writer *writer,
                                  const struct round_row *planned);
 

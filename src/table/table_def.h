@@ -168,7 +168,7 @@ struct table_def {
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
     unsigned warned;         /* for warn_once */
     int64_t renewal_ms;      /* for table_def_renew_warnings */
-    struct copy_warnings *warnings; /* also those who only read the definition add to them */
+    struct copy_warnings *warnings; /* a pointer, so that a const table_def can get more */
     struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
     struct usual_field *usual_fields;
     size_t usual_count;

@@ -47,8 +47,8 @@ int32_t *stage_count_partitions(const struct job *job, const struct definition *
 /* The ranges that its records came from. */
 const struct batch *retry_batch(const struct retry *retry);
 
-/* The run was rolled back. True: it needs the events that came after the retried ones, and these
- * are read now. Otherwise `err` is the run's, or says why they can't be read. */
+/* After a run was rolled back: reads the events that came after the retried ones, if the run needs
+ * them. True: run it again. False: `err` is still the run's, or says why they can't be read. */
 MUST_CHECK bool retry_read_later(struct staging *staging, struct err *err);
 
 /* The batch is staged: logs what it has left out. Accepts NULL. */
