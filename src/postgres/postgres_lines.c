@@ -99,7 +99,8 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
 }
 
 /* Marks the slots that widen the key. In a table that isn't free, or has row security, an upsert
- * may have other effects than a merge. An upsert also needs SELECT on each column that it writes: shows_xmin tells that the role has that. */
+ * may have other effects than a merge. An upsert also needs SELECT on each column that it writes:
+ * shows_xmin tells that the role has that. */
 static bool writer_find_wider_key(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
