@@ -5,12 +5,12 @@
 #include "base/wait.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -33,32 +33,66 @@ struct command {
     size_t sizes[STREAMS];
 };
 
-/* The child gets none of our files and no blocked signal. */
-static int command_spawn(struct command *command, const char *line, const int ends[STREAMS])
+/* Returns an error number, or 0. */
+static int command_close_our_files(posix_spawn_file_actions_t *files)
 {
-    char *const argv[] = {(char[]){"sh"}, (char[]){"-c"}, mem_text(line), NULL};
-    posix_spawn_file_actions_t files;
+#if __GLIBC_PREREQ(2, 34)
+    return posix_spawn_file_actions_addclosefrom_np(files, STDERR_FILENO + 1);
+#else
+    /* A file that another thread opens from now on is closed only by its own O_CLOEXEC. */
+    DIR *folder = opendir("/proc/self/fd");
+
+    if (folder == NULL) {
+        return errno;
+    }
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+
+        if (fd > STDERR_FILENO) {
+            posix_spawn_file_actions_addclose(files, fd);
+        }
+    }
+    closedir(folder);
+    return 0;
+#endif
+}
+
+int command_spawn(const char *path, char *const argv[], posix_spawn_file_actions_t *files,
+                  pid_t *child_out)
+{
     posix_spawnattr_t attributes;
     sigset_t none;
     sigset_t usual;
-    int cause;
+    int cause = command_close_our_files(files);
 
+    if (cause != 0) {
+        return cause;
+    }
     sigemptyset(&none);
     sigemptyset(&usual);
     sigaddset(&usual, SIGPIPE);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, ends[PRINTED], STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, ends[COMPLAINTS], STDERR_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
                                               POSIX_SPAWN_SETSIGDEF);
     posix_spawnattr_setpgroup(&attributes, 0);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &usual);
-    cause = posix_spawn(&command->child, "/bin/sh", &files, &attributes, argv, environ);
+    cause = posix_spawn(child_out, path, files, &attributes, argv, environ);
     posix_spawnattr_destroy(&attributes);
+    return cause;
+}
+
+static int command_spawn_shell(struct command *command, const char *line, const int ends[STREAMS])
+{
+    char *const argv[] = {(char[]){"sh"}, (char[]){"-c"}, mem_text(line), NULL};
+    posix_spawn_file_actions_t files;
+    int cause;
+
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, ends[PRINTED], STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, ends[COMPLAINTS], STDERR_FILENO);
+    cause = command_spawn("/bin/sh", argv, &files, &command->child);
     posix_spawn_file_actions_destroy(&files);
     free(argv[2]);
     return cause;
@@ -79,7 +113,7 @@ static bool command_start(struct command *command, const char *line, struct err 
         command->fds[i] = pipe_ends[0];
         ends[i] = pipe_ends[1];
     }
-    cause = cause != 0 ? cause : command_spawn(command, line, ends);
+    cause = cause != 0 ? cause : command_spawn_shell(command, line, ends);
     for (size_t i = 0; i < STREAMS; i++) {
         if (ends[i] >= 0) {
             close(ends[i]);

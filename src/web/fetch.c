@@ -2,6 +2,7 @@
  * has written all of it and closed the socket. */
 #include "web/fetch.h"
 
+#include "base/command.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/threads.h"
@@ -69,33 +70,18 @@ void fetch_shown(const char *url, char shown[FETCH_SHOWN_SIZE])
     text_clean(shown, FETCH_SHOWN_SIZE);
 }
 
-/* The child gets the socket as its standard input and output, and none of our files. It leads a
- * process group of its own: Ctrl-C is for us, and what the child starts ends with it. */
+/* The child gets the socket as its standard input and output. */
 static int spawn(int fd, pid_t *child_out)
 {
     char *const argv[] = {(char *)CHILD_NAME, NULL};
     posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    sigset_t usual;
     int cause;
 
-    sigemptyset(&none);
-    sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, fd, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&files, fd, STDOUT_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-                                              POSIX_SPAWN_SETSIGDEF);
-    posix_spawnattr_setpgroup(&attributes, 0);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &usual);
     /* Also when the program's file has been replaced by a newer one. */
-    cause = posix_spawn(child_out, "/proc/self/exe", &files, &attributes, argv, environ);
-    posix_spawnattr_destroy(&attributes);
+    cause = command_spawn("/proc/self/exe", argv, &files, child_out);
     posix_spawn_file_actions_destroy(&files);
     return cause;
 }

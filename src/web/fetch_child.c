@@ -3,6 +3,7 @@
  * A second thread ends it when the parent is gone, or the time over, whatever libcurl waits for. */
 #include "web/fetch_child.h"
 
+#include "base/archive.h"
 #include "base/mem.h"
 
 #include <curl/curl.h>
@@ -224,8 +225,13 @@ static void set_tls(const struct asking *asking, const struct fetch_tls *tls)
 {
     __typeof__(curl_easy_setopt) *set = asking->curl.easy_setopt;
     CURL *handle = asking->handle;
+    const char *host_file;
     struct stat file;
 
+    if (archive_ca_file(&host_file)) {
+        set(handle, CURLOPT_CAINFO, host_file);
+        set(handle, CURLOPT_PROXY_CAINFO, host_file);
+    }
     if (tls->ca_file != NULL) {
         bool is_folder = stat(tls->ca_file, &file) == 0 && S_ISDIR(file.st_mode);
 
