@@ -1,7 +1,6 @@
 /* The format is that of the AWS command line: [NAME] in credentials, [profile NAME] or [default] in
  * config, then `name = value`. Indented lines belong to the setting above them, and none of those
- * is for us. inih can't be used: its options are variables that config/ has set for its own files,
- * perhaps on another thread. */
+ * is for us. */
 #include "login/aws_files.h"
 
 #include "base/mem.h"
