@@ -31,15 +31,44 @@ if(NOT ONCESINK_TESTS)
   return()
 endif()
 
-# ── cmocka: each FOLDER/test_NAME.c is a program, with the folder's support_*.c ─────────────────
-
-pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 set(test_environment
     ASAN_OPTIONS=allow_user_segv_handler=0:detect_leaks=1
     UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
     TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=${CMAKE_CURRENT_SOURCE_DIR}/support/tsan.suppressions
     ONCESINKD=${CMAKE_BINARY_DIR}/oncesinkd
     ONCESINK_RECOVER=${CMAKE_BINARY_DIR}/oncesink-recover)
+
+# ── broker/FOLDER/NAME.c is run by test_NAME.py beside it ───────────────────────────────────────
+
+file(GLOB probes CONFIGURE_DEPENDS broker/*/*.c)
+foreach(probe IN LISTS probes)
+  add_program(broker ${probe} tests/broker)
+  target_link_libraries(${target} PRIVATE oncesink)
+endforeach()
+
+# ── fuzz/fuzz_NAME.c replays fuzz/corpus/NAME as a plain test ───────────────────────────────────
+
+file(GLOB fuzzers CONFIGURE_DEPENDS fuzz/fuzz_*.c)
+foreach(fuzzer IN LISTS fuzzers)
+  cmake_path(GET fuzzer STEM name)
+  string(REPLACE "fuzz_" "" subject ${name})
+  add_executable(${name} ${fuzzer} fuzz/replay.c)
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/fuzz)
+  # LLVMFuzzerTestOneInput is called by libFuzzer, which has no header for it.
+  target_compile_options(${name} PRIVATE -Wno-missing-prototypes)
+  target_link_libraries(${name} PRIVATE oncesink)
+  add_test(NAME fuzz/${subject} COMMAND ${name} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${subject}
+           WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+  set_tests_properties(fuzz/${subject} PROPERTIES LABELS fuzz TIMEOUT 600
+                       ENVIRONMENT "${test_environment}")
+endforeach()
+target_link_libraries(fuzz_simulate PRIVATE simulate)
+
+# ── cmocka: each FOLDER/test_NAME.c is a program, with the folder's support_*.c ─────────────────
+
+if(NOT CMOCKA_FOUND)
+  return()
+endif()
 
 # add_cmocka_tests(FOLDER TIMEOUT_S [FURTHER_SUPPORT...])
 function(add_cmocka_tests folder timeout_s)
@@ -67,29 +96,3 @@ target_link_libraries(unit_test_simulate PRIVATE simulate)
 target_link_libraries(flow_test_demo_reader PRIVATE demo_reader)
 target_link_options(flow_test_client_end PRIVATE
                     LINKER:--wrap=pthread_rwlock_wrlock,--wrap=mtx_unlock)
-
-# ── broker/FOLDER/NAME.c is run by test_NAME.py beside it ───────────────────────────────────────
-
-file(GLOB probes CONFIGURE_DEPENDS broker/*/*.c)
-foreach(probe IN LISTS probes)
-  add_program(broker ${probe} tests/broker)
-  target_link_libraries(${target} PRIVATE oncesink)
-endforeach()
-
-# ── fuzz/fuzz_NAME.c replays fuzz/corpus/NAME as a plain test ───────────────────────────────────
-
-file(GLOB fuzzers CONFIGURE_DEPENDS fuzz/fuzz_*.c)
-foreach(fuzzer IN LISTS fuzzers)
-  cmake_path(GET fuzzer STEM name)
-  string(REPLACE "fuzz_" "" subject ${name})
-  add_executable(${name} ${fuzzer} fuzz/replay.c)
-  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/fuzz)
-  # LLVMFuzzerTestOneInput is called by libFuzzer, which has no header for it.
-  target_compile_options(${name} PRIVATE -Wno-missing-prototypes)
-  target_link_libraries(${name} PRIVATE oncesink)
-  add_test(NAME fuzz/${subject} COMMAND ${name} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${subject}
-           WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
-  set_tests_properties(fuzz/${subject} PROPERTIES LABELS fuzz TIMEOUT 600
-                       ENVIRONMENT "${test_environment}")
-endforeach()
-target_link_libraries(fuzz_simulate PRIVATE simulate)

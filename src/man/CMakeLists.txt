@@ -1,10 +1,5 @@
 # NAME.SECTION.md, which GitHub shows as it is, becomes the page man/NAME.SECTION.
 
-find_program(LOWDOWN lowdown)
-if(NOT LOWDOWN)
-  message(FATAL_ERROR "lowdown is missing, which makes the manual pages: run tools/setup build, "
-                      "or install the Debian package lowdown")
-endif()
 file(GLOB manuals RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.md)
 set(manual_pages "")
 foreach(manual IN LISTS manuals)
