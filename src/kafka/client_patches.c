@@ -6,6 +6,17 @@
 #include <assert.h>
 #include <string.h>
 
+const char *client_unpatched_cost(void)
+{
+#ifdef ONCESINK_RDKAFKA_STOCK
+    return "This librdkafka is unpatched: an idempotent job can lose old records in one rare\n"
+           "case, compressed records may exceed the memory limit, and jobs are slower.\n"
+           "See \"What it relies on\" in oncesinkd(8).\n";
+#else
+    return "";
+#endif
+}
+
 void client_fetch_wait(rd_kafka_t *consumer, int wait_ms)
 {
 #ifdef ONCESINK_RDKAFKA_FETCH_WAIT
