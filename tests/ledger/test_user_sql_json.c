@@ -487,7 +487,7 @@ static void a_name_is_found_however_it_is_written(void **state)
         sqlite3_bind_text(ask, 1, CASES[i].json, -1, SQLITE_STATIC);
         sqlite3_bind_text(ask, 2, CASES[i].path, -1, SQLITE_STATIC);
         assert_int_equal(sqlite3_step(ask), SQLITE_ROW);
-        assert_string_equal(sqlite3_column_text(ask, 0), CASES[i].expected);
+        assert_string_equal((const char *)sqlite3_column_text(ask, 0), CASES[i].expected);
         sqlite3_reset(ask);
     }
     sqlite3_finalize(ask);
@@ -496,7 +496,7 @@ static void a_name_is_found_however_it_is_written(void **state)
         SQLITE_OK);
     sqlite3_bind_text(ask, 1, "{\"gr\\u00f6\\u00dfe\":5, \"a\":1.50}", -1, SQLITE_STATIC);
     assert_int_equal(sqlite3_step(ask), SQLITE_ROW);
-    assert_string_equal(sqlite3_column_text(ask, 0), "{\"a\":1.50}");
+    assert_string_equal((const char *)sqlite3_column_text(ask, 0), "{\"a\":1.50}");
     sqlite3_finalize(ask);
     side_close(&side);
     user_sql_json_free(fast);
@@ -524,7 +524,7 @@ static void a_text_with_a_zero_is_whole(void **state)
 
         assert_int_equal(sqlite3_prepare_v2(side.db, text, -1, &ask, NULL), SQLITE_OK);
         assert_int_equal(sqlite3_step(ask), SQLITE_ROW);
-        assert_string_equal(sqlite3_column_text(ask, 0), "780079");
+        assert_string_equal((const char *)sqlite3_column_text(ask, 0), "780079");
         sqlite3_finalize(ask);
         sqlite3_free(text);
     }
