@@ -1,0 +1,35 @@
+"""All C files compile for arm64 without a warning, and the unit tests pass under qemu.
+
+The cross compiler and the libraries are those of a bare Debian 13, so this machine gets no foreign
+architecture. qemu keeps the host's order of memory accesses: a missing barrier doesn't show here.
+"""
+
+import shutil
+
+from bare_debian import BareDebian
+from machine import CHECKOUT
+
+TOOLS = "cmake gcc-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build pkgconf-bin qemu-user"
+FOR_ARM64 = """libcmocka-dev libcurl4-openssl-dev libjemalloc-dev liblz4-dev libmicrohttpd-dev libpq-dev
+    librdkafka-dev libsasl2-dev libsqlite3-dev libssl-dev libyyjson-dev pkgconf zlib1g-dev""".split()
+STEP_S_MAX = 3000
+
+
+def test_it_compiles_and_the_unit_tests_pass(tmp_path):
+    debian = BareDebian("trixie", tmp_path)
+    try:
+        shutil.copytree(CHECKOUT, debian.path("/source"), symlinks=True,
+                        ignore=shutil.ignore_patterns("build", ".git"))
+        for step in (
+            "dpkg --add-architecture arm64; apt-get -q update",
+            f"apt-get -qy install --no-install-recommends {TOOLS} " + " ".join(f"{name}:arm64" for name in FOR_ARM64),
+            "CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config cmake -S /source -B /build -G Ninja"
+            " -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64"
+            " -DCMAKE_BUILD_TYPE=Debug -DCMAKE_COMPILE_WARNING_AS_ERROR=ON -DONCESINK_FAILPOINTS=ON",
+            "ninja -C /build -j $(nproc) -k 0 --quiet",
+            "qemu-aarch64 /build/oncesinkd --version",
+            "ctest --test-dir /build -R ^unit/ -j $(nproc) --no-tests=error --output-on-failure",
+        ):
+            print(debian.run(step, timeout_s=STEP_S_MAX).stdout)
+    finally:
+        shutil.rmtree(debian.root)
