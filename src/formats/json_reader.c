@@ -2,14 +2,17 @@
  * of one record. */
 #include "formats/json_reader.h"
 
+#include "base/buffer.h"
 #include "base/mem.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
 
 enum {
     DEPTH_MAX = 900, /* every SQLite since 3.40 reads so many levels; some read no 1001 */
+    VERBATIM_DEPTH_MAX = 2000,
     POOL_BYTES = 32 * 1024,
 };
 
@@ -37,9 +40,44 @@ bool json_reader_is_deep(const char *text, size_t size)
     return is_deeper(text, size, JSON_READER_DEPTH_MAX);
 }
 
-static yyjson_val *text_parse(struct json_reader *reader)
+/* `at` is after a backslash, and before `end`. */
+static bool escape_is_valid(const char *at, const char *end)
 {
-    bool fits = yyjson_read_max_memory_usage(reader->size, 0) <= POOL_BYTES;
+    for (int i = 1; *at == 'u' && i <= 4; i++) {
+        if (at + i == end || !isxdigit((unsigned char)at[i])) {
+            return false;
+        }
+    }
+    return strchr("\"\\/bfnrtu", *at) != NULL;
+}
+
+/* Escapes each escape, so that parsing brings it back. Leaves `out` empty if a string has a wrong
+ * escape or a control character: yyjson would let these pass. */
+static void text_escape(const char *at, size_t size, struct buffer *out)
+{
+    const char *end = at + strnlen(at, size);
+    char *to = buffer_room(out, 2 * size);
+    bool quoted = false;
+
+    for (; at < end; *to++ = *at++) {
+        if (*at == '\\') {
+            if (++at == end || !escape_is_valid(at, end)) {
+                return;
+            }
+            to = mempcpy(to, "\\\\\\", *at == '"' || *at == '\\' ? 3 : 2);
+        } else if (quoted && (unsigned char)*at < ' ') {
+            return;
+        } else {
+            quoted ^= *at == '"';
+        }
+    }
+    out->size = (size_t)(to - out->at);
+}
+
+static yyjson_val *text_parse(struct json_reader *reader, char *text, size_t size)
+{
+    const yyjson_read_flag flags = reader->is_verbatim ? YYJSON_READ_ALLOW_INVALID_UNICODE : 0;
+    bool fits = yyjson_read_max_memory_usage(size, 0) <= POOL_BYTES;
     yyjson_alc pool;
 
     if (reader->pool == NULL) {
@@ -47,11 +85,11 @@ static yyjson_val *text_parse(struct json_reader *reader)
     }
     yyjson_doc_free(reader->doc);
     fits = fits && yyjson_alc_pool_init(&pool, reader->pool, POOL_BYTES);
-    reader->doc = yyjson_read_opts(reader->text, reader->size, YYJSON_READ_NUMBER_AS_RAW,
-                                   fits ? &pool : NULL, NULL);
+    reader->doc =
+        yyjson_read_opts(text, size, flags | YYJSON_READ_NUMBER_AS_RAW, fits ? &pool : NULL, NULL);
     /* A text with few values can't be deep, and most are spared the look. */
     if (yyjson_doc_get_val_count(reader->doc) > DEPTH_MAX &&
-        is_deeper(reader->text, reader->size, DEPTH_MAX)) {
+        is_deeper(text, size, reader->is_verbatim ? VERBATIM_DEPTH_MAX : DEPTH_MAX)) {
         return NULL;
     }
     return yyjson_doc_get_root(reader->doc);
@@ -68,7 +106,15 @@ yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_
     }
     memcpy(reader->text, text, size);
     reader->size = size;
-    reader->root = text_parse(reader);
+    if (reader->is_verbatim) {
+        struct buffer escaped = {0};
+
+        text_escape(text, size, &escaped);
+        reader->root = text_parse(reader, escaped.at, escaped.size);
+        buffer_deinit(&escaped);
+    } else {
+        reader->root = text_parse(reader, reader->text, size);
+    }
     return reader->root;
 }
 
@@ -77,5 +123,5 @@ void json_reader_reset(struct json_reader *reader)
     yyjson_doc_free(reader->doc);
     free(reader->pool);
     free(reader->text);
-    *reader = (struct json_reader){0};
+    *reader = (struct json_reader){.is_verbatim = reader->is_verbatim};
 }

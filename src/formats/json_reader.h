@@ -7,6 +7,11 @@
 
 /* Zero at first. */
 struct json_reader {
+    /* The caller's choice: strings and names keep their escapes. Such a reader takes exactly what
+     * SQLite 3.40 takes: also lone surrogates, bytes that aren't UTF-8, and 2000 levels. The text
+     * ends at a zero byte. */
+    bool is_verbatim;
+
     /* Of the text that was read last. */
     char *text;
     size_t size;
@@ -19,13 +24,13 @@ struct json_reader {
 };
 
 /* The tree holds until the next call; its numbers are YYJSON_TYPE_RAW. The same text again costs
- * only a comparison. NULL: it isn't JSON, or so deep that SQLite's versions differ about it. */
+ * only a comparison. NULL: it isn't JSON, or too deep. */
 struct yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_t size);
 
 /* Frees all that it holds. It can go on reading. */
 void json_reader_reset(struct json_reader *reader);
 
-/* SQLite calls a text with more levels malformed. The words say what is wrong with it. */
+/* A newer SQLite calls a text with more levels malformed. The words say what is wrong with it. */
 enum { JSON_READER_DEPTH_MAX = 1000 };
 #define JSON_READER_TOO_DEEP "is too deep: more than 1000 lists and objects are inside each other"
 

@@ -21,7 +21,7 @@
 enum { READ, WRITE_TEXT, STATEMENTS };
 
 static const char *const SQL[STATEMENTS] = {
-    [READ] = "SELECT json(?1)",
+    [READ] = "SELECT iif(json_valid(?1), json(?1), '')", /* json() may take JSON5 */
     [WRITE_TEXT] = "SELECT json_quote(?1)",
 };
 
@@ -328,7 +328,7 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
     arena_free(&json->bytes);
     if (code == SQLITE_ROW && ledger_text(row, 0)[0] == '{') {
         ok = read_object(json, ledger_text(row, 0), text, &record, err);
-    } else if (code == SQLITE_ROW || code == SQLITE_ERROR) {
+    } else if (code == SQLITE_ROW) {
         ok = refuse_text(text, err);
     } else {
         ok = err_set(err, ERR_FAILED, code, "can't be read: %s", sqlite3_errstr(code));

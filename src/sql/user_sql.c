@@ -8,8 +8,10 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_list.h"
+#include "ledger/ledger_state.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { LOOK_EVERY = 20000 }; /* steps of SQLite's machine between two looks at the clock */
 
@@ -93,6 +95,27 @@ static bool check_encoding(const struct user_sql *sql, struct err *err)
         "a string that isn't UTF-8 (is it Windows-1252?): save the file as UTF-8");
 }
 
+/* [txn] Notes SQLite's version, and warns if the SQL has run with another one before. */
+static bool note_sqlite_version(const struct user_sql *sql, int64_t wall_ms, struct err *err)
+{
+    static const char KIND[] = "sqlite";
+    const char *now = sqlite3_libversion();
+    char *before = NULL;
+    bool ok = ledger_state_find(sql->ledger, KIND, "", &before, err);
+
+    if (ok && (before == NULL || strcmp(before, now) != 0)) {
+        ok = ledger_state_put(sql->ledger, KIND, "", now, wall_ms, err);
+        if (ok && before != NULL) {
+            log_warning("%s: SQLite has changed from %s to %s. Some functions, such as round(), "
+                        "sum() and date(), may give other results: see \"SQLite's versions\" in "
+                        "oncesink-sql(7)",
+                        sql->file, before, now);
+        }
+    }
+    free(before);
+    return ok;
+}
+
 /* [txn] In the order of the text, so that each statement sees the tables made before it. */
 bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
 {
@@ -113,7 +136,7 @@ bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct err *err)
         }
     }
     user_sql_names_reset(&names);
-    return ok;
+    return ok && (sql->text[0] == '\0' || note_sqlite_version(sql, wall_ms, err));
 }
 
 /* SQLite calls this while a statement runs; anything but 0 ends it. An index of a large table may

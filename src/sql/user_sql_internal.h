@@ -109,13 +109,21 @@ MUST_CHECK bool user_sql_headers_read(struct bytes *headers, char **made_out);
 
 /* ---- user_sql_json.c ---- */
 
+/* SQLite 3.45 brought it. The library may be newer than the header, and may demand it; older ones
+ * ignore it. */
+#ifndef SQLITE_RESULT_SUBTYPE
+#define SQLITE_RESULT_SUBTYPE 0x001000000
+#endif
+
+enum { SUBTYPE_JSON = 'J' }; /* tells other JSON functions that a text is JSON */
+
 struct user_sql_json;
 struct yyjson_val;
 
 /* The value parsed; it holds until the next call. NULL: it isn't plain JSON. */
 struct yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value *value);
 
-/* Replaces SQLite's functions that look into a JSON text by faster ones with the same results.
+/* Replaces SQLite's functions that look into a JSON text by faster ones with the results of 3.40.
  * False: SQLite had no memory; free it then, too. */
 MUST_CHECK bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out);
 
@@ -130,6 +138,12 @@ void user_sql_json_forget(struct user_sql_json *json);
 
 /* The functions must not be called any more. Accepts NULL. */
 void user_sql_json_free(struct user_sql_json *json);
+
+/* ---- user_sql_json_write.c ---- */
+
+/* Replaces the functions that write JSON, as far as this SQL needs it with that `version`
+ * (sqlite3_libversion_number). False: SQLite had no memory. */
+MUST_CHECK bool user_sql_json_write_add(sqlite3 *db, const char *text, int version);
 
 /* ---- user_sql_schema.c ---- */
 

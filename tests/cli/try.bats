@@ -580,3 +580,18 @@ END
     run_it --check
     [ "$status" -eq 0 ]
 }
+
+@test "another version of SQLite brings one warning, which a trial doesn't use up" {
+    echo 'INSERT INTO output (value) SELECT round(value, 2) FROM batch;' >p.sql
+    echo '{"payload":1}' >sample
+    run_it --init
+    [[ $status -eq 0 && $complaints != *SQLite* ]]
+    sqlite3 orders.db "UPDATE oncesink_state SET value = '3.39.0' WHERE kind = 'sqlite'"
+    for mode in --check --try --init; do
+        run_it $mode
+        [ "$status" -eq 0 ]
+        [ "$(grep -c 'p.sql: SQLite has changed from 3.39.0 to 3' complaints)" -eq 1 ]
+    done
+    run_it --init
+    [[ $status -eq 0 && $complaints != *SQLite* ]]
+}

@@ -164,6 +164,7 @@ static void what_is_no_record_is_refused(void **state)
     } CASES[] = {
         {"", "isn't an object of JSON"},
         {"nonsense", "isn't an object of JSON"},
+        {"{payload:1,}", "isn't an object of JSON"},
         {"[1]", "isn't an object of JSON"},
         {"{\"payload\":\"a\"", "isn't an object of JSON"},
         {"{\"value\":\"a\"}", "has no `payload`"},

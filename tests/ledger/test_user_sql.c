@@ -7,6 +7,7 @@
 #include "protocol/packed_headers.h"
 
 #include <setjmp.h>
+#include <sqlite3.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -217,8 +218,10 @@ static void an_index_that_another_version_made_is_named(void **state)
     (void)state;
     tell(&place, "CREATE TABLE t (value TEXT); CREATE INDEX i ON t (value ->> 'id'); "
                  "INSERT INTO t VALUES ('{\"id\":13835058055282163712}')");
-    assert_says(try_it(SQL, VALUES("a")), "an index doesn't agree with its table");
-    tell(&place, "DROP INDEX i");
+    if (sqlite3_libversion_number() < 3053000) { /* later ones mend the index by themselves */
+        assert_says(try_it(SQL, VALUES("a")), "an index doesn't agree with its table");
+        tell(&place, "DROP INDEX i");
+    }
     assert_string_equal(try_it(SQL, VALUES("a")), "");
     assert_int_equal(ask_integer(&place, "SELECT count(*) FROM t"), 0);
 }

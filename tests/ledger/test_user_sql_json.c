@@ -1,6 +1,7 @@
-/* The JSON functions that the user's SQL gets, beside SQLite's own: random texts and paths, sound
- * and broken ones. Results, types, errors and subtypes must be the same, except where SQLite's
- * would be wrong. The seed of a case that differs is printed. */
+/* The JSON functions that the user's SQL gets, with random texts and paths, sound and broken ones.
+ * Results, types, errors and subtypes must be those of SQLite 3.40, except where these would be
+ * wrong. With that version each answer is compared, and the seed of one that differs is printed.
+ * With every version, a checksum of the answers must be the one that was found with 3.40. */
 #include "sql/user_sql_internal.h"
 
 #include <inttypes.h>
@@ -25,6 +26,7 @@ enum {
 static const char *const ASK[] = {
     "SELECT json(?1), json_array(json(?1))",
     "SELECT json_valid(?1), json_array(json_valid(?1))",
+    "SELECT json_type(?1), json_array(json_type(?1))",
     "SELECT json_type(?1, ?2), json_array(json_type(?1, ?2))",
     "SELECT json_extract(?1, ?2), json_array(json_extract(?1, ?2))",
     "SELECT ?1 -> ?2, json_array(?1 -> ?2)",
@@ -363,6 +365,34 @@ static bool is_uncut(sqlite3_stmt *own, sqlite3_stmt *fast)
                   (const char *)sqlite3_column_text(fast, 0)) == 0;
 }
 
+static uint64_t checksum;
+
+static void checksum_add(const void *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        checksum = checksum * 1000003 + ((const unsigned char *)bytes)[i] + 1;
+    }
+}
+
+/* Without real numbers, whose last bit depends on SQLite's build. */
+static void checksum_add_answer(sqlite3_stmt *answer)
+{
+    const char *words = sqlite3_errmsg(sqlite3_db_handle(answer));
+    char type;
+
+    if (sqlite3_data_count(answer) == 0) {
+        checksum_add(words, strlen(words));
+        return;
+    }
+    type = (char)sqlite3_column_type(answer, 0);
+    checksum_add(&type, 1);
+    for (int i = 0; type != SQLITE_FLOAT && i < 2; i++) {
+        const void *bytes = sqlite3_column_blob(answer, i);
+
+        checksum_add(bytes, (size_t)sqlite3_column_bytes(answer, i));
+    }
+}
+
 static void compare(struct library *sides, const struct text *json, const struct text *path,
                     unsigned number)
 {
@@ -377,10 +407,13 @@ static void compare(struct library *sides, const struct text *json, const struct
     }
     same = sqlite3_step(own) == sqlite3_step(fast) &&
            sqlite3_extended_errcode(sides[0].db) == sqlite3_extended_errcode(sides[1].db) &&
-           strcmp(sqlite3_errmsg(sides[0].db), sqlite3_errmsg(sides[1].db)) == 0 &&
-           ((is_same(own, fast, 0) && is_same(own, fast, 1)) || is_large_integer(own, fast) ||
-            is_uncut(own, fast));
-    if (!same && !has_escaped_name(json, path) && !is_respelled(which, json)) {
+           (sqlite3_data_count(own) > 0 ||
+            strcmp(sqlite3_errmsg(sides[0].db), sqlite3_errmsg(sides[1].db)) == 0);
+    checksum_add_answer(fast);
+    same = same && ((is_same(own, fast, 0) && is_same(own, fast, 1)) ||
+                    is_large_integer(own, fast) || is_uncut(own, fast));
+    if (!same && sqlite3_libversion_number() < 3041000 && !has_escaped_name(json, path) &&
+        !is_respelled(which, json)) {
         fail_msg("text %u, SQLite %s: %s\nX (%zu bytes): %.*s\nP: %.*s\nSQLite: %s (%s)\n"
                  "here:   %s (%s)",
                  number, sqlite3_libversion(), ASK[which], json->size, (int)json->size, json->at,
@@ -392,7 +425,7 @@ static void compare(struct library *sides, const struct text *json, const struct
     sqlite3_reset(fast);
 }
 
-static void random_questions_have_the_answers_of_sqlite(void **state)
+static void random_questions_have_the_answers_of_sqlite_3_40(void **state)
 {
     const unsigned questions = getenv("ONCESINK_FULL") != NULL ? QUESTIONS_FULL : QUESTIONS;
     static struct text json;
@@ -409,6 +442,9 @@ static void random_questions_have_the_answers_of_sqlite(void **state)
         for (int i = 0; i < QUESTIONS_OF_A_TEXT; i++) {
             make_path(&path);
             compare(sides, &json, &path, number);
+        }
+        if (number == QUESTIONS / QUESTIONS_OF_A_TEXT) {
+            assert_int_equal(checksum, UINT64_C(0xac6e20e10b3bd5fb));
         }
     }
     side_close(&sides[0]);
@@ -502,7 +538,7 @@ static void a_name_is_found_however_it_is_written(void **state)
     user_sql_json_free(fast);
 }
 
-/* Also with paths and texts that are left to SQLite's own functions. */
+/* Also in texts that only a verbatim reader takes. */
 static void a_text_with_a_zero_is_whole(void **state)
 {
     static const char *const WAYS[] = {
@@ -538,7 +574,7 @@ int main(void)
         cmocka_unit_test(a_name_is_found_however_it_is_written),
         cmocka_unit_test(a_text_with_a_zero_is_whole),
         cmocka_unit_test(rows_of_one_shape_have_the_answers_of_sqlite),
-        cmocka_unit_test(random_questions_have_the_answers_of_sqlite),
+        cmocka_unit_test(random_questions_have_the_answers_of_sqlite_3_40),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
