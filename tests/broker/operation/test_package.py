@@ -1,13 +1,18 @@
-"""The Debian package: on a machine with systemd as oncesinkd(8) tells, and on bare Debians."""
+"""The Debian package: on a machine with systemd as oncesinkd(8) tells, and from a clone on bare Debians."""
 
+import functools
+import http.server
+import pathlib
 import re
 import shutil
 import subprocess
+import threading
 
 import pytest
 
-from bare_debian import BareDebian
+from bare_debian import BareDebian, mirror
 from control_group import MemoryLimit
+from dockerfile import BUILD_STAGE, LAST_STAGE, follow, make_context
 from full import in_full_size
 from machine import CHECKOUT, Machine
 from manual import blocks
@@ -80,9 +85,61 @@ def test_it_installs_upgrades_and_goes(package, new_job):
     job.assert_exactly_once(2 * COUNT)
 
 
-def docker_steps():
-    """What the Dockerfile does before it runs the program."""
-    return re.findall(r"^RUN (.*)$", (CHECKOUT / "tools/docker/Dockerfile").read_text(), re.M)
+def test_the_dockerfile_gets_every_file_that_the_build_reads(tmp_path):
+    follow(BUILD_STAGE, tmp_path, lambda command: None, {"": make_context(CHECKOUT, tmp_path / "context")})
+    source = tmp_path / "oncesink"
+    subprocess.run(["cmake", "--preset", "release"], cwd=source, check=True, stdout=subprocess.DEVNULL)
+    installed = re.findall(rf'"({source}/(?!build/)[^"]+)"', (source / "build/release/cmake_install.cmake").read_text())
+    assert installed and [file for file in installed if not pathlib.Path(file).exists()] == []
+
+
+def clone(folder):
+    """Of the last commit. It lacks the addresses of the libraries' makers: no test asks them."""
+    subprocess.run(["git", "clone", "-q", "--depth=1", CHECKOUT.as_uri(), folder], check=True)
+    subprocess.run(["sed", "-i", "/ https:/d", folder / "tools/sources.txt"], check=True)
+    return folder
+
+
+def build_in(debian, command, user="root"):
+    """With ccache, so that the second user's build is short."""
+    return debian.run(f"HOME=~{user}; export HOME CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_DIR=/var/tmp/ccache "
+                      f"CCACHE_UMASK=0 CCACHE_BASEDIR=/ CCACHE_NOHASHDIR=1; {command}", user=user, timeout_s=3600).stdout
+
+
+@pytest.fixture(scope="module")
+def builder(tmp_path_factory):
+    """The Dockerfile's first stage. Its apt reads a list of mirrors, as in Debian's cloud images."""
+    folder = tmp_path_factory.mktemp("builder")
+    debian = BareDebian("bookworm", folder)
+    try:
+        debian.path("/etc/apt/mirrors").write_text(mirror() + "\n")
+        debian.path("/etc/apt/sources.list").write_text("deb mirror+file:///etc/apt/mirrors bookworm main\n")
+        debian.run("apt-get update; apt-get install -y ccache; rm -r /var/lib/apt/lists/*")
+        follow(BUILD_STAGE, debian.root, functools.partial(build_in, debian),
+               {"": make_context(clone(folder / "clone"), folder / "context")})
+        yield debian
+    finally:
+        shutil.rmtree(folder)
+
+
+@in_full_size
+def test_the_demo_runs_as_root_and_as_a_user_without_a_debian_mirror(builder):
+    assert re.search(r"doubled +0", build_in(builder, "/oncesink/tools/demo"))
+
+    builder.run("/oncesink/tools/library fetch /srv librdkafka yyjson; rm /etc/apt/sources.list; useradd -m ada")
+    pins = clone(builder.path("/home/ada/oncesink")) / "tools/sources.txt"
+    builder.run("chown -R ada: /home/ada")
+    files = functools.partial(http.server.SimpleHTTPRequestHandler, directory=builder.path("/srv"))
+    with http.server.HTTPServer(("127.0.0.1", 0), files) as makers:
+        address = f"http://127.0.0.1:{makers.server_port}"
+        pins.write_text(re.sub(r"^(\w+) +(\S+) +(\w+) debian:.*(\.tar\..*)", rf"\g<0>\n\1 \2 \3 {address}/\1-\2\4",
+                               pins.read_text(), flags=re.M))
+        threading.Thread(target=makers.serve_forever).start()
+        try:
+            said = build_in(builder, "~/oncesink/tools/demo", user="ada")
+        finally:
+            makers.shutdown()
+    assert said.count(f"fetching {address}") == 2 and re.search(r"doubled +0", said), said
 
 
 def copy_in_a_pod(debian, job, folder):
@@ -103,15 +160,13 @@ def copy_in_a_pod(debian, job, folder):
 
 @in_full_size
 @pytest.mark.parametrize("release", ["trixie", "bookworm"])
-def test_a_container_copies(package, new_job, tmp_path, release):
-    """The Dockerfile's steps, each in a bare Debian. Then a job runs there as the pod of tools/kubernetes."""
+def test_a_container_copies(builder, new_job, tmp_path, release):
+    """The Dockerfile's last stage, in a bare Debian. Then a job runs there as the pod of tools/kubernetes."""
     job = new_job()
     job.feed(COUNT)
     debian = BareDebian(release, tmp_path)
     try:
-        shutil.copy(package, debian.path("/tmp"))
-        for step in docker_steps():
-            debian.run(step)
+        follow(LAST_STAGE, debian.root, debian.run, {"build": builder.root})
         debian.path("/etc/oncesink/job.conf").write_text(settings_of(job))
         debian.run("cd /var/lib/oncesink; oncesinkd --until-end /etc/oncesink/job.conf", user="oncesink")
         assert debian.run("oncesink-recover verify /var/lib/oncesink/*.db").stdout == "sound\n"
