@@ -78,7 +78,7 @@ elseif(ONCESINK_SYSTEM_RDKAFKA STREQUAL AUTO OR NOT ONCESINK_SYSTEM_RDKAFKA)
   set(rdkafka_name librdkafka)
   set(setup_for build)
   if(ONCESINK_SANITIZE STREQUAL thread)
-    set(rdkafka_name librdkafka-tsan) # instrumented: tools/setup says why
+    set(rdkafka_name librdkafka-tsan) # instrumented: tools/library says why
     set(setup_for test)
   endif()
   find_root("${ONCESINK_RDKAFKA_ROOT}" ${rdkafka_name}-2.8.* rdkafka_root)
