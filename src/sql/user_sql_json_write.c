@@ -33,7 +33,7 @@ static void append_string(sqlite3_str *json, struct bytes text)
         const unsigned char letter = (unsigned char)text.at[i];
 
         if (letter < ' ' || letter == '"' || letter == '\\') {
-            const char *escaped = memchr(ESCAPED, letter, strlen(ESCAPED));
+            const char *escaped = letter == 0 ? NULL : strchr(ESCAPED, letter);
 
             sqlite3_str_append(json, text.at + done, (int)(i - done));
             done = i + 1;
