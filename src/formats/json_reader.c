@@ -2,7 +2,6 @@
  * of one record. */
 #include "formats/json_reader.h"
 
-#include "base/buffer.h"
 #include "base/mem.h"
 
 #include <ctype.h>
@@ -51,27 +50,27 @@ static bool escape_is_valid(const char *at, const char *end)
     return strchr("\"\\/bfnrtu", *at) != NULL;
 }
 
-/* Escapes each escape, so that parsing brings it back. Leaves `out` empty if a string has a wrong
- * escape or a control character: yyjson would let these pass. */
-static void text_escape(const char *at, size_t size, struct buffer *out)
+/* Escapes each escape, so that parsing brings it back. `out` has room for twice the size. Returns
+ * its size, or 0 if a string has a wrong escape or a control character: yyjson lets these pass. */
+static size_t text_escape(const char *at, size_t size, char *out)
 {
     const char *end = at + strnlen(at, size);
-    char *to = buffer_room(out, 2 * size);
+    char *to = out;
     bool quoted = false;
 
     for (; at < end; *to++ = *at++) {
         if (*at == '\\') {
             if (++at == end || !escape_is_valid(at, end)) {
-                return;
+                return 0;
             }
             to = mempcpy(to, "\\\\\\", *at == '"' || *at == '\\' ? 3 : 2);
         } else if (quoted && (unsigned char)*at < ' ') {
-            return;
+            return 0;
         } else {
             quoted ^= *at == '"';
         }
     }
-    out->size = (size_t)(to - out->at);
+    return (size_t)(to - out);
 }
 
 static yyjson_val *text_parse(struct json_reader *reader, char *text, size_t size)
@@ -107,11 +106,10 @@ yyjson_val *json_reader_read(struct json_reader *reader, const char *text, size_
     memcpy(reader->text, text, size);
     reader->size = size;
     if (reader->is_verbatim) {
-        struct buffer escaped = {0};
+        char *escaped = mem_grow(NULL, size + 1, 2);
 
-        text_escape(text, size, &escaped);
-        reader->root = text_parse(reader, escaped.at, escaped.size);
-        buffer_deinit(&escaped);
+        reader->root = text_parse(reader, escaped, text_escape(text, size, escaped));
+        free(escaped);
     } else {
         reader->root = text_parse(reader, reader->text, size);
     }
