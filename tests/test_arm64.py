@@ -28,6 +28,7 @@ def test_it_compiles_and_the_unit_tests_pass(tmp_path):
             " -DCMAKE_BUILD_TYPE=Debug -DCMAKE_COMPILE_WARNING_AS_ERROR=ON -DONCESINK_FAILPOINTS=ON",
             "ninja -C /build -j $(nproc) -k 0 --quiet",
             "qemu-aarch64 /build/oncesinkd --version",
+            "mount -t devpts devpts /dev/pts; "     # some tests open a terminal
             "ctest --test-dir /build -R ^unit/ -j $(nproc) --no-tests=error --output-on-failure",
         ):
             print(debian.run(step, timeout_s=STEP_S_MAX).stdout)
