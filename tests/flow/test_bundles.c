@@ -314,7 +314,8 @@ static void headers_count_with_all_their_bytes(void **state)
 {
     static const char NAME[300] = "a"; /* zero bytes belong to it */
     struct sending sending;
-    struct output_record record = {.headers = rd_kafka_headers_new(1), .cookie = sending.released};
+    struct output_record record = {
+        .headers = rd_kafka_headers_new(1), .timestamp_ms = now_ms, .cookie = sending.released};
     struct err err = {.kind = ERR_NONE};
 
     sending_open(&sending, *state, 0);
