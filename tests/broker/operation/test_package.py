@@ -101,9 +101,7 @@ def clone(folder):
 
 
 def build_in(debian, command, user="root"):
-    """With ccache, so that the second user's build is short."""
-    return debian.run(f"HOME=~{user}; export HOME CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_DIR=/var/tmp/ccache "
-                      f"CCACHE_UMASK=0 CCACHE_BASEDIR=/ CCACHE_NOHASHDIR=1; {command}", user=user, timeout_s=3600).stdout
+    return debian.run(f"HOME=~{user}; export HOME; {command}", user=user, timeout_s=3600).stdout
 
 
 @pytest.fixture(scope="module")
@@ -114,7 +112,7 @@ def builder(tmp_path_factory):
     try:
         debian.path("/etc/apt/mirrors").write_text(mirror() + "\n")
         debian.path("/etc/apt/sources.list").write_text("deb mirror+file:///etc/apt/mirrors bookworm main\n")
-        debian.run("apt-get update; apt-get install -y ccache; rm -r /var/lib/apt/lists/*")
+        debian.run("rm -rf /var/lib/apt/lists/*")
         follow(BUILD_STAGE, debian.root, functools.partial(build_in, debian),
                {"": make_context(clone(folder / "clone"), folder / "context")})
         yield debian
