@@ -20,8 +20,8 @@
 #include "ledger/ledger.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
-#include "parts/stage/pipeline.h"
 #include "parts/serde/schema_cache.h"
+#include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -271,7 +271,7 @@ static void check_target(struct check *check, bool is_copy, const char *topic,
 /* `are_copies`: outputs; else error topics. */
 static void check_targets(struct check *check, bool are_copies, const char *pattern)
 {
-    const struct config_list *inputs = &check->config->input_topics;
+    const struct strlist *inputs = &check->config->input_topics;
     char *before = NULL;
 
     for (size_t i = 0; i < inputs->count; i++) {
@@ -290,7 +290,7 @@ static void check_targets(struct check *check, bool are_copies, const char *patt
 /* SQL may name another topic in each row, so this one may not be needed. */
 static void check_default_topic(struct check *check)
 {
-    const struct config_list *inputs = &check->config->input_topics;
+    const struct strlist *inputs = &check->config->input_topics;
     const char *topic = check->default_topic;
     const struct topic_info *to = topic_sides_find(&check->metadata, SIDE_OUTPUTS, topic);
     int32_t partitions = 1;

@@ -76,12 +76,12 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
 
 void config_inputs_split(struct config *config)
 {
-    struct config_list *topics = &config->input_topics;
+    struct strlist *topics = &config->input_topics;
     size_t named = 0;
 
     for (size_t i = 0; i < topics->count; i++) {
         if (topics->items[i][0] == '^') {
-            config_list_add(&config->input_patterns, topics->items[i]);
+            strlist_add(&config->input_patterns, topics->items[i]);
         } else {
             topics->items[named++] = topics->items[i];
         }
@@ -90,7 +90,7 @@ void config_inputs_split(struct config *config)
 }
 
 /* Sets the marks of the topics that an entry of the list is about. */
-static void mark(const struct config_list *entries, const struct config_list *topics, bool *marks,
+static void mark(const struct strlist *entries, const struct strlist *topics, bool *marks,
                  bool value)
 {
     for (size_t i = 0; i < entries->count; i++) {
@@ -173,13 +173,13 @@ static bool has_room(const struct config *config, const char *topic)
             gives_a_name(config->error_topic, topic));
 }
 
-void config_inputs_choose(const struct config *config, const struct config_list *there,
-                          struct config_list *chosen_out, struct config_list *too_long_out)
+void config_inputs_choose(const struct config *config, const struct strlist *there,
+                          struct strlist *chosen_out, struct strlist *too_long_out)
 {
     bool *marks = mem_array(there->count, sizeof(*marks));
 
-    *chosen_out = (struct config_list){.items = mem_array(there->count, sizeof(char *))};
-    *too_long_out = (struct config_list){0};
+    *chosen_out = (struct strlist){.items = mem_array(there->count, sizeof(char *))};
+    *too_long_out = (struct strlist){0};
     mark(&config->input_patterns, there, marks, true);
     mark(&config->input_excluded, there, marks, false);
     for (size_t i = 0; i < there->count; i++) {
@@ -191,7 +191,7 @@ void config_inputs_choose(const struct config *config, const struct config_list 
         if (has_room(config, topic)) {
             chosen_out->items[chosen_out->count++] = mem_text(topic);
         } else {
-            config_list_add(too_long_out, mem_text(topic));
+            strlist_add(too_long_out, mem_text(topic));
         }
     }
     free(marks);
@@ -199,15 +199,15 @@ void config_inputs_choose(const struct config *config, const struct config_list 
 
 bool config_inputs_names(const struct config *config, const char *topic)
 {
-    const struct config_list named = {.items = config->input_topics.items,
-                                      .count = config->input_named};
+    const struct strlist named = {.items = config->input_topics.items,
+                                  .count = config->input_named};
 
-    return config_list_has(&named, topic);
+    return strlist_has(&named, topic);
 }
 
 bool config_inputs_lists(const struct config *config, const char *topic)
 {
-    const struct config_list *topics = &config->input_topics;
+    const struct strlist *topics = &config->input_topics;
     size_t found = topics->count - config->input_named;
 
     return config_inputs_names(config, topic) ||
@@ -218,15 +218,15 @@ bool config_inputs_lists(const struct config *config, const char *topic)
 bool config_inputs_has(const struct config *config, const char *topic)
 {
     char *name = mem_text(topic);
-    const struct config_list one = {.items = &name, .count = 1};
-    struct config_list chosen;
-    struct config_list too_long;
+    const struct strlist one = {.items = &name, .count = 1};
+    struct strlist chosen;
+    struct strlist too_long;
     bool has;
 
     config_inputs_choose(config, &one, &chosen, &too_long);
     has = chosen.count > 0 || config_inputs_names(config, topic);
-    config_list_deinit(&chosen);
-    config_list_deinit(&too_long);
+    strlist_deinit(&chosen);
+    strlist_deinit(&too_long);
     free(name);
     return has;
 }

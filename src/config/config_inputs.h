@@ -14,9 +14,9 @@ void config_inputs_split(struct config *config);
 /* Those of the topics in `there` that a pattern chooses, in their order. It never chooses topics
  * that begin with __, those of input.topics.exclude, nor, with one cluster, the one that
  * output.topic or error.topic names without {topic}. `too_long_out`: those that it would choose if
- * their outputs' names weren't longer than Kafka allows. config_list_deinit frees both. */
-void config_inputs_choose(const struct config *config, const struct config_list *there,
-                          struct config_list *chosen_out, struct config_list *too_long_out);
+ * their outputs' names weren't longer than Kafka allows. strlist_deinit frees both. */
+void config_inputs_choose(const struct config *config, const struct strlist *there,
+                          struct strlist *chosen_out, struct strlist *too_long_out);
 
 /* output.topic or error.topic could give this name, on the inputs' cluster. Whether the job does
  * write there, parts/patterns finds out. */

@@ -9,8 +9,8 @@
 #include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "core/topics_inputs.h"
 #include "core/topics_outputs.h"
 #include "kafka/client_cluster.h"
@@ -42,15 +42,15 @@ static int64_t topics_known_ms(const struct topic_info *info)
 
 /* ---- the start ---- */
 
-struct config_list topics_outputs_of(const struct config *config, const char *input)
+struct strlist topics_outputs_of(const struct config *config, const char *input)
 {
-    struct config_list outputs = {0};
+    struct strlist outputs = {0};
 
     if (config_kind(config)->pairs_topics) {
-        config_list_add(&outputs, config_topic_name(config->output_topic, input));
+        strlist_add(&outputs, config_topic_name(config->output_topic, input));
     }
     if (config->on_bad_record == ON_BAD_RECORD_SET_ASIDE) {
-        config_list_add(&outputs, config_topic_name(config->error_topic, input));
+        strlist_add(&outputs, config_topic_name(config->error_topic, input));
     }
     return outputs;
 }
@@ -64,13 +64,13 @@ static void topics_list(struct topics *topics)
 
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *input = config->input_topics.items[i];
-        struct config_list outputs = topics_outputs_of(config, input);
+        struct strlist outputs = topics_outputs_of(config, input);
 
         topic_sides_add(sides, SIDE_INPUTS, mem_text(input));
         for (size_t o = 0; o < outputs.count; o++) {
             topic_sides_add(sides, SIDE_OUTPUTS, mem_text(outputs.items[o]));
         }
-        config_list_deinit(&outputs);
+        strlist_deinit(&outputs);
     }
     for (size_t i = 0; i < topics->named_count; i++) {
         topic_sides_add(sides, SIDE_OUTPUTS, mem_text(topics->named[i]));
@@ -101,7 +101,7 @@ bool topics_open(struct topics *topics, struct err *err)
 /* True: every input partition has a leader. */
 static bool topics_have_leaders(const struct topics *topics)
 {
-    const struct config_list *inputs = &topics->config->input_topics;
+    const struct strlist *inputs = &topics->config->input_topics;
     bool have = true;
 
     for (size_t i = 0; have && i < inputs->count; i++) {
@@ -496,7 +496,7 @@ void topics_close(struct topics *topics)
         free(topics->named[i]);
     }
     free(topics->named);
-    config_list_deinit(&topics->left_out);
+    strlist_deinit(&topics->left_out);
     topic_pause_close(topics);
     ledger_inputs_deinit(&topics->inputs);
     outputs_deinit(&topics->outputs);

@@ -49,7 +49,7 @@ struct topics {
     bool access_judged;
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */
-    struct config_list left_out;  /* inputs, as the log has said */
+    struct strlist left_out;      /* inputs, as the log has said */
     struct topic_pause *paused;
     size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
@@ -146,8 +146,8 @@ MUST_CHECK bool topics_definition_make(const struct topics *topics,
 MUST_CHECK bool topics_definition_renew(struct topics *topics, struct err *err);
 
 /* Where the input's records go: to its output, if SQL doesn't decide, and to its error topic if
- * they are set aside there. config_list_deinit frees the names. */
-struct config_list topics_outputs_of(const struct config *config, const char *input);
+ * they are set aside there. strlist_deinit frees the names. */
+struct strlist topics_outputs_of(const struct config *config, const char *input);
 
 /* ── the ledger's offsets ────────────────────────────────────────────────────────────────────── */
 

@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "config/config_inputs.h"
-#include "config/config_list.h"
 #include "config/config_tools.h"
 #include "parts/create/create.h"
 #include "parts/topic_pause/topic_pause.h"
@@ -218,18 +218,18 @@ static bool definition_tell_left_out(struct topics *topics, const struct definit
                                      struct err *err)
 {
     const struct config *config = topics->config;
-    struct config_list before = topics->left_out;
+    struct strlist before = topics->left_out;
     bool ok = true;
 
-    topics->left_out = (struct config_list){0};
+    topics->left_out = (struct strlist){0};
     for (size_t i = 0; ok && i < config->input_topics.count; i++) {
         const char *topic = config->input_topics.items[i];
         bool is_read = definition_find_input(made, topic) >= 0;
 
         if (!is_read) {
-            config_list_add(&topics->left_out, mem_text(topic));
+            strlist_add(&topics->left_out, mem_text(topic));
         }
-        if (is_read != config_list_has(&before, topic) || topic_pause_why(topics, topic) != NULL) {
+        if (is_read != strlist_has(&before, topic) || topic_pause_why(topics, topic) != NULL) {
             continue;
         }
         struct err why = {.text = "isn't there: the job goes on without it"};
@@ -243,7 +243,7 @@ static bool definition_tell_left_out(struct topics *topics, const struct definit
         log_warning("input '%s' %s", topic, why.text);
         ok = runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "input '%s' %s", topic, why.text);
     }
-    config_list_deinit(&before);
+    strlist_deinit(&before);
     return ok;
 }
 

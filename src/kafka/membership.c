@@ -15,8 +15,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "kafka/client.h"
 
 #include <assert.h>
@@ -152,7 +152,7 @@ static void end_client(struct membership *membership)
 
 static bool subscribe(struct membership *membership, struct err *err)
 {
-    const struct config_list *topics = &membership->topics;
+    const struct strlist *topics = &membership->topics;
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)topics->count);
     rd_kafka_resp_err_t code;
 
@@ -187,7 +187,7 @@ static bool join(struct membership *membership, struct err *err)
 
 bool membership_is_subscribed(const struct membership *membership)
 {
-    const struct config_list *inputs = &membership->config->input_topics;
+    const struct strlist *inputs = &membership->config->input_topics;
     bool is_same = inputs->count == membership->topics.count;
 
     for (size_t i = 0; is_same && i < inputs->count; i++) {
@@ -198,12 +198,12 @@ bool membership_is_subscribed(const struct membership *membership)
 
 bool membership_subscribe(struct membership *membership, struct err *err)
 {
-    const struct config_list *inputs = &membership->config->input_topics;
+    const struct strlist *inputs = &membership->config->input_topics;
 
     assert(inputs->count > 0);
-    config_list_deinit(&membership->topics);
+    strlist_deinit(&membership->topics);
     for (size_t i = 0; i < inputs->count; i++) {
-        config_list_add(&membership->topics, mem_text(inputs->items[i]));
+        strlist_add(&membership->topics, mem_text(inputs->items[i]));
     }
     /* A fenced client refuses everything. The next one subscribes when it joins. */
     if (membership->client == NULL ||
@@ -297,7 +297,7 @@ void membership_free(struct membership *membership)
     close(membership->fd);
     free(membership->id);
     free(membership->instance);
-    config_list_deinit(&membership->topics);
+    strlist_deinit(&membership->topics);
     free(membership);
 }
 

@@ -10,9 +10,9 @@
 struct membership {
     const struct config *config;
     char *instance;
-    struct config_list topics; /* the subscription; empty = we don't join yet */
-    rd_kafka_t *client;        /* NULL = it couldn't be made, or we have stepped aside */
-    rd_kafka_queue_t *queue;   /* the client's events */
+    struct strlist topics;   /* the subscription; empty = we don't join yet */
+    rd_kafka_t *client;      /* NULL = it couldn't be made, or we have stepped aside */
+    rd_kafka_queue_t *queue; /* the client's events */
     int fd;
     atomic_bool tainted; /* an OffsetCommit got no clean answer (G5, joining anew) */
     atomic_bool joining; /* our generation may be over */

@@ -2,43 +2,43 @@
 #include "kafka/topic_sides.h"
 
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 void topic_sides_add(struct topic_sides *topics, enum side side, char *name)
 {
-    struct config_list *names = &topics->names[side];
+    struct strlist *names = &topics->names[side];
 
-    if (config_list_has(names, name)) {
+    if (strlist_has(names, name)) {
         free(name);
     } else {
-        config_list_add(names, name);
+        strlist_add(names, name);
     }
 }
 
-static struct topic_metadata *open_side(rd_kafka_t *admin, struct config_list *names)
+static struct topic_metadata *open_side(rd_kafka_t *admin, struct strlist *names)
 {
     struct topic_metadata *known =
         topic_metadata_new(admin, (const char *const *)names->items, names->count);
 
-    config_list_deinit(names);
+    strlist_deinit(names);
     return known;
 }
 
 void topic_sides_open(struct topic_sides *topics, rd_kafka_t *const admins[SIDES])
 {
     bool one_cluster = admins[SIDE_INPUTS] == admins[SIDE_OUTPUTS];
-    struct config_list *outputs = &topics->names[SIDE_OUTPUTS];
+    struct strlist *outputs = &topics->names[SIDE_OUTPUTS];
 
     for (size_t i = 0; one_cluster && i < outputs->count; i++) {
         topic_sides_add(topics, SIDE_INPUTS, mem_text(outputs->items[i]));
     }
     topics->known[SIDE_INPUTS] = open_side(admins[SIDE_INPUTS], &topics->names[SIDE_INPUTS]);
     if (one_cluster) {
-        config_list_deinit(outputs);
+        strlist_deinit(outputs);
         topics->known[SIDE_OUTPUTS] = topics->known[SIDE_INPUTS];
     } else {
         topics->known[SIDE_OUTPUTS] = open_side(admins[SIDE_OUTPUTS], outputs);

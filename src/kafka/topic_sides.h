@@ -11,7 +11,7 @@
 #include "kafka/topic_metadata.h"
 
 struct topic_sides {
-    struct config_list names[SIDES];     /* until topic_sides_open */
+    struct strlist names[SIDES];         /* until topic_sides_open */
     struct topic_metadata *known[SIDES]; /* with one cluster both are the same */
 };
 

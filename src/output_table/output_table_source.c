@@ -9,7 +9,7 @@
 
 #include "base/advice.h"
 #include "base/log.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "ledger/ledger_state.h"
 #include "table/compat.h"
 
@@ -81,7 +81,7 @@ void output_table_check_topics(struct targets *targets, struct topic_target *top
     char *const *topics = target->topics.items;
 
     if (target->topics.count < 2 || row->key == NULL || !drift_is_known(drift) ||
-        drift->source.shares_keys || config_list_has(&drift->source.key, CHANGE_ROUTER_FIELD)) {
+        drift->source.shares_keys || strlist_has(&drift->source.key, CHANGE_ROUTER_FIELD)) {
         return;
     }
     for (size_t i = 0; i < row->key->count; i++) {
@@ -180,7 +180,7 @@ void output_table_committed(struct output_table *table)
             }
             free(text);
         }
-        config_list_deinit(&topic->drift.signs);
+        strlist_deinit(&topic->drift.signs);
     }
 }
 

@@ -1,6 +1,6 @@
 #include "postgres/postgres_relation.h"
 
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "postgres/postgres_table.h"
 #include "table/strbuf.h"
 
@@ -135,13 +135,13 @@ bool postgres_relations_ask(struct postgres *postgres, char *const *names, size_
     " ELSE ARRAY[c.oid] END ORDER BY nspname, relname"
 
 bool postgres_relations_list_others(struct postgres *postgres, const char *ids,
-                                    struct config_list *names, struct err *err)
+                                    struct strlist *names, struct err *err)
 {
     if (!postgres_run(postgres, mem_print("SET LOCAL jit = off; " OTHERS_SQL, ids), err)) {
         return false;
     }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
-        config_list_add(names, mem_text(postgres_text(postgres, row, 0)));
+        strlist_add(names, mem_text(postgres_text(postgres, row, 0)));
     }
     return true;
 }

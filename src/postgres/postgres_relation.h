@@ -31,6 +31,6 @@ MUST_CHECK bool postgres_relations_ask(struct postgres *postgres, char *const *n
 /* Adds each user's table as SCHEMA.TABLE, without quotes, unless it is among `ids`, or is a
  * partition of one that is. `ids`: a list with commas. */
 MUST_CHECK bool postgres_relations_list_others(struct postgres *postgres, const char *ids,
-                                               struct config_list *names, struct err *err);
+                                               struct strlist *names, struct err *err);
 
 #endif

@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "ledger/ledger_state.h"
 
 #include <stdlib.h>
@@ -244,8 +244,8 @@ void user_sql_close(struct user_sql *sql)
     sqlite3_set_authorizer(sql->ledger->db, NULL, NULL);
     sqlite3_progress_handler(sql->ledger->db, 0, NULL, NULL);
     user_sql_json_free(sql->json);
-    config_list_deinit(&sql->filled);
-    config_list_deinit(&sql->read);
+    strlist_deinit(&sql->filled);
+    strlist_deinit(&sql->read);
     free(sql->statements);
     free(sql->file);
     free(sql->text);

@@ -4,7 +4,7 @@
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -51,8 +51,8 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
         return SQLITE_OK;
     }
     if (action == SQLITE_READ) {
-        if (!config_list_has(&sql->read, table)) {
-            config_list_add(&sql->read, mem_text(table));
+        if (!strlist_has(&sql->read, table)) {
+            strlist_add(&sql->read, mem_text(table));
         }
         return SQLITE_OK;
     }
@@ -60,8 +60,8 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
         return forbid(sql, "%s can't be written", table);
     }
     sql->changes_tables = true;
-    if (!config_list_has(&sql->filled, table)) {
-        config_list_add(&sql->filled, mem_text(table));
+    if (!strlist_has(&sql->filled, table)) {
+        strlist_add(&sql->filled, mem_text(table));
     }
     return SQLITE_OK;
 }

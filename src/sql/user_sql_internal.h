@@ -34,8 +34,8 @@ struct user_sql {
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */
     bool changes_tables;       /* the statement prepared last writes to a table of the user's */
     bool sends;                /* a statement inserts into `output` */
-    struct config_list filled; /* the tables of the user's that some statement writes to */
-    struct config_list read;   /* the names that some statement reads from */
+    struct strlist filled;     /* the tables of the user's that some statement writes to */
+    struct strlist read;       /* the names that some statement reads from */
     struct batch_run *run;     /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
     bool was_default_topic;    /* the last row of this run for `output` named no topic */

@@ -1,8 +1,8 @@
 #include "table/alter.h"
 
 #include "base/log.h"
+#include "base/strlist.h"
 #include "base/text.h"
-#include "config/config_list.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
 #include "table/ddl.h"
@@ -18,7 +18,7 @@ static void alteration_deinit(struct alteration *item)
 {
     free(item->statement);
     free(item->type);
-    config_list_deinit(&item->key);
+    strlist_deinit(&item->key);
 }
 
 void alter_reset(struct alter *alter)
@@ -34,14 +34,14 @@ void alter_reset(struct alter *alter)
 void alter_deinit(struct alter *alter)
 {
     alter_reset(alter);
-    config_list_deinit(&alter->given_up);
-    config_list_deinit(&alter->told);
+    strlist_deinit(&alter->given_up);
+    strlist_deinit(&alter->told);
 }
 
 bool alter_should_run(const struct alter *alter, const struct alteration *item)
 {
     return alter->settings->alter_columns && item->need == ALTER_WIDENS &&
-           !config_list_has(&alter->given_up, item->statement);
+           !strlist_has(&alter->given_up, item->statement);
 }
 
 /* After `first`, the type of `second` would narrow the column again. */
@@ -408,7 +408,7 @@ static struct alteration key_alteration(const struct table_def *def, const struc
             table_def_column(def, change_json_name(name), yyjson_get_len(name), 0);
 
         strbuf_list(&list, ", ", "%s", column->sql_name);
-        config_list_add(&item.key, mem_text(column->name));
+        strlist_add(&item.key, mem_text(column->name));
     }
     item.statement =
         mem_print("ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
@@ -451,7 +451,7 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
                     "values: %s. Remove that cause, then run: %s",
                     def->name, why, item->statement);
     }
-    config_list_add(&alter->given_up, mem_text(item->statement));
+    strlist_add(&alter->given_up, mem_text(item->statement));
     alter->is_due = false;
     for (size_t i = 0; i < alter->count; i++) {
         alter->is_due |= alter_should_run(alter, &alter->items[i]);
@@ -470,12 +470,12 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
         const struct alteration *item = &alter->items[i];
 
         if ((is_refused || item->is_migration) && !alter_should_run(alter, item) &&
-            !config_list_has(&alter->given_up, item->statement) &&
-            !config_list_has(&alter->told, item->statement)) {
+            !strlist_has(&alter->given_up, item->statement) &&
+            !strlist_has(&alter->told, item->statement)) {
             log_warning("%s can't take all values that its records may have. %s%s: %s", def->name,
                         def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", ADVICE[item->need],
                         item->statement);
-            config_list_add(&alter->told, mem_text(item->statement));
+            strlist_add(&alter->told, mem_text(item->statement));
         }
     }
 }

@@ -31,7 +31,7 @@ struct alteration {
     const struct column *column; /* gets `type`, which is for `kind`; NULL = no type changes */
     enum field_kind kind;
     char *type;
-    struct config_list key; /* the new primary key; none = it stays */
+    struct strlist key; /* the new primary key; none = it stays */
 };
 
 /* What one table needs. Zero at first, but for `settings`. */
@@ -44,7 +44,7 @@ struct alter {
 
     /* Private to alter.c. */
     uintptr_t checked_schema;
-    struct config_list given_up, told; /* statements */
+    struct strlist given_up, told; /* statements */
 };
 
 void alter_deinit(struct alter *alter);

@@ -1,8 +1,8 @@
 #include "table/drift.h"
 
 #include "base/err.h"
+#include "base/strlist.h"
 #include "base/text.h"
-#include "config/config_list.h"
 #include "table/rounds.h"
 #include "table/strbuf.h"
 
@@ -15,14 +15,14 @@ enum { NAMES_SHOWN = 200 }; /* bytes of them in a sign */
 void drift_deinit(struct drift *drift)
 {
     drift_reset(drift, NULL);
-    config_list_deinit(&drift->without_column);
+    strlist_deinit(&drift->without_column);
 }
 
 /* `without_column` stays: the run that has added these columns is rolled back and repeated. */
 void drift_reset(struct drift *drift, const char *json)
 {
     source_table_deinit(&drift->source);
-    config_list_deinit(&drift->signs);
+    strlist_deinit(&drift->signs);
     *drift = (struct drift){.without_column = drift->without_column};
     if (json != NULL && !source_table_read(json, &drift->source)) {
         drift->source = (struct source_table){0};
@@ -211,7 +211,7 @@ static struct source_table source_of_event(const struct change *change,
 
     free(connector);
     for (yyjson_val *each; (each = yyjson_obj_iter_next(&key)) != NULL;) {
-        config_list_add(&source.key, mem_text(valid_or_empty(change_json_name(each))));
+        strlist_add(&source.key, mem_text(valid_or_empty(change_json_name(each))));
     }
     for (yyjson_val *each; (each = yyjson_obj_iter_next(&fields)) != NULL;) {
         source_add_field(&source, change_json_name(each), NULL);
@@ -236,7 +236,7 @@ static void drift_add_sign(struct drift *drift, const char *what, struct buffer 
                            const char *effect)
 {
     if (names->size > 0) {
-        config_list_add(&drift->signs, mem_print("%s: %s. %s", what, names->at, effect));
+        strlist_add(&drift->signs, mem_print("%s: %s. %s", what, names->at, effect));
     }
     buffer_deinit(names);
 }
@@ -289,11 +289,11 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
         const struct source_field *before = source_table_field(old, field->name);
 
         field->has_joined_key =
-            config_list_has(&now->key, field->name) && (!config_list_has(&old->key, field->name) ||
-                                                        (before != NULL && before->has_joined_key));
+            strlist_has(&now->key, field->name) &&
+            (!strlist_has(&old->key, field->name) || (before != NULL && before->has_joined_key));
         field->has_left_key =
-            !config_list_has(&now->key, field->name) &&
-            (config_list_has(&old->key, field->name) || (before != NULL && before->has_left_key));
+            !strlist_has(&now->key, field->name) &&
+            (strlist_has(&old->key, field->name) || (before != NULL && before->has_left_key));
         if (before == NULL) {
             if (field->is_required || field->has_default) {
                 names_add(&added, field->name);
@@ -318,13 +318,13 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
                    "old columns");
 }
 
-static void drift_compare_keys(struct drift *drift, const struct config_list *now)
+static void drift_compare_keys(struct drift *drift, const struct strlist *now)
 {
     struct buffer names = {0};
     bool is_same = now->count == drift->source.key.count;
 
     for (size_t i = 0; i < now->count; i++) {
-        is_same &= config_list_has(&drift->source.key, now->items[i]);
+        is_same &= strlist_has(&drift->source.key, now->items[i]);
         names_add(&names, now->items[i]);
     }
     if (now->count == 0) {
@@ -345,11 +345,11 @@ static void drift_compare_columns(struct drift *drift, const struct source_table
         const struct source_field *field = &now->fields[i];
 
         if (def != NULL && table_def_column(def, field->name, strlen(field->name), i) == NULL &&
-            !config_list_has(&drift->without_column, field->name)) {
-            config_list_add(&drift->without_column, mem_text(field->name));
+            !strlist_has(&drift->without_column, field->name)) {
+            strlist_add(&drift->without_column, mem_text(field->name));
         }
         if ((field->is_required || field->has_default) &&
-            config_list_has(&drift->without_column, field->name)) {
+            strlist_has(&drift->without_column, field->name)) {
             names_add(&added, field->name);
         }
     }
@@ -380,12 +380,11 @@ static void drift_observe_snapshot(struct drift *drift, const struct origin *ori
     source->snapshot = position;
     drift->has_changed = true;
     if (drift_is_known(drift)) {
-        config_list_add(
-            &drift->signs,
-            mem_print("a full snapshot begins again. %s",
-                      source->key.count > 0
-                          ? "Rows that the source has deleted meanwhile stay in the copy"
-                          : "The table has no key, so the copy gets all rows twice"));
+        strlist_add(&drift->signs,
+                    mem_print("a full snapshot begins again. %s",
+                              source->key.count > 0
+                                  ? "Rows that the source has deleted meanwhile stay in the copy"
+                                  : "The table has no key, so the copy gets all rows twice"));
     }
 }
 
@@ -480,7 +479,7 @@ static bool drift_follow_rename(struct drift *drift, const struct origin *origin
     source->since =
         (struct source_position){.time_ms = position.at.time_ms, .order = position.at.order - 1};
     drift->has_changed = true;
-    config_list_add(
+    strlist_add(
         &drift->signs,
         mem_print("the database %.63s has the name %.63s now. If these are two databases, their "
                   "rows may overwrite each other, and a truncate deletes those of both",
@@ -497,8 +496,8 @@ static void drift_note_other_table(struct drift *drift)
         return;
     }
     source->has_several_sources = drift->has_changed = true;
-    if (!config_list_has(&source->key, CHANGE_ROUTER_FIELD)) {
-        config_list_add(
+    if (!strlist_has(&source->key, CHANGE_ROUTER_FIELD)) {
+        strlist_add(
             &drift->signs,
             mem_text("a second source table appears, or the first has another name now. "
                      "From now on the job sees no migration there, refuses truncates, and repair "
@@ -509,11 +508,11 @@ static void drift_note_other_table(struct drift *drift)
 void drift_note_other_topic(struct drift *drift, const char *other_topic)
 {
     drift->source.shares_keys = drift->has_changed = true;
-    config_list_add(&drift->signs,
-                    mem_print("a key may equal one of another topic that fills the table, such as "
-                              "'%s'. Then the two replace and delete each other's rows. A column "
-                              "kafka_topic in the primary key keeps them apart",
-                              other_topic));
+    strlist_add(&drift->signs,
+                mem_print("a key may equal one of another topic that fills the table, such as "
+                          "'%s'. Then the two replace and delete each other's rows. A column "
+                          "kafka_topic in the primary key keeps them apart",
+                          other_topic));
 }
 
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)

@@ -19,11 +19,11 @@
 struct drift {
     struct source_table source; /* empty until drift_is_known */
     bool has_changed;           /* since drift_reset */
-    struct config_list signs; /* since drift_reset; each says what happened, and what may differ */
+    struct strlist signs; /* since drift_reset; each says what happened, and what may differ */
 
     /* Private to drift.c. */
     uint64_t shape; /* of the last event that agreed with `source`; 0 = none */
-    struct config_list without_column;
+    struct strlist without_column;
 };
 
 void drift_deinit(struct drift *drift);

@@ -1,7 +1,7 @@
 #include "table/source_table.h"
 
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +44,7 @@ void source_table_deinit(struct source_table *source)
         free(source->fields[i].labels);
     }
     free(source->fields);
-    config_list_deinit(&source->key);
+    strlist_deinit(&source->key);
     free(source->connector);
     free(source->db);
     free(source->schema);
@@ -241,7 +241,7 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .fields = mem_array(fields.max, sizeof(*source_out->fields)),
     };
     for (yyjson_val *name; (name = yyjson_arr_iter_next(&key)) != NULL;) {
-        config_list_add(&source_out->key, json_copy_text(name));
+        strlist_add(&source_out->key, json_copy_text(name));
     }
     for (yyjson_val *field; (field = yyjson_arr_iter_next(&fields)) != NULL;) {
         source_out->fields[source_out->count++] = source_field_read(field);

@@ -12,8 +12,11 @@
 #ifndef SOURCE_TABLE_H
 #define SOURCE_TABLE_H
 
-#include "config/config.h"
+#include "base/err.h"
+#include "base/strlist.h"
 #include "formats/field_type.h"
+
+#include <stdint.h>
 
 struct source_field {
     char *name;
@@ -54,7 +57,7 @@ struct source_table {
     bool shares_keys;                      /* a sign has told that other topics may hit its rows */
     bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
     bool lacks_soft_deletes;               /* … among them, that kafka_deleted gets its field */
-    struct config_list key;                /* the names of the key's fields; none = it has no key */
+    struct strlist key;                    /* the names of the key's fields; none = it has no key */
     struct source_field *fields;
     size_t count;
     struct source_position since;    /* of the event that has told the key and the fields */

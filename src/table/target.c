@@ -1,7 +1,7 @@
 #include "table/target.h"
 
 #include "base/log.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
 #include "table/strbuf.h"
@@ -73,8 +73,8 @@ static void target_free(struct target *target)
     free(target->name);
     free(target->sql_name);
     free(target->schema);
-    config_list_deinit(&target->topics);
-    config_list_deinit(&target->warnings.left_out);
+    strlist_deinit(&target->topics);
+    strlist_deinit(&target->warnings.left_out);
     table_def_free(target->def);
     ddl_deinit(&target->ddl);
     alter_deinit(&target->alter);
@@ -155,7 +155,7 @@ struct topic_target *targets_find_topic(struct targets *targets, const char *top
         }
     }
     target = targets_add(targets, topic);
-    config_list_add(&target->topics, mem_text(topic));
+    strlist_add(&target->topics, mem_text(topic));
     targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
     memmove(&targets->topics[low + 1], &targets->topics[low],
             (targets->topic_count++ - low) * sizeof(*targets->topics));

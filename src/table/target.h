@@ -16,22 +16,22 @@
 
 /* State for the warnings about columns without a field, and fields without a column. */
 struct target_warnings {
-    int64_t records;             /* with fields, so far */
-    struct config_list left_out; /* fields without a column that the log has named */
-    uint64_t left_out_hash;      /* of the last record's fields without a column */
-    bool has_batch;              /* a batch with fields has ended since the start */
-    bool has_events;             /* change events were seen: tombstones only repeat deletes */
-    int64_t tombstones;          /* skipped since the start */
-    int64_t new_tombstones;      /* skipped in this run */
-    size_t last_record;          /* index of this run's last record with fields, plus 1; 0 = none */
+    int64_t records;         /* with fields, so far */
+    struct strlist left_out; /* fields without a column that the log has named */
+    uint64_t left_out_hash;  /* of the last record's fields without a column */
+    bool has_batch;          /* a batch with fields has ended since the start */
+    bool has_events;         /* change events were seen: tombstones only repeat deletes */
+    int64_t tombstones;      /* skipped since the start */
+    int64_t new_tombstones;  /* skipped in this run */
+    size_t last_record;      /* index of this run's last record with fields, plus 1; 0 = none */
 };
 
 struct target {
-    size_t index;              /* among the targets */
-    char *name;                /* see target_name_in_database; unquoted in the ledger */
-    char *sql_name;            /* in quotes, since it may be an SQL keyword */
-    char *schema;              /* in quotes; NULL = none is named */
-    struct config_list topics; /* that fill it */
+    size_t index;          /* among the targets */
+    char *name;            /* see target_name_in_database; unquoted in the ledger */
+    char *sql_name;        /* in quotes, since it may be an SQL keyword */
+    char *schema;          /* in quotes; NULL = none is named */
+    struct strlist topics; /* that fill it */
 
     struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
     int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */

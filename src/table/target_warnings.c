@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "table/strbuf.h"
 
 #include <ctype.h>
@@ -78,7 +78,7 @@ static void warnings_extras(struct target *target, const struct change *change,
     for (size_t i = 0; i < row->extra_count && warnings->left_out.count < LEFT_OUT_MAX; i++) {
         const char *name = change_json_name(row->extras[i]);
 
-        if (config_list_has(&warnings->left_out, name)) {
+        if (strlist_has(&warnings->left_out, name)) {
             continue;
         }
         if (!ddl_may_add(target->def, row->extras[i])) {
@@ -91,7 +91,7 @@ static void warnings_extras(struct target *target, const struct change *change,
         } else if (!ddl_add_field(&ddl, target->def, change, row->extras[i])) {
             continue;
         }
-        config_list_add(&warnings->left_out, mem_text(name));
+        strlist_add(&warnings->left_out, mem_text(name));
     }
     if (impossible.size > 0) {
         log_warning("%s can't have a column for these fields, which are left out: %s. %s",

@@ -2,8 +2,8 @@
 #include "support_mock.h"
 
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "ledger/ledger_status.h"
 #include "parts/status/input_lag.h"
 
@@ -41,7 +41,7 @@ static struct stuck *new_job(void)
         assert_true(ledger_input_put(job->ledger.ledger, &input, &err));
     }
     assert_true(ledger_commit(job->ledger.ledger, &err));
-    config_list_add(&job->mock->config.input_topics, mem_text("orders"));
+    strlist_add(&job->mock->config.input_topics, mem_text("orders"));
     job->runtime = (struct runtime){
         .config = &job->mock->config,
         .ledger = job->ledger.ledger,
@@ -61,7 +61,7 @@ static void free_job(struct stuck *job)
     input_lag_deinit(&job->lag);
     ledger_inputs_deinit(&job->topics.inputs);
     client_free(job->runtime.admin[SIDE_INPUTS], "end");
-    config_list_deinit(&job->mock->config.input_topics);
+    strlist_deinit(&job->mock->config.input_topics);
     mock_free(job->mock);
     mock_ledger_close(&job->ledger);
     free(job);
@@ -130,10 +130,10 @@ static void brokers_are_asked_only_if_no_plan_does(void **state)
     job->planner.ends.asked_ms = job->planner.log_ends_ms = clock_now_ms(&job->runtime.clock);
     input_lag_turn(&job->lag, &job->planner);
     assert_null(job->lag.question);
-    config_list_add(&job->topics.left_out, mem_text("orders")); /* plans leave it out */
+    strlist_add(&job->topics.left_out, mem_text("orders")); /* plans leave it out */
     input_lag_turn(&job->lag, &job->planner);
     assert_non_null(job->lag.question);
-    config_list_deinit(&job->topics.left_out);
+    strlist_deinit(&job->topics.left_out);
     free_job(job);
 }
 

@@ -25,9 +25,9 @@ static struct mock *new_mock(const char *inputs)
 
 static void free_mock(struct mock *mock)
 {
-    config_list_deinit(&mock->config.input_topics);
-    config_list_deinit(&mock->config.input_patterns);
-    config_list_deinit(&mock->config.input_skipped);
+    strlist_deinit(&mock->config.input_topics);
+    strlist_deinit(&mock->config.input_patterns);
+    strlist_deinit(&mock->config.input_skipped);
     free(mock->config.output_topic);
     free(mock->config.error_topic);
     mock_free(mock);
@@ -80,7 +80,7 @@ static void more_topics_than_a_job_may_have_are_refused(void **state)
 
     (void)state;
     while (config->input_named < TOPICS_MAX / 2) {
-        config_list_add(&config->input_topics, mem_print("named-%zu", config->input_named++));
+        strlist_add(&config->input_topics, mem_print("named-%zu", config->input_named++));
     }
     assert_true(patterns_find(config, admin, NULL, &patience, &err));
     mock_topic(mock, "t", 1);

@@ -2,7 +2,7 @@
 #include "support_mock.h"
 
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "core/topics_inputs.h"
 
 #include <stdio.h>
@@ -41,7 +41,7 @@ static struct starting *new_job(void)
         job->inputs[i].topic = (char *)(uintptr_t)TOPICS[i];
         mock_topic(job->mock, TOPICS[i], 1);
         mock_feed(job->mock, TOPICS[i], 0, 0, RECORDS);
-        config_list_add(&config->input_topics, mem_text(TOPICS[i]));
+        strlist_add(&config->input_topics, mem_text(TOPICS[i]));
     }
     config->input_named = 2;
     job->runtime.config = config;
@@ -63,7 +63,7 @@ static void free_job(struct starting *job)
     job->topics.definition = (struct definition){0};
     topics_close(&job->topics);
     client_free(job->runtime.admin[SIDE_INPUTS], "end");
-    config_list_deinit(&job->mock->config.input_topics);
+    strlist_deinit(&job->mock->config.input_topics);
     mock_free(job->mock);
     mock_ledger_close(&job->ledger);
     free(job);

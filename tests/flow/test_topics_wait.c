@@ -2,17 +2,17 @@
 #include "support_mock.h"
 
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "config/config_names.h"
 #include "core/keeper.h"
 #include "core/topics.h"
-#include "parts/lost/lost.h"
 #include "kafka/client_cluster.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
-#include "parts/topic_pause/topic_pause.h"
+#include "parts/lost/lost.h"
 #include "parts/stage/stage_internal.h"
+#include "parts/topic_pause/topic_pause.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,8 +43,8 @@ static struct side_by_side *new_job(void)
     config->names = config_names_new(); /* messages name the address */
     mock_topic(job->mock, "there", 1);
     mock_topic(job->mock, "there_out", 1);
-    config_list_add(&config->input_topics, mem_text("gone"));
-    config_list_add(&config->input_topics, mem_text("there"));
+    strlist_add(&config->input_topics, mem_text("gone"));
+    strlist_add(&config->input_topics, mem_text("there"));
     config->input_named = 2;
     config->output_topic = "{topic}_out";
     config->error_topic = "{topic}_error";
@@ -74,7 +74,7 @@ static void free_job(struct side_by_side *job)
     job->topics.inputs = (struct ledger_inputs){0};
     topics_close(&job->topics);
     client_free(job->runtime.admin[SIDE_INPUTS], "end");
-    config_list_deinit(&job->mock->config.input_topics);
+    strlist_deinit(&job->mock->config.input_topics);
     config_names_free(job->mock->config.names);
     mock_free(job->mock);
     mock_ledger_close(&job->ledger);
@@ -107,7 +107,7 @@ static void the_missing_outputs_of_a_sql_pipeline_are_told_together(void **state
 {
     struct side_by_side *job = new_job();
     char *names[] = {"orders", "there_out", "refunds", "others"};
-    const struct config_list named = {.items = names, .count = 4};
+    const struct strlist named = {.items = names, .count = 4};
     struct patience patience = mock_patience(120000);
     struct definition definition;
     struct err err;

@@ -1,7 +1,7 @@
 /* Inputs and outputs on different clusters: two mocks. */
 #include "support_mock.h"
 
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "config/config_names.h"
 #include "kafka/client_cluster.h"
 #include "kafka/topic_sides.h"
@@ -108,13 +108,13 @@ static void one_id_at_both_addresses_may_be_that_of_two_clusters(void **state)
     config.two_clusters = true;
     config.output_topic = "{topic}";
     config.error_topic = "{topic}_error";
-    config_list_add(&config.input_topics, strdup("orders"));
+    strlist_add(&config.input_topics, strdup("orders"));
     ask(&topics.metadata, runtime.admin);
     client_cluster_ask(runtime.admin[SIDE_INPUTS], id);
     assert_false(clusters_check(&topics, &err));
     assert_non_null(strstr(err.text, id));
     assert_non_null(strstr(err.text, "set CLUSTER_ID"));
-    config_list_deinit(&config.input_topics);
+    strlist_deinit(&config.input_topics);
     topic_sides_close(&topics.metadata);
     free_pair(&pair);
 }

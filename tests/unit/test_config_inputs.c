@@ -27,9 +27,9 @@ static void assert_chosen(const char *text, const char *there, const char *chose
 {
     struct err err = {.kind = ERR_NONE};
     struct config *config = read_inputs(text, &err);
-    struct config_list topics = {0};
-    struct config_list found;
-    struct config_list too_long;
+    struct strlist topics = {0};
+    struct strlist found;
+    struct strlist too_long;
     char *names = mem_text("");
 
     if (config == NULL) {
@@ -46,9 +46,9 @@ static void assert_chosen(const char *text, const char *there, const char *chose
     }
     assert_string_equal(names, chosen);
     free(names);
-    config_list_deinit(&found);
-    config_list_deinit(&too_long);
-    config_list_deinit(&topics);
+    strlist_deinit(&found);
+    strlist_deinit(&too_long);
+    strlist_deinit(&topics);
     config_free(config);
 }
 
@@ -84,9 +84,9 @@ static void assert_longest(const char *text, size_t size)
     char name[TOPIC_NAME_MAX + 1] = "";
     char longer[TOPIC_NAME_MAX + 1] = "";
     char *names[] = {name, longer};
-    const struct config_list there = {.items = names, .count = 2};
-    struct config_list found;
-    struct config_list too_long;
+    const struct strlist there = {.items = names, .count = 2};
+    struct strlist found;
+    struct strlist too_long;
 
     assert_non_null(config);
     memset(name, 'a', size);
@@ -97,8 +97,8 @@ static void assert_longest(const char *text, size_t size)
     assert_int_equal(too_long.count, 1);
     assert_string_equal(too_long.items[0], longer);
     assert_false(config_inputs_has(config, longer));
-    config_list_deinit(&found);
-    config_list_deinit(&too_long);
+    strlist_deinit(&found);
+    strlist_deinit(&too_long);
     config_free(config);
 }
 

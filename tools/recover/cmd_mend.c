@@ -227,7 +227,7 @@ static bool mend_topics(struct mending *it, struct err *err)
 {
     struct survey *survey = it->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    struct config_list others = {0};
+    struct strlist others = {0};
     bool ok = true;
 
     if (!survey_ask_topics(survey, err)) {
@@ -236,8 +236,8 @@ static bool mend_topics(struct mending *it, struct err *err)
     }
     for (size_t i = 0; i < inputs->count; i++) {
         if (inputs->items[i].is_named && inputs->items[i].is_other &&
-            !config_list_has(&others, inputs->items[i].topic)) {
-            config_list_add(&others, mem_text(inputs->items[i].topic));
+            !strlist_has(&others, inputs->items[i].topic)) {
+            strlist_add(&others, mem_text(inputs->items[i].topic));
         }
     }
     for (size_t i = 0; ok && i < others.count; i++) {
@@ -245,7 +245,7 @@ static bool mend_topics(struct mending *it, struct err *err)
         ok = try_step(it, &FORGET, err);
     }
     survey->line.input = NULL;
-    config_list_deinit(&others);
+    strlist_deinit(&others);
     return ok;
 }
 

@@ -67,7 +67,7 @@ void compare_deinit(struct compare *compare)
         free(compare->memories[i].signature);
     }
     free(compare->memories);
-    config_list_deinit(&compare->others);
+    strlist_deinit(&compare->others);
     serde_close(compare->serde);
     ledger_close(compare->scratch);
     database_diff_free(compare->diff);

@@ -28,7 +28,7 @@ struct compare {
     struct survey *survey;
     struct database_diff *diff;
     bool is_repair;
-    struct config_list others; /* the source's tables that the job doesn't fill */
+    struct strlist others; /* the source's tables that the job doesn't fill */
     struct compare_memory *memories;
     size_t memory_count;
     int64_t told_ms; /* when progress was last shown */

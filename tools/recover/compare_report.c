@@ -167,7 +167,7 @@ static void report_details(const struct compare *compare, const struct diff_tabl
 
 static void report_others(const struct compare *compare)
 {
-    const struct config_list *others = &compare->others;
+    const struct strlist *others = &compare->others;
     struct buffer line = {0};
 
     for (size_t i = 0; i < others->count && i < OTHERS_SHOWN; i++) {
@@ -239,7 +239,7 @@ static void json_member(const char *name, const char *text)
     }
 }
 
-static void json_list(const struct config_list *list)
+static void json_list(const struct strlist *list)
 {
     putchar('[');
     for (size_t i = 0; i < list->count; i++) {
@@ -252,16 +252,16 @@ static void json_list(const struct config_list *list)
 static void json_columns(const struct diff_table *table, bool of_key)
 {
     const struct comparison *comparison = &table->comparison;
-    struct config_list names = {0};
+    struct strlist names = {0};
 
     for (size_t i = 0; i < comparison->count; i++) {
         if (of_key ? i < comparison->key_count : table->columns_differ[i]) {
-            config_list_add(&names, mem_text(comparison->columns[i].columns[IN_SOURCE]->name));
+            strlist_add(&names, mem_text(comparison->columns[i].columns[IN_SOURCE]->name));
         }
     }
     printf(",\"%s\":", of_key ? "key" : "differ_in");
     json_list(&names);
-    config_list_deinit(&names);
+    strlist_deinit(&names);
 }
 
 static void json_table(const struct compare *compare, const struct diff_table *table)

@@ -15,7 +15,7 @@
 #ifndef SURVEY_H
 #define SURVEY_H
 
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "kafka/client.h"
 #include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
@@ -57,11 +57,11 @@ struct survey {
     struct patience patience;
     char job[PROVENANCE_JOB_SIZE]; /* job.name, as headers have it */
     struct topic_sides metadata;
-    struct config_list names[SIDES]; /* of the topics that brokers are asked about */
-    struct config_list errors;       /* those of them that are error topics */
-    const char *also;                /* an output to ask about, too; NULL = none */
-    int64_t time_ms;                 /* for OFFSET_AT_TIME */
-    bool takes_others;               /* the command is for a job that is on other clusters now */
+    struct strlist names[SIDES]; /* of the topics that brokers are asked about */
+    struct strlist errors;       /* those of them that are error topics */
+    const char *also;            /* an output to ask about, too; NULL = none */
+    int64_t time_ms;             /* for OFFSET_AT_TIME */
+    bool takes_others;           /* the command is for a job that is on other clusters now */
 
     struct ledger *ledger; /* NULL = not opened */
     bool stages_batches;   /* a SQL pipeline's tables belong to the ledger's offsets */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "config/config_tools.h"
+#include "config/config_list.h"
 #include "core/topics.h"
 #include "kafka/client_cluster.h"
 #include "kafka/route.h"
@@ -28,21 +29,21 @@ void survey_forget_topics(struct survey *survey)
 {
     topic_sides_close(&survey->metadata);
     for (enum side side = 0; side < SIDES; side++) {
-        config_list_deinit(&survey->names[side]);
+        strlist_deinit(&survey->names[side]);
         free(survey->partitions[side].items);
         survey->partitions[side] = (struct survey_side){0};
     }
-    config_list_deinit(&survey->errors);
+    strlist_deinit(&survey->errors);
 }
 
 /* Takes the name. */
 static void add_topic(struct survey *survey, enum side side, char *topic)
 {
-    if (config_list_has(&survey->names[side], topic)) {
+    if (strlist_has(&survey->names[side], topic)) {
         free(topic);
         return;
     }
-    config_list_add(&survey->names[side], topic);
+    strlist_add(&survey->names[side], topic);
     topic_sides_add(&survey->metadata, side, mem_text(topic));
 }
 
@@ -50,8 +51,8 @@ static void add_topic(struct survey *survey, enum side side, char *topic)
  * uses it: it may be too long for a topic, or be an output's name. `ask`: brokers are asked. */
 static void add_error_topic(struct survey *survey, char *topic, bool ask)
 {
-    if (config_topic_is_valid(topic) && !config_list_has(&survey->names[SIDE_OUTPUTS], topic)) {
-        config_list_add(&survey->errors, mem_text(topic));
+    if (config_topic_is_valid(topic) && !strlist_has(&survey->names[SIDE_OUTPUTS], topic)) {
+        strlist_add(&survey->errors, mem_text(topic));
         if (ask) {
             add_topic(survey, SIDE_OUTPUTS, mem_text(topic));
         }
@@ -133,7 +134,7 @@ static void add_partition(struct survey *survey, enum side side, const char *top
         .info = info,
         .is_there = info != NULL && partition < info->partitions,
         .is_named = side == SIDE_INPUTS && config_inputs_has(survey->config, topic),
-        .is_error = side == SIDE_OUTPUTS && config_list_has(&survey->errors, topic),
+        .is_error = side == SIDE_OUTPUTS && strlist_has(&survey->errors, topic),
         .to = -1,
     };
     const char *known = "";

@@ -5,8 +5,8 @@
 #include "parts/clusters/clusters.h"
 
 #include "base/advice.h"
+#include "base/strlist.h"
 #include "config/config_client.h"
-#include "config/config_list.h"
 #include "kafka/client.h"
 #include "kafka/client_cluster.h"
 
@@ -46,19 +46,19 @@ static bool clusters_compare(const struct config *config, enum side side, const 
 static bool clusters_check_names(const struct topics *topics, const char *id, struct err *err)
 {
     const struct config *config = topics->runtime->config;
-    const struct config_list *inputs = &config->input_topics;
+    const struct strlist *inputs = &config->input_topics;
     const char *both = NULL;
 
     for (size_t i = 0; i < inputs->count; i++) {
-        struct config_list outputs = topics_outputs_of(config, inputs->items[i]);
+        struct strlist outputs = topics_outputs_of(config, inputs->items[i]);
 
         for (size_t o = 0; o < outputs.count; o++) {
-            both = config_list_has(inputs, outputs.items[o]) ? inputs->items[i] : both;
+            both = strlist_has(inputs, outputs.items[o]) ? inputs->items[i] : both;
         }
-        config_list_deinit(&outputs);
+        strlist_deinit(&outputs);
     }
     for (size_t i = 0; i < topics->named_count; i++) {
-        both = config_list_has(inputs, topics->named[i]) ? topics->named[i] : both;
+        both = strlist_has(inputs, topics->named[i]) ? topics->named[i] : both;
     }
     return both == NULL ||
            err_set(
@@ -138,7 +138,7 @@ static bool clusters_ask(const struct config *config, enum client_purpose purpos
                          struct err *err)
 {
     const struct client_options options = {.purpose = purpose};
-    struct config_list topics = {0};
+    struct strlist topics = {0};
     rd_kafka_t *client;
     bool ok;
 
@@ -147,7 +147,7 @@ static bool clusters_ask(const struct config *config, enum client_purpose purpos
     }
     ok = topic_metadata_list(client, patience, &topics, err);
     client_cluster_ask(client, id_out);
-    config_list_deinit(&topics);
+    strlist_deinit(&topics);
     client_free(client, "a client that has asked for its cluster");
     return ok;
 }

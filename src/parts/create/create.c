@@ -2,8 +2,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/topics.h"
 #include "kafka/create_topic.h"
@@ -217,26 +217,26 @@ static bool create_is_there(const struct topic_sides *metadata, const char *outp
 }
 
 /* Takes the name. */
-static void create_add(const struct topics *topics, char *output, struct config_list *missing)
+static void create_add(const struct topics *topics, char *output, struct strlist *missing)
 {
-    if (create_is_there(&topics->metadata, output) || config_list_has(missing, output)) {
+    if (create_is_there(&topics->metadata, output) || strlist_has(missing, output)) {
         free(output);
     } else {
-        config_list_add(missing, output);
+        strlist_add(missing, output);
     }
 }
 
 /* Outputs that aren't there, of inputs that are. None, while an input is missing that the job
  * doesn't go on without. */
-static struct config_list create_list(const struct topics *topics)
+static struct strlist create_list(const struct topics *topics)
 {
-    const struct config_list *inputs = &topics->config->input_topics;
-    struct config_list missing = {0};
+    const struct strlist *inputs = &topics->config->input_topics;
+    struct strlist missing = {0};
     bool is_any_there = false;
 
     for (size_t i = 0; i < inputs->count; i++) {
         const char *input = inputs->items[i];
-        struct config_list outputs;
+        struct strlist outputs;
 
         if (topics_is_there(topics, input) && !topics_is_paused(topics, input)) {
             outputs = topics_outputs_of(topics->config, input);
@@ -247,8 +247,8 @@ static struct config_list create_list(const struct topics *topics)
             is_any_there = true;
         } else if (ledger_inputs_count(&topics->inputs, input) == 0 &&
                    !topics_is_paused(topics, input)) {
-            config_list_deinit(&missing);
-            return (struct config_list){0};
+            strlist_deinit(&missing);
+            return (struct strlist){0};
         }
     }
     for (size_t i = 0; is_any_there && i < topics->named_count; i++) {
@@ -259,7 +259,7 @@ static struct config_list create_list(const struct topics *topics)
 
 bool create_missing(struct topics *topics, struct err *err)
 {
-    struct config_list missing = create_list(topics);
+    struct strlist missing = create_list(topics);
     bool ok = true;
 
     for (size_t i = 0; ok && i < missing.count; i++) {
@@ -271,7 +271,7 @@ bool create_missing(struct topics *topics, struct err *err)
     if (missing.count > 0) {
         topics_ask(topics); /* for their ids */
     }
-    config_list_deinit(&missing);
+    strlist_deinit(&missing);
     return ok;
 }
 
@@ -341,13 +341,13 @@ bool create_refuse(const struct config *config, const struct topic_sides *metada
 bool create_check(const struct config *config, const struct topic_sides *metadata,
                   const char *input, struct err *err)
 {
-    struct config_list outputs = topics_outputs_of(config, input);
+    struct strlist outputs = topics_outputs_of(config, input);
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs.count; i++) {
         ok = create_is_there(metadata, outputs.items[i]) ||
              create_refuse(config, metadata, outputs.items[i], err);
     }
-    config_list_deinit(&outputs);
+    strlist_deinit(&outputs);
     return ok;
 }

@@ -1,8 +1,8 @@
 /* The two servers, and the list of tables. */
 #include "parts/database/database_diff_internal.h"
 
+#include "base/strlist.h"
 #include "config/config_inputs.h"
-#include "config/config_list.h"
 #include "postgres/postgres_job.h"
 #include "postgres/postgres_offset.h"
 #include "postgres/postgres_table.h"
@@ -23,7 +23,7 @@ static void diff_table_deinit(struct diff_table *table)
         table_def_free(table->defs[side]);
     }
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
-        config_list_deinit(&table->examples[kind]);
+        strlist_deinit(&table->examples[kind]);
     }
     free(table->topic);
     free(table->name);
@@ -297,8 +297,7 @@ bool database_diff_list(struct database_diff *diff, struct err *err)
     return true;
 }
 
-bool database_diff_list_others(struct database_diff *diff, struct config_list *names,
-                               struct err *err)
+bool database_diff_list_others(struct database_diff *diff, struct strlist *names, struct err *err)
 {
     struct buffer ids = {0};
     bool ok;

@@ -45,7 +45,7 @@ struct diff_table {
     int64_t changing;           /* rows that weren't judged, since they kept changing */
     int64_t filtered;     /* rows that weren't judged, since a row filter may leave them out */
     bool *columns_differ; /* for each compared column */
-    struct config_list examples[DIFF_KINDS]; /* keys, as "(7,a)" */
+    struct strlist examples[DIFF_KINDS]; /* keys, as "(7,a)" */
 
     int64_t written[DIFF_KINDS];
     int64_t
@@ -97,7 +97,7 @@ void database_diff_free(struct database_diff *diff); /* accepts NULL */
 MUST_CHECK bool database_diff_list(struct database_diff *diff, struct err *err);
 
 /* Adds the names of the source's tables that aren't in the list. */
-MUST_CHECK bool database_diff_list_others(struct database_diff *diff, struct config_list *names,
+MUST_CHECK bool database_diff_list_others(struct database_diff *diff, struct strlist *names,
                                           struct err *err);
 
 MUST_CHECK bool database_diff_ask_source(struct database_diff *diff, struct err *err);

@@ -2,8 +2,8 @@
  * judges those that have kept both (V1, the unchanged row). */
 #include "parts/database/database_diff_internal.h"
 
+#include "base/strlist.h"
 #include "base/text.h"
-#include "config/config_list.h"
 
 enum { LOOK_HASHES_MAX = 100000, LOOK_KEY_BYTES_MAX = 1 << 20 };
 
@@ -155,7 +155,7 @@ static bool table_judge(const struct database_diff *diff, struct diff_table *tab
         char *example = mem_print("(%.*s)", (int)strlen(key) - 2, key + 1);
         char shown[TEXT_SHOWN_SIZE];
 
-        config_list_add(&table->examples[kind], mem_text(text_shown(example, shown)));
+        strlist_add(&table->examples[kind], mem_text(text_shown(example, shown)));
         free(example);
     }
     return kind != DIFF_SURPLUS || diff->options.deletes;

@@ -14,7 +14,7 @@
 
 #include "base/advice.h"
 #include "base/log.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "core/topics_inputs.h"
 #include "ledger/ledger_edit.h"
 #include "postgres/postgres_job.h"
@@ -261,7 +261,7 @@ struct sharing_end {
 
 static bool sharing_end_is_read(const struct sharing_end *end, const struct shared_offset *row)
 {
-    return config_list_has(&end->job->runtime.config->input_topics, row->topic);
+    return strlist_has(&end->job->runtime.config->input_topics, row->topic);
 }
 
 static bool sharing_end_check(const struct database *database, const struct sharing_end *end,

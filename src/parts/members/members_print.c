@@ -31,7 +31,7 @@ struct members_report {
 
 static void list_partitions(struct members_report *report)
 {
-    const struct config_list *topics = &report->config->input_topics;
+    const struct strlist *topics = &report->config->input_topics;
 
     for (size_t i = 0; i < topics->count; i++) {
         const struct topic_info *info = topic_metadata_find(report->metadata, topics->items[i]);

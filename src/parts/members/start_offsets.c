@@ -13,7 +13,7 @@
 #include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "parts/members/copied_tails.h"
 #include "parts/members/shared_group.h"
 #include "parts/stage/pipeline.h"
@@ -49,7 +49,7 @@ static bool unmarked_ask_group(struct unmarked *unmarked, struct err *err)
 
 /* *is_used_out: one of the topics has ever had a record. Retention doesn't set an end offset
  * back. */
-static bool topics_ask_use(struct runtime *runtime, enum side side, const struct config_list *names,
+static bool topics_ask_use(struct runtime *runtime, enum side side, const struct strlist *names,
                            bool *is_used_out, struct err *err)
 {
     struct patience patience = loop_patience(&runtime->loop, -1);
@@ -78,12 +78,12 @@ static bool topics_ask_use(struct runtime *runtime, enum side side, const struct
     return ok;
 }
 
-static void names_add_once(struct config_list *names, char *name)
+static void names_add_once(struct strlist *names, char *name)
 {
-    if (config_list_has(names, name)) {
+    if (strlist_has(names, name)) {
         free(name);
     } else {
-        config_list_add(names, name);
+        strlist_add(names, name);
     }
 }
 
@@ -94,13 +94,13 @@ static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
     const struct config *config = runtime->config;
     const struct user_sql *sql = recovery->pipeline->sql; /* the job has no database */
     char *topic = user_sql_sends(sql) ? pipeline_default_topic(config) : NULL;
-    struct config_list outputs = {0};
+    struct strlist outputs = {0};
     bool has_input = false;
     bool has_output = false;
     bool ok;
 
     if (topic != NULL) {
-        config_list_add(&outputs, topic);
+        strlist_add(&outputs, topic);
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
         names_add_once(&outputs,
@@ -109,7 +109,7 @@ static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
     ok = topics_ask_use(runtime, SIDE_INPUTS, &config->input_topics, &has_input, err) &&
          topics_ask_use(runtime, SIDE_OUTPUTS, &outputs, &has_output, err);
     unmarked->is_untold = has_input && (has_output || user_sql_names_topics(sql));
-    config_list_deinit(&outputs);
+    strlist_deinit(&outputs);
     return ok;
 }
 

@@ -13,10 +13,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/text.h"
 #include "base/wait.h"
 #include "config/config_inputs.h"
-#include "config/config_list.h"
 #include "ledger/ledger_state.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/topic_writers.h"
@@ -32,7 +32,7 @@ enum {
 /* In the ledger's settings: the first look has found no topic. */
 static const char NOTE[] = "input.topics, at the first look";
 
-static bool patterns_list_has(const struct config_list *sorted, const char *name)
+static bool patterns_list_has(const struct strlist *sorted, const char *name)
 {
     return sorted->count > 0 && bsearch(&name, sorted->items, sorted->count, sizeof(*sorted->items),
                                         text_compare) != NULL;
@@ -43,17 +43,17 @@ static bool patterns_list_has(const struct config_list *sorted, const char *name
 struct pattern_search {
     struct config *config;
     struct ledger_inputs inputs; /* the ledger's; none without one */
-    struct config_list sent_to;  /* sorted: the ledger's outputs, whatever the settings say now */
-    struct config_list outputs;  /* sorted: those of today's inputs, by the settings */
+    struct strlist sent_to;      /* sorted: the ledger's outputs, whatever the settings say now */
+    struct strlist outputs;      /* sorted: those of today's inputs, by the settings */
     bool keeps_inputs;           /* release 0.5 or an older one has begun the job */
 
     /* Each topic that the patterns choose goes to one of these, unless it is an output. */
-    struct config_list found;
-    struct config_list skipped; /* as config->input_skipped */
-    struct config_list unsure;  /* their records must tell */
+    struct strlist found;
+    struct strlist skipped; /* as config->input_skipped */
+    struct strlist unsure;  /* their records must tell */
 };
 
-static void patterns_list_sort(struct config_list *list)
+static void patterns_list_sort(struct strlist *list)
 {
     if (list->count > 0) {
         qsort(list->items, list->count, sizeof(*list->items), text_compare);
@@ -70,7 +70,7 @@ static bool search_ask_ledger(struct pattern_search *search, struct ledger *ledg
 
     for (size_t i = 0; ok && !search->config->two_clusters && i < outputs.count; i++) {
         if (i == 0 || strcmp(outputs.items[i - 1].topic, outputs.items[i].topic) != 0) {
-            config_list_add(&search->sent_to, mem_text(outputs.items[i].topic));
+            strlist_add(&search->sent_to, mem_text(outputs.items[i].topic));
         }
     }
     search->keeps_inputs = upgraded_from != NULL;
@@ -87,16 +87,16 @@ static bool search_is_input(const struct pattern_search *search, const char *top
            (!search->keeps_inputs && ledger_inputs_count(&search->inputs, topic) > 0);
 }
 
-static void search_add_outputs(struct pattern_search *search, const struct config_list *topics)
+static void search_add_outputs(struct pattern_search *search, const struct strlist *topics)
 {
     for (size_t i = 0; !search->config->two_clusters && i < topics->count; i++) {
         if (search_is_input(search, topics->items[i])) {
-            struct config_list outputs = topics_outputs_of(search->config, topics->items[i]);
+            struct strlist outputs = topics_outputs_of(search->config, topics->items[i]);
 
             for (size_t o = 0; o < outputs.count; o++) {
-                config_list_add(&search->outputs, mem_text(outputs.items[o]));
+                strlist_add(&search->outputs, mem_text(outputs.items[o]));
             }
-            config_list_deinit(&outputs);
+            strlist_deinit(&outputs);
         }
     }
     patterns_list_sort(&search->outputs);
@@ -115,11 +115,11 @@ static void search_skip(struct pattern_search *search, const char *topic, const 
     if (why != NULL && !patterns_list_has(&search->config->input_skipped, topic)) {
         patterns_warn_of_skipped(topic, why);
     }
-    config_list_add(&search->skipped, mem_text(topic));
+    strlist_add(&search->skipped, mem_text(topic));
 }
 
 /* Topics that went while the job didn't run. patterns_tell_gone tells of the others. */
-static void search_note_missing(struct pattern_search *search, const struct config_list *there)
+static void search_note_missing(struct pattern_search *search, const struct strlist *there)
 {
     for (size_t i = 0; i < search->inputs.count; i++) {
         const struct ledger_input *input = &search->inputs.items[i];
@@ -152,11 +152,11 @@ static bool search_judge_name(struct pattern_search *search, const char *topic, 
         return config_inputs_check_output(config, topic, err);
     }
     if (search_is_input(search, topic) && !patterns_list_has(&search->outputs, topic)) {
-        config_list_add(&search->found, mem_text(topic));
+        strlist_add(&search->found, mem_text(topic));
     } else if (patterns_list_has(&config->input_skipped, topic)) {
         search_skip(search, topic, NULL);
     } else {
-        config_list_add(&search->unsure, mem_text(topic));
+        strlist_add(&search->unsure, mem_text(topic));
     }
     return true;
 }
@@ -199,13 +199,13 @@ static void search_judge_writer(struct pattern_search *search, const char *topic
                         "an earlier release began this job, and skipped each name like an "
                         "output's" NAME_IT);
         } else {
-            config_list_add(&search->found, mem_text(topic));
+            strlist_add(&search->found, mem_text(topic));
         }
         break;
     }
 }
 
-static bool patterns_check_count(const struct config *config, const struct config_list *found,
+static bool patterns_check_count(const struct config *config, const struct strlist *found,
                                  struct err *err)
 {
     size_t inputs = config->input_named + found->count;
@@ -225,14 +225,14 @@ static bool patterns_check_count(const struct config *config, const struct confi
 
 /* The topics that patterns choose now, sorted; those that are named, too, aren't among them. */
 static bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
-                            const struct patience *patience, struct config_list *found_out,
+                            const struct patience *patience, struct strlist *found_out,
                             struct err *err)
 {
     struct pattern_search search = {.config = config};
     enum topic_writer *writers;
-    struct config_list there;
-    struct config_list chosen;
-    struct config_list too_long;
+    struct strlist there;
+    struct strlist chosen;
+    struct strlist too_long;
     bool ok;
 
     if (!topic_metadata_list(admin, patience, &there, err)) {
@@ -266,32 +266,32 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
         patterns_list_sort(&search.found);
         *found_out = search.found;
     } else {
-        config_list_deinit(&search.found);
+        strlist_deinit(&search.found);
     }
     patterns_list_sort(&search.skipped);
-    config_list_deinit(&config->input_skipped);
+    strlist_deinit(&config->input_skipped);
     config->input_skipped = search.skipped;
     free(writers);
-    config_list_deinit(&there);
-    config_list_deinit(&chosen);
-    config_list_deinit(&too_long);
-    config_list_deinit(&search.sent_to);
-    config_list_deinit(&search.outputs);
-    config_list_deinit(&search.unsure);
+    strlist_deinit(&there);
+    strlist_deinit(&chosen);
+    strlist_deinit(&too_long);
+    strlist_deinit(&search.sent_to);
+    strlist_deinit(&search.outputs);
+    strlist_deinit(&search.unsure);
     ledger_inputs_deinit(&search.inputs);
     return ok;
 }
 
 /* Takes the names, in place of what was found before. */
-static void patterns_replace(struct config *config, struct config_list *found)
+static void patterns_replace(struct config *config, struct strlist *found)
 {
-    struct config_list *topics = &config->input_topics;
+    struct strlist *topics = &config->input_topics;
 
     while (topics->count > config->input_named) {
         free(topics->items[--topics->count]);
     }
     for (size_t i = 0; i < found->count; i++) {
-        config_list_add(topics, found->items[i]);
+        strlist_add(topics, found->items[i]);
     }
     free(found->items);
 }
@@ -299,7 +299,7 @@ static void patterns_replace(struct config *config, struct config_list *found)
 bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
                    const struct patience *patience, struct err *err)
 {
-    struct config_list found;
+    struct strlist found;
 
     if (config->input_patterns.count == 0) {
         return true;
@@ -315,24 +315,24 @@ bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledg
 
 /* The batch under way may still need its inputs. Only one that is in the list can be paused while
  * the others go on. */
-static void patterns_keep_inputs(const struct topics *topics, struct config_list *found)
+static void patterns_keep_inputs(const struct topics *topics, struct strlist *found)
 {
     const struct definition *definition = &topics->active->plan.definition;
 
     for (size_t i = 0; topics->active->phase != PHASE_IDLE && i < definition->input_count; i++) {
         const char *topic = definition->inputs[i].topic;
 
-        if (!config_list_has(found, topic) && !config_inputs_names(topics->config, topic) &&
+        if (!strlist_has(found, topic) && !config_inputs_names(topics->config, topic) &&
             config_inputs_has(topics->config, topic)) {
-            config_list_add(found, mem_text(topic));
+            strlist_add(found, mem_text(topic));
         }
     }
     patterns_list_sort(found);
 }
 
 /* Those of `now` that aren't in `before`, in one line. */
-static bool patterns_tell_new(const struct topics *topics, const struct config_list *before,
-                              const struct config_list *now, bool *changed_out, struct err *err)
+static bool patterns_tell_new(const struct topics *topics, const struct strlist *before,
+                              const struct strlist *now, bool *changed_out, struct err *err)
 {
     char *line = mem_text("input.topics finds");
     size_t count = 0;
@@ -363,8 +363,8 @@ static bool patterns_tell_new(const struct topics *topics, const struct config_l
     return ok;
 }
 
-static bool patterns_tell_gone(struct topics *topics, const struct config_list *before,
-                               const struct config_list *now, bool *changed_out, struct err *err)
+static bool patterns_tell_gone(struct topics *topics, const struct strlist *before,
+                               const struct strlist *now, bool *changed_out, struct err *err)
 {
     bool ok = true;
 
@@ -373,7 +373,7 @@ static bool patterns_tell_gone(struct topics *topics, const struct config_list *
             continue;
         }
         *changed_out = true;
-        if (!config_list_has(&topics->left_out, before->items[i])) {
+        if (!strlist_has(&topics->left_out, before->items[i])) {
             char *line = mem_print("input '%s' isn't there any more: the job goes on without it",
                                    before->items[i]);
 
@@ -390,9 +390,9 @@ static bool patterns_look_once(struct topics *topics, struct err *err)
     struct runtime *runtime = topics->runtime;
     struct config *config = topics->config;
     struct patience patience = loop_patience(&runtime->loop, -1);
-    const struct config_list before = {.items = config->input_topics.items + config->input_named,
-                                       .count = config->input_topics.count - config->input_named};
-    struct config_list now;
+    const struct strlist before = {.items = config->input_topics.items + config->input_named,
+                                   .count = config->input_topics.count - config->input_named};
+    struct strlist now;
     bool changed = false;
     bool ok =
         patterns_search(config, runtime->admin[SIDE_INPUTS], runtime->ledger, &patience, &now, err);

@@ -94,7 +94,7 @@ static bool writers_read(struct writer_search *search, struct err *err)
 }
 
 bool topic_writers_find(const struct config *config, rd_kafka_t *admin,
-                        const struct config_list *topics, const struct patience *patience,
+                        const struct strlist *topics, const struct patience *patience,
                         enum topic_writer *writers_out, struct err *err)
 {
     struct topic_metadata *metadata =

@@ -19,8 +19,7 @@ enum topic_writer {
 
 /* `writers_out`: beside `topics`. Trouble with one topic is no error. */
 MUST_CHECK bool topic_writers_find(const struct config *config, rd_kafka_t *admin,
-                                   const struct config_list *topics,
-                                   const struct patience *patience, enum topic_writer *writers_out,
-                                   struct err *err);
+                                   const struct strlist *topics, const struct patience *patience,
+                                   enum topic_writer *writers_out, struct err *err);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "config/config_list.h"
+#include "base/strlist.h"
 #include "config/config_table.h"
 #include "core/delivery_producer.h"
 #include "core/job_internal.h"
@@ -91,7 +91,7 @@ static bool reconfigure_copies_alike(const struct batch *batch, const struct top
         int found = definition_find_input(today, input->topic);
 
         if (found < 0) {
-            alike = config_list_has(&topics->left_out, input->topic);
+            alike = strlist_has(&topics->left_out, input->topic);
         } else {
             const struct definition_input *now = &today->inputs[found];
 

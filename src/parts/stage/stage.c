@@ -21,8 +21,8 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
-#include "config/config_list.h"
 #include "core/keeper.h"
 #include "kafka/client.h"
 #include "ledger/ledger_database.h"
@@ -419,7 +419,7 @@ static void staging_free(struct staging *staging)
     }
     batch_run_drop_asides(&staging->run);
     retry_free(staging->retry);
-    config_list_deinit(&staging->unknown);
+    strlist_deinit(&staging->unknown);
     free(staging->default_topic);
     free(staging->partitions);
     free(staging->inputs);

@@ -12,7 +12,7 @@ struct staging {
     bool is_loaded;     /* the input is in memory, and the plan ends where it does */
     bool runs_pipeline; /* false if the ranges have only transaction markers */
     struct batch_run run;
-    struct config_list unknown; /* output topics that rows name and the job doesn't know */
+    struct strlist unknown; /* output topics that rows name and the job doesn't know */
     char *default_topic;
     int32_t *partitions; /* of each input */
     uint32_t turn;       /* of the next row without a key; another one in each batch */
@@ -65,7 +65,7 @@ void retry_free(struct retry *retry); /* accepts NULL */
 MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
 
 /* Rows name these output topics, which aren't known yet. topics_refresh takes them up. */
-void staging_name_topics(struct topics *topics, const struct config_list *names);
+void staging_name_topics(struct topics *topics, const struct strlist *names);
 
 /* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
  */

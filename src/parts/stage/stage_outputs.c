@@ -6,8 +6,8 @@
 #include "parts/stage/stage_internal.h"
 
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "config/config_inputs.h"
-#include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
 #include "kafka/route.h"
@@ -60,7 +60,7 @@ bool staging_find_outputs(struct staging *staging, struct err *err)
         int found = definition_find_output(definition, outbox->topics[i]);
 
         if (found < 0) {
-            config_list_add(&staging->unknown, mem_text(outbox->topics[i]));
+            strlist_add(&staging->unknown, mem_text(outbox->topics[i]));
             ok = err_set(err, ERR_FAILED, 0, "the topic '%s' is new", outbox->topics[i]);
         } else {
             counts[i] = definition->outputs[found].partitions;
@@ -122,7 +122,7 @@ static bool refuse_topic(struct job *job, struct err *err)
     return false;
 }
 
-void staging_name_topics(struct topics *topics, const struct config_list *names)
+void staging_name_topics(struct topics *topics, const struct strlist *names)
 {
     topics->named =
         mem_grow(topics->named, topics->named_count + names->count, sizeof(*topics->named));
@@ -143,7 +143,7 @@ bool staging_learn_topics(struct staging *staging, struct err *err)
         }
     }
     staging_name_topics(&job->topics, &staging->unknown);
-    config_list_deinit(&staging->unknown);
+    strlist_deinit(&staging->unknown);
     while (!start_refresh(job, err)) {
         if (!topic_pause_add(&job->topics, err)) {
             return refuse_topic(job, err);

@@ -14,8 +14,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "config/config_inputs.h"
-#include "config/config_list.h"
 #include "config/config_tools.h"
 #include "core/plan_ends.h"
 #include "core/topics.h"
@@ -59,7 +59,7 @@ static void list_partitions(const struct topics *topics, struct input_lag *lag)
             topic = input->topic;
             name = config_inputs_lists(topics->config, topic) ? mem_text(topic) : NULL;
             if (name != NULL) {
-                config_list_add(&lag->names, name);
+                strlist_add(&lag->names, name);
             }
         }
         if (name != NULL && (!is_open || topics_has_input(topics, input)) &&
@@ -78,7 +78,7 @@ static void lag_forget_question(struct input_lag *lag)
     free(lag->items);
     lag->items = NULL;
     lag->count = 0;
-    config_list_deinit(&lag->names);
+    strlist_deinit(&lag->names);
 }
 
 static void lag_take_answer(struct input_lag *lag, struct planner *planner)

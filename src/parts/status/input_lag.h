@@ -17,9 +17,9 @@ struct input_lag {
     struct list_offsets *question; /* NULL = none is under way */
     struct listed_offset *items;
     size_t count;
-    struct config_list names; /* the items' topics */
-    int64_t asked_ms;         /* job clock, as all here: the last question */
-    int64_t noted_ms;         /* when the ledger last got the ends */
+    struct strlist names; /* the items' topics */
+    int64_t asked_ms;     /* job clock, as all here: the last question */
+    int64_t noted_ms;     /* when the ledger last got the ends */
 
     struct written *written; /* beside the topics' inputs */
     size_t written_count;

@@ -188,7 +188,7 @@ bool topic_pause_check_leader(const struct topics *topics, const char *input, st
 
 void topic_pause_look(struct topics *topics)
 {
-    const struct config_list *inputs = &topics->config->input_topics;
+    const struct strlist *inputs = &topics->config->input_topics;
     struct err why;
 
     for (size_t i = 0; i < topics->paused_count; i++) {
