@@ -25,4 +25,8 @@ void clock_init(struct job_clock *clock, const struct clock_source *source, int6
 int64_t clock_now_ms(const struct job_clock *clock);  /* job clock */
 int64_t clock_wall_ms(const struct job_clock *clock); /* only to label events: it may go back */
 
+/* For time-outs and durations: CLOCK_MONOTONIC, which is no job's clock. Any thread. */
+int64_t clock_monotonic_ms(void);
+int64_t clock_monotonic_us(void);
+
 #endif

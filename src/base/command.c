@@ -1,8 +1,8 @@
 #include "base/command.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "base/wait.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -27,7 +27,7 @@ enum { PRINTED, COMPLAINTS, STREAMS };
 
 struct command {
     pid_t child;    /* leads a process group of its own */
-    int64_t end_ms; /* wait_now_ms: then its time is over */
+    int64_t end_ms; /* clock_monotonic_ms: then its time is over */
     int fds[STREAMS];
     char *texts[STREAMS];
     size_t sizes[STREAMS];
@@ -147,7 +147,7 @@ static bool command_read_all(struct command *command)
     while (command->fds[PRINTED] >= 0 || command->fds[COMPLAINTS] >= 0) {
         struct pollfd fds[STREAMS] = {{.fd = command->fds[PRINTED], .events = POLLIN},
                                       {.fd = command->fds[COMPLAINTS], .events = POLLIN}};
-        int64_t left_ms = command->end_ms - wait_now_ms();
+        int64_t left_ms = command->end_ms - clock_monotonic_ms();
 
         if (left_ms <= 0) {
             return false;
@@ -168,7 +168,7 @@ static bool command_read_all(struct command *command)
 static bool await_end(const struct command *command, int *status_out)
 {
     while (waitpid(command->child, status_out, WNOHANG) != command->child) {
-        if (wait_now_ms() >= command->end_ms) {
+        if (clock_monotonic_ms() >= command->end_ms) {
             return false;
         }
         usleep(END_PAUSE_US);
@@ -203,7 +203,7 @@ static bool command_judge(int status, char *complaints, struct err *err)
 
 bool command_run(const char *line, int64_t timeout_ms, char **printed_out, struct err *err)
 {
-    struct command command = {.fds = {-1, -1}, .end_ms = wait_now_ms() + timeout_ms};
+    struct command command = {.fds = {-1, -1}, .end_ms = clock_monotonic_ms() + timeout_ms};
     int status;
     bool done = command_start(&command, line, err);
 

@@ -1,6 +1,7 @@
 /* A part of check_brokers: a look at an input's newest records. */
 #include "check/check_internal.h"
 
+#include "base/clock.h"
 #include "kafka/client.h"
 #include "parts/stage/batch_load.h"
 #include "table/target.h"
@@ -11,7 +12,7 @@ void check_read_newest(const struct check *check, const struct listed_offset *en
                        bool (*take)(void *arg, rd_kafka_message_t *message), void *arg)
 {
     const struct client_options options = {.purpose = CLIENT_INPUT, .partitions = 1};
-    int64_t until_ms = wait_now_ms() + SAMPLE_MS;
+    int64_t until_ms = clock_monotonic_ms() + SAMPLE_MS;
     rd_kafka_topic_partition_list_t *list;
     rd_kafka_t *consumer;
     struct err err;
@@ -24,7 +25,7 @@ void check_read_newest(const struct check *check, const struct listed_offset *en
     rd_kafka_topic_partition_list_add(list, end->topic, end->partition)->offset =
         end->offset - count;
     more = rd_kafka_assign(consumer, list) == RD_KAFKA_RESP_ERR_NO_ERROR;
-    while (more && wait_now_ms() < until_ms) {
+    while (more && clock_monotonic_ms() < until_ms) {
         rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, POLL_MS);
 
         if (message != NULL && message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {

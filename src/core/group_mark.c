@@ -1,6 +1,7 @@
 /* The mark in the job's Kafka group. */
 #include "core/group_mark.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/topics.h"
@@ -102,12 +103,12 @@ bool group_mark_write_first(struct group_mark *mark, struct err *err)
 {
     const struct config *config = mark->runtime->config;
     struct loop *loop = &mark->runtime->loop;
-    int64_t end_ms = wait_now_ms() + FIRST_MS_MAX;
+    int64_t end_ms = clock_monotonic_ms() + FIRST_MS_MAX;
 
     mark->owed = true; /* it is written by the loop */
     while (!group_mark_is_written(mark)) {
         if (!mark->must_be_first &&
-            (group_offsets_occupied(mark->writer) || wait_now_ms() >= end_ms)) {
+            (group_offsets_occupied(mark->writer) || clock_monotonic_ms() >= end_ms)) {
             break;
         }
         if (group_offsets_occupied(mark->writer)) {

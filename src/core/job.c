@@ -15,6 +15,7 @@
  * is lost. */
 #include "core/job.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -22,10 +23,10 @@
 #include "core/delivery_producer.h"
 #include "core/job_internal.h"
 #include "core/keeper.h"
+#include "core/late_writes.h"
 #include "core/plan_ends.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
-#include "core/late_writes.h"
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
@@ -125,7 +126,7 @@ static bool open_ledger(struct job *job, struct err *err)
     /* Set before the next calls, which may wait for a lock. */
     runtime->loop.batch_active = runtime->identity->settled < runtime->identity->batch;
     clock_init(&runtime->clock, &CLOCK_SYSTEM, runtime->identity->last_ms);
-    runtime->began_ms = wait_now_ms();
+    runtime->began_ms = clock_monotonic_ms();
     runtime->clock_began_ms = clock_now_ms(&runtime->clock);
     job->planner.planned_ms = runtime->clock_began_ms;
     if (!ledger_unsettled(runtime->ledger, &job->active.plan, &found, err) ||

@@ -18,16 +18,17 @@
 #include "core/keeper_ledger.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
+#include "core/late_writes.h"
 #include "core/output_scan.h"
 #include "core/ownership.h"
 #include "core/topics_outputs.h"
-#include "core/late_writes.h"
 #include "kafka/list_offsets.h"
 #include "parts/positions/positions.h"
 
@@ -86,7 +87,7 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
     bool told = false;
 
     for (;;) {
-        bool over = verdict_settle_wait_is_over(wait_now_ms(), began_ms, scan->last_ours_ms,
+        bool over = verdict_settle_wait_is_over(clock_monotonic_ms(), began_ms, scan->last_ours_ms,
                                                 settle_ms(recovery));
         int64_t found = scan->found;
 
@@ -301,7 +302,7 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     output_scan_init(&scan, recovery, SCAN_BATCH);
     /* The settle wait begins once the leaders have answered: a stalled one may still hold
      * requests. */
-    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, wait_now_ms(), err);
+    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, clock_monotonic_ms(), err);
     if (ok) {
         after_look(&scan, true);
         ok = note_found(recovery, &scan, err);

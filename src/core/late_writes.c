@@ -1,6 +1,7 @@
 /* What is looked at in the outputs while the job runs: late writes, and whether headers last. */
 #include "core/late_writes.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/output_scan.h"
@@ -36,7 +37,7 @@ void late_writes_begin(struct recovery *recovery, int64_t after_ms)
 {
     outputs_set_watched(recovery, true);
     recovery->late_writes_until_ms = clock_now_ms(&recovery->runtime->clock) + LATE_WRITES_MS;
-    recovery->look_ms = wait_now_ms() + after_ms;
+    recovery->look_ms = clock_monotonic_ms() + after_ms;
 }
 
 void late_writes_end(struct recovery *recovery)
@@ -73,10 +74,10 @@ bool late_writes_look(struct recovery *recovery, bool ends, struct err *err)
 
 bool late_writes_step(struct recovery *recovery, bool now, struct err *err)
 {
-    if (recovery->late_writes_until_ms == 0 || (!now && wait_now_ms() < recovery->look_ms)) {
+    if (recovery->late_writes_until_ms == 0 || (!now && clock_monotonic_ms() < recovery->look_ms)) {
         return true;
     }
-    recovery->look_ms = wait_now_ms() + LOOK_MS;
+    recovery->look_ms = clock_monotonic_ms() + LOOK_MS;
     if (!late_writes_look(recovery, true, err)) {
         if (now || err->kind != ERR_TEMPORARY) {
             return false;

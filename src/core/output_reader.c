@@ -2,6 +2,7 @@
  * end. */
 #include "core/output_reader.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -159,7 +160,7 @@ static bool read_some(struct output_reader *output_reader, size_t at, struct out
 static void tell_progress(struct output_reader *output_reader, const struct output_span *spans,
                           size_t count)
 {
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
     int64_t left = 0;
 
     if (now_ms - output_reader->told_ms < TELL_EVERY_MS) {
@@ -189,7 +190,7 @@ bool output_reader_read(struct output_reader *output_reader, struct output_span 
         return false;
     }
     wait_init(&wait, patience);
-    output_reader->told_ms = wait_now_ms();
+    output_reader->told_ms = clock_monotonic_ms();
     output_reader->records = 0;
     while (output_reader->left > 0) {
         bool moved = false;

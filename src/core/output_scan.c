@@ -9,6 +9,7 @@
 #include "core/output_scan.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -532,7 +533,7 @@ bool output_scan_extend(struct output_scan *scan, struct err *err)
              list_offsets_get(runtime->admin[SIDE_OUTPUTS], OFFSET_LOG_END, ends, scan->count,
                               &patience, err);
     }
-    scan->ends_ms = wait_now_ms();
+    scan->ends_ms = clock_monotonic_ms();
     for (size_t i = 0; ok && i < scan->count; i++) {
         if (ends[i].offset > scan->spans[i].until) {
             scan->spans[i].until = ends[i].offset;

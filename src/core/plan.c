@@ -15,10 +15,10 @@
  * ledger can't be written. */
 #include "core/plan.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "config/config_table.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
@@ -192,7 +192,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
                   struct batch *batch, struct err *err)
 {
     int64_t started_ms = clock_now_ms(&planner->runtime->clock);
-    int64_t asked_us = wait_now_us();
+    int64_t asked_us = clock_monotonic_us();
     int64_t answered_us;
 
     if (plan_has_caps(planner->runtime->config) && !rates_allow(planner, started_ms)) {
@@ -213,7 +213,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
                                     !topics_outputs_check_ids(planner->topics, err))) {
         return false;
     }
-    answered_us = wait_now_us();
+    answered_us = clock_monotonic_us();
     if (!failpoint("plan-asked", err)) {
         return false;
     }
@@ -222,7 +222,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
         log_debug("batch %" PRId64 ": %zu partitions to be read; the brokers told their ends in "
                   "%.1f ms, the plan was made in %.1f ms",
                   batch->number, batch->range_count, (double)(answered_us - asked_us) / 1000,
-                  (double)(wait_now_us() - answered_us) / 1000);
+                  (double)(clock_monotonic_us() - answered_us) / 1000);
     }
     return true;
 }
@@ -230,7 +230,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
 bool plan_store(struct planner *planner, struct batch *batch, struct err *err)
 {
     struct ledger *ledger = planner->runtime->ledger;
-    int64_t began_us = wait_now_us();
+    int64_t began_us = clock_monotonic_us();
 
     /* Else a range would count as another topic's. */
     assert(batch->inputs_hash == definition_hash_inputs(&batch->definition));
@@ -246,7 +246,7 @@ bool plan_store(struct planner *planner, struct batch *batch, struct err *err)
         return false;
     }
     log_debug("batch %" PRId64 ": the plan was written in %.1f ms", batch->number,
-              (double)(wait_now_us() - began_us) / 1000);
+              (double)(clock_monotonic_us() - began_us) / 1000);
     return failpoint("plan-before-commit", err);
 }
 

@@ -9,6 +9,7 @@
  * has moved back is seen by the reader. */
 #include "core/plan_ends.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/keeper.h"
@@ -259,12 +260,12 @@ static void ahead_forget(struct planner *planner)
  * learns what is wrong. */
 static bool ahead_is_answered(struct planner *planner)
 {
-    int64_t until_ms = wait_now_ms() + AHEAD_WAIT_MS;
+    int64_t until_ms = clock_monotonic_ms() + AHEAD_WAIT_MS;
     bool done = false;
     struct err trouble;
 
     while (!done) {
-        int64_t left_ms = until_ms - wait_now_ms();
+        int64_t left_ms = until_ms - clock_monotonic_ms();
 
         if (!list_offsets_wait(planner->question, left_ms > 0 ? (int)left_ms : 0, &done,
                                &trouble) ||

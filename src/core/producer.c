@@ -3,6 +3,7 @@
 #include "core/producer_internal.h"
 
 #include "base/clamp.h"
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -73,7 +74,7 @@ bool producer_new(const struct producer_options *options, struct producer **prod
                          .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
                          .turn_ms = producer_turn_ms(options->config),
                          .careful = options->careful,
-                         .now_ms = wait_now_ms,
+                         .now_ms = clock_monotonic_ms,
                      });
     if (!client_new(options->config, &client, &producer->handle, err)) {
         producer_free(producer);
@@ -227,14 +228,14 @@ bool producer_check(const struct producer *producer, struct err *err)
 
 bool producer_drain(struct producer *producer, const struct patience *patience, struct err *err)
 {
-    int64_t end = wait_now_ms() + patience->timeout_ms;
+    int64_t end = clock_monotonic_ms() + patience->timeout_ms;
 
     while (producer->in_flight > 0 && !producer->broken) {
         producer_flush(producer, FLUSH_STEP_MS);
         if (patience->stopped != NULL && patience->stopped(patience->arg)) {
             return err_set(err, ERR_STOPPED, 0, "asked to stop with records on their way");
         }
-        if (patience->timeout_ms >= 0 && wait_now_ms() >= end && producer->in_flight > 0) {
+        if (patience->timeout_ms >= 0 && clock_monotonic_ms() >= end && producer->in_flight > 0) {
             return err_set(err, ERR_TEMPORARY, 0, "no acknowledgement within %lld ms",
                            (long long)patience->timeout_ms);
         }

@@ -8,9 +8,9 @@
  * there. */
 #include "core/source_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -177,7 +177,7 @@ static void begin_reading(struct source *source, const char *topic, struct sourc
     reading->next = range->from;
     reading->epoch = range->leader_epoch;
     reading->done = range->from >= range->until;
-    reading->asked_ms = wait_now_ms();
+    reading->asked_ms = clock_monotonic_ms();
     if (reading->done) {
         return;
     }
@@ -346,7 +346,7 @@ static bool wait_on(struct source *source, struct source_reading *reading,
         !slow_fetch_look(source, reading, taken, &is_owed, err)) {
         return false;
     }
-    source_reading_asked(reading, partition->seen > seen, is_owed, wait_now_ms());
+    source_reading_asked(reading, partition->seen > seen, is_owed, clock_monotonic_ms());
     reading->is_slow =
         reading->silent_ms >= source->silent_ms || reading->waited_ms > source->waited_ms;
     return true;
@@ -371,7 +371,7 @@ static bool take(struct source *source, struct source_reading *reading,
     if (!came && !partition->waiting) {
         return wait_on(source, reading, taken, err);
     }
-    source_reading_asked(reading, came, false, wait_now_ms());
+    source_reading_asked(reading, came, false, clock_monotonic_ms());
     if (came && partition->slow.probe != NULL) {
         slow_fetch_forget(source, partition);
     }

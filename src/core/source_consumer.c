@@ -5,9 +5,9 @@
  * (position_stale, source_partition.c). */
 #include "core/source_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "kafka/client_reaper.h"
 
 #include <assert.h>
@@ -98,7 +98,7 @@ void source_consumer_expect(struct source_consumer *consumer, const char *topic)
 
 bool source_poll(struct source *source, struct err *err)
 {
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
     rd_kafka_message_t *message;
 
     if (now_ms - source->polled_ms < POLL_EVERY_MS) {

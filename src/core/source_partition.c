@@ -13,9 +13,9 @@
  * (event_position), and only after it was seen reset (position_stale). */
 #include "core/source_partition.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "kafka/client.h"
 
 #include <assert.h>
@@ -242,7 +242,7 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
     }
     if (client_errors_is_missing(event->err)) {
         partition->missing_since_ms =
-            partition->missing_since_ms > 0 ? partition->missing_since_ms : wait_now_ms();
+            partition->missing_since_ms > 0 ? partition->missing_since_ms : clock_monotonic_ms();
         return true;
     }
     if (kind == ERR_DECISION || kind == ERR_SETTINGS) {

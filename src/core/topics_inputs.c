@@ -5,6 +5,7 @@
 #include "core/topics_inputs.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -253,7 +254,7 @@ void topics_inputs_ask_ids(struct topics *topics)
 
 bool topics_inputs_await_ids(struct topics *topics, int timeout_ms)
 {
-    int64_t end_ms = wait_now_ms() + timeout_ms;
+    int64_t end_ms = clock_monotonic_ms() + timeout_ms;
 
     if (topic_sides_step(&topics->metadata, 0)) {
         topic_sides_ask_ids(&topics->metadata);
@@ -261,7 +262,7 @@ bool topics_inputs_await_ids(struct topics *topics, int timeout_ms)
         topics_ask(topics); /* it replaces a question that may be about the settings, too */
     }
     while (!topic_sides_step(&topics->metadata, WAIT_STEP_MS)) {
-        if (wait_now_ms() >= end_ms) {
+        if (clock_monotonic_ms() >= end_ms) {
             return false;
         }
         loop_alive(&topics->runtime->loop);

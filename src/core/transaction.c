@@ -7,6 +7,7 @@
  * producer is replaced (T3, the abort). */
 #include "core/transaction.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -244,7 +245,7 @@ static bool send_offsets(struct transaction *transaction, const struct group_off
 static bool commit(struct transaction *transaction, const struct patience *patience,
                    struct err *err)
 {
-    int64_t end = wait_now_ms() + COMMIT_MS;
+    int64_t end = clock_monotonic_ms() + COMMIT_MS;
     rd_kafka_error_t *error;
 
     for (;;) {
@@ -255,7 +256,7 @@ static bool commit(struct transaction *transaction, const struct patience *patie
             transaction->open = false;
             return true;
         }
-        if (is_final(error) || wait_now_ms() >= end) {
+        if (is_final(error) || clock_monotonic_ms() >= end) {
             return fail(error, "committing a transaction", err);
         }
         rd_kafka_error_destroy(error);

@@ -2,8 +2,8 @@
  * asks: status lines, a start that can't log in, a call that waits. */
 #include "kafka/client_cluster.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "config/config_quotes.h"
 #include "kafka/client_trouble.h"
 
@@ -50,13 +50,13 @@ static bool keep(struct trouble *trouble, rd_kafka_resp_err_t code, const char *
     /* Not logged: a failed log-in before any broker has answered, which ends the process with an
      * error of its own. */
     news = (!login || trouble->served) &&
-           (code != trouble->code || wait_now_ms() - trouble->logged_ms >= LOG_EVERY_MS);
+           (code != trouble->code || clock_monotonic_ms() - trouble->logged_ms >= LOG_EVERY_MS);
     if (news) {
-        trouble->logged_ms = wait_now_ms();
+        trouble->logged_ms = clock_monotonic_ms();
         trouble->code = code;
     }
     snprintf(trouble->text, sizeof(trouble->text), "%s", text);
-    trouble->came_ms = wait_now_ms();
+    trouble->came_ms = clock_monotonic_ms();
     trouble->answered = false;
     trouble->no_token = false;
     return news;
@@ -92,7 +92,7 @@ void client_cluster_token(enum side side, const struct err *err)
         news = trouble->code == RD_KAFKA_RESP_ERR__AUTHENTICATION;
         trouble->no_token = false;
         trouble->answered = true;
-        trouble->came_ms = wait_now_ms() - RECENT_MS;
+        trouble->came_ms = clock_monotonic_ms() - RECENT_MS;
         trouble->code = RD_KAFKA_RESP_ERR_NO_ERROR;
     }
     pthread_mutex_unlock(&trouble_lock);
@@ -171,7 +171,8 @@ void client_recent_trouble(char *text, size_t size)
     if (troubles[SIDE_OUTPUTS].came_ms > trouble->came_ms) {
         trouble = &troubles[SIDE_OUTPUTS];
     }
-    snprintf(text, size, "%s", wait_now_ms() - trouble->came_ms < RECENT_MS ? trouble->text : "");
+    snprintf(text, size, "%s",
+             clock_monotonic_ms() - trouble->came_ms < RECENT_MS ? trouble->text : "");
     pthread_mutex_unlock(&trouble_lock);
 }
 

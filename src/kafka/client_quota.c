@@ -1,7 +1,7 @@
 #include "kafka/client_quota.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -16,7 +16,7 @@ static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_i
                         void *opaque)
 {
     bool writes = rd_kafka_type(client) == RD_KAFKA_PRODUCER;
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
 
     (void)broker_id;
     (void)opaque;
@@ -43,5 +43,5 @@ void client_quota_watch(rd_kafka_conf_t *conf)
 
 bool client_quota_is_exceeded(void)
 {
-    return exceeded_ms > 0 && wait_now_ms() - exceeded_ms < RECENT_MS;
+    return exceeded_ms > 0 && clock_monotonic_ms() - exceeded_ms < RECENT_MS;
 }

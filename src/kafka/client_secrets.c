@@ -2,8 +2,8 @@
  * works, unless a person asks for it. */
 #include "kafka/client_secrets.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "config/config_renew.h"
 #include "kafka/client.h"
 #include "login/login.h"
@@ -34,13 +34,13 @@ void client_secrets_read_tls(const struct config *config)
 void client_secrets_watch(const struct config *config)
 {
     if (looked_ms == 0) {
-        looked_ms = wait_now_ms();
+        looked_ms = clock_monotonic_ms();
         fingerprint = login_tls_fingerprint(config);
     }
-    if (!login_is_refused() || wait_now_ms() - looked_ms < LOOK_EVERY_MS) {
+    if (!login_is_refused() || clock_monotonic_ms() - looked_ms < LOOK_EVERY_MS) {
         return;
     }
-    looked_ms = wait_now_ms();
+    looked_ms = clock_monotonic_ms();
     if (config_renew_secrets(config, CONFIG_TO_KAFKA)) {
         client_renew_login(config);
     }

@@ -7,6 +7,7 @@
  *                                                       soon as the log can be read up to there */
 #include "kafka/leader_ends.h"
 
+#include "base/clock.h"
 #include "base/wait.h"
 
 enum { SEEK_MS = 5000 };
@@ -46,7 +47,7 @@ int64_t leader_ends_await(rd_kafka_t *consumer, const struct listed_offset *ends
                           const struct patience *patience)
 {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)count);
-    int64_t until_ms = wait_now_ms() + patience->timeout_ms;
+    int64_t until_ms = clock_monotonic_ms() + patience->timeout_ms;
     int at = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -56,7 +57,7 @@ int64_t leader_ends_await(rd_kafka_t *consumer, const struct listed_offset *ends
     if (rd_kafka_assign(consumer, list) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         leader_ends_seek(consumer, list, ends);
     }
-    while (at < list->cnt && wait_now_ms() < until_ms &&
+    while (at < list->cnt && clock_monotonic_ms() < until_ms &&
            (patience->stopped == NULL || !patience->stopped(patience->arg))) {
         rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, WAIT_STEP_MS);
 

@@ -13,10 +13,10 @@
  * and a new handle joins. */
 #include "kafka/membership_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
-#include "base/wait.h"
 #include "kafka/client.h"
 
 #include <assert.h>
@@ -113,7 +113,7 @@ static bool answer_event(struct membership *membership, rd_kafka_event_t *event)
  * waiting already makes a second event. Whoever answers that, too, waits for ever. */
 static void close_client(struct membership *membership)
 {
-    int64_t end_ms = wait_now_ms() + CLOSE_MS;
+    int64_t end_ms = clock_monotonic_ms() + CLOSE_MS;
     rd_kafka_event_t *event;
     rd_kafka_error_t *error;
     bool answered = false;
@@ -128,7 +128,7 @@ static void close_client(struct membership *membership)
         (void)answer_event(membership, event);
     }
     while (error == NULL && !rd_kafka_consumer_closed(membership->client) &&
-           wait_now_ms() < end_ms) {
+           clock_monotonic_ms() < end_ms) {
         event = rd_kafka_queue_poll(membership->queue, CLOSE_STEP_MS);
         if (answered) {
             rd_kafka_event_destroy(event);
@@ -231,14 +231,14 @@ bool membership_rejoin(struct membership *membership, struct err *err)
 /* The group hears of it, unlike of a static member that ends. */
 static void leave(struct membership *membership)
 {
-    int64_t end_ms = wait_now_ms() + CLOSE_MS;
+    int64_t end_ms = clock_monotonic_ms() + CLOSE_MS;
     rd_kafka_consumer_group_metadata_t *member;
 
     if (membership->unanswered != MEMBERSHIP_SAME) {
         rd_kafka_error_destroy(answer(membership, membership->unanswered == MEMBERSHIP_GIVEN));
     }
     rd_kafka_unsubscribe(membership->client);
-    while ((member = metadata_now(membership)) != NULL && wait_now_ms() < end_ms) {
+    while ((member = metadata_now(membership)) != NULL && clock_monotonic_ms() < end_ms) {
         rd_kafka_consumer_group_metadata_destroy(member);
         answer_event(membership, rd_kafka_queue_poll(membership->queue, CLOSE_STEP_MS));
     }
@@ -384,7 +384,7 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
 {
     char text[256];
     rd_kafka_resp_err_t code = rd_kafka_fatal_error(membership->client, text, sizeof(text));
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
 
     if (code == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && membership->fenced) {
         return true; /* the loss waits to be accepted */

@@ -2,9 +2,9 @@
  * TOPIC_ANSWER_MS, as brokers may forbid the questions or never answer. */
 #include "kafka/topic_metadata_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -88,7 +88,7 @@ static bool details_begin(struct topic_metadata *metadata, size_t questions)
         return false;
     }
     metadata->queue = rd_kafka_queue_new(metadata->admin);
-    metadata->asked_ms = wait_now_ms();
+    metadata->asked_ms = clock_monotonic_ms();
     metadata->questions = questions;
     return true;
 }
@@ -236,7 +236,7 @@ static void take_configs(struct topic_metadata *metadata,
                 take_config(info, entries[j]);
             }
             info->configured = true;
-            info->configured_ms = wait_now_ms();
+            info->configured_ms = clock_monotonic_ms();
         } else if (code != RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) {
             warn_of_topic(metadata, "settings (ACL DescribeConfigs)", info, rd_kafka_err2str(code));
         }
@@ -262,17 +262,17 @@ static void details_take_event(struct topic_metadata *metadata, rd_kafka_event_t
 
 bool topic_metadata_step(struct topic_metadata *metadata, int timeout_ms)
 {
-    int64_t until_ms = wait_now_ms() + timeout_ms;
+    int64_t until_ms = clock_monotonic_ms() + timeout_ms;
 
     while (metadata->questions > 0) {
-        int64_t left_ms = until_ms - wait_now_ms();
+        int64_t left_ms = until_ms - clock_monotonic_ms();
         rd_kafka_event_t *event =
             rd_kafka_queue_poll(metadata->queue, left_ms > 0 ? (int)left_ms : 0);
 
         if (event != NULL) {
             details_take_event(metadata, event);
             rd_kafka_event_destroy(event);
-        } else if (wait_now_ms() - metadata->asked_ms >= TOPIC_ANSWER_MS) {
+        } else if (clock_monotonic_ms() - metadata->asked_ms >= TOPIC_ANSWER_MS) {
             details_warn(metadata, "the topics' ids or settings", "no answer in time");
             topic_metadata_forget_questions(metadata);
         } else {

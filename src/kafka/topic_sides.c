@@ -1,6 +1,7 @@
 /* One struct topic_metadata for each cluster. */
 #include "kafka/topic_sides.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/strlist.h"
 #include "base/wait.h"
@@ -119,11 +120,11 @@ void topic_sides_ask_ids(struct topic_sides *topics)
 
 bool topic_sides_step(struct topic_sides *topics, int timeout_ms)
 {
-    int64_t until_ms = wait_now_ms() + timeout_ms;
+    int64_t until_ms = clock_monotonic_ms() + timeout_ms;
     bool done = true;
 
     for (enum side side = 0; side < clusters(topics); side++) {
-        int64_t left_ms = until_ms - wait_now_ms();
+        int64_t left_ms = until_ms - clock_monotonic_ms();
 
         done = topic_metadata_step(topics->known[side], left_ms > 0 ? (int)left_ms : 0) && done;
     }

@@ -10,9 +10,9 @@
  * as large as all that a reader can hold up. */
 #include "ledger/ledger_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -161,14 +161,14 @@ void ledger_empty_wal(struct ledger *ledger)
     if (code == SQLITE_OK && copied == in_wal) {
         ledger->wal_tidied = ledger->wal_pages;
     } else {
-        ledger->wal_again_ms = wait_now_ms() + HELD_UP_MS;
+        ledger->wal_again_ms = clock_monotonic_ms() + HELD_UP_MS;
     }
 }
 
 void ledger_checkpoint_wal(struct ledger *ledger)
 {
     if ((ledger->wal_pages - ledger->wal_tidied) * ledger->page_size < TIDY_BYTES ||
-        wait_now_ms() < ledger->wal_again_ms) {
+        clock_monotonic_ms() < ledger->wal_again_ms) {
         return;
     }
     ledger_empty_wal(ledger);

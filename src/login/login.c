@@ -1,7 +1,7 @@
 #include "login/login.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "config/config_client.h"
 #include "config/config_login.h"
 #include "config/config_names.h"
@@ -65,7 +65,7 @@ static struct member *members;
 static size_t member_count;
 static bool is_running;
 
-static atomic_int_least64_t refused_until_ms; /* wait_now_ms */
+static atomic_int_least64_t refused_until_ms; /* clock_monotonic_ms */
 
 /* ---- settings ---- */
 
@@ -196,7 +196,7 @@ static bool share_token(enum side side, const struct login_token *token, struct 
     free(login->token);
     login->token = token->text;
     login->pause_ms = PAUSE_MS_MIN;
-    login->due_ms = wait_now_ms() + (use_ms > PAUSE_MS_MIN ? use_ms : PAUSE_MS_MIN);
+    login->due_ms = clock_monotonic_ms() + (use_ms > PAUSE_MS_MIN ? use_ms : PAUSE_MS_MIN);
     for (size_t i = 0; i < member_count; i++) {
         if (members[i].side == side && !give_token(login, members[i].client, text, sizeof(text))) {
             free(login->token);
@@ -220,7 +220,7 @@ static void renew_token(enum side side)
         login->settings = login->fresh;
         login->fresh = NULL;
     }
-    login->got_ms = wait_now_ms();
+    login->got_ms = clock_monotonic_ms();
     pthread_mutex_unlock(&lock);
     done = get_token(login->settings, &token, &err);
     pthread_mutex_lock(&lock);
@@ -230,8 +230,8 @@ static void renew_token(enum side side)
     }
     done = done && share_token(side, &token, &err);
     if (!done) {
-        atomic_store(&refused_until_ms, wait_now_ms() + REFUSAL_MS);
-        login->due_ms = wait_now_ms() + login->pause_ms;
+        atomic_store(&refused_until_ms, clock_monotonic_ms() + REFUSAL_MS);
+        login->due_ms = clock_monotonic_ms() + login->pause_ms;
         login->pause_ms =
             2 * login->pause_ms < PAUSE_MS_MAX ? 2 * login->pause_ms : (int64_t)PAUSE_MS_MAX;
     }
@@ -240,7 +240,7 @@ static void renew_token(enum side side)
     pthread_mutex_lock(&lock);
 }
 
-/* wait_now_ms */
+/* clock_monotonic_ms */
 static int64_t due_of(const struct login *login)
 {
     if (login->fresh != NULL) {
@@ -259,7 +259,7 @@ static void *run(void *arg)
         int64_t due_ms = due_of(&logins[side]);
         struct timespec due = {.tv_sec = due_ms / 1000, .tv_nsec = due_ms % 1000 * 1000000};
 
-        if (due_ms <= wait_now_ms()) {
+        if (due_ms <= clock_monotonic_ms()) {
             renew_token(side);
         } else {
             pthread_cond_timedwait(&changed, &lock, &due);
@@ -341,7 +341,7 @@ void login_refused(enum side side)
 {
     struct login *login = &logins[side];
 
-    atomic_store(&refused_until_ms, wait_now_ms() + REFUSAL_MS);
+    atomic_store(&refused_until_ms, clock_monotonic_ms() + REFUSAL_MS);
     pthread_mutex_lock(&lock);
     if (login->token != NULL && login->due_ms > login->got_ms + REFUSED_PAUSE_MS) {
         login->due_ms = login->got_ms + REFUSED_PAUSE_MS;
@@ -352,5 +352,5 @@ void login_refused(enum side side)
 
 bool login_is_refused(void)
 {
-    return wait_now_ms() < atomic_load(&refused_until_ms);
+    return clock_monotonic_ms() < atomic_load(&refused_until_ms);
 }

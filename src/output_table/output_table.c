@@ -8,8 +8,8 @@
  * So it does for a column that is too narrow (table/alter.h). */
 #include "output_table/output_table_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "config/config_list.h"
 #include "table/change_order.h"
 #include "table/compat.h"
@@ -391,7 +391,7 @@ bool table_run_begin(struct output_table *table, struct batch_run *run, struct e
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
         if (targets->items[i]->def != NULL) {
-            table_def_renew_warnings(targets->items[i]->def, wait_now_ms());
+            table_def_renew_warnings(targets->items[i]->def, clock_monotonic_ms());
         }
     }
     targets_rank(targets);

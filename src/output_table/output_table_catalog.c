@@ -2,8 +2,8 @@
  * the caller, and the ledger keeps its last answer, so that --try needs no database. */
 #include "output_table/output_table_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "formats/json_writer.h"
 #include "ledger/ledger_origin.h"
 #include "table/compat.h"
@@ -71,7 +71,7 @@ bool output_table_load(struct output_table *table, struct target *target, struct
 
     if (table->sqlite != NULL) {
         ok = sqlite_table_describe(table->sqlite, target->name, &def, err);
-        target->asked_ms = wait_now_ms();
+        target->asked_ms = clock_monotonic_ms();
     } else {
         /* Release 0.3 kept something else there, which table_def_new doesn't take. */
         ok = ledger_answer_find(table->ledger, KEPT_AS, target->name, &json, err);

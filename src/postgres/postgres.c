@@ -1,6 +1,7 @@
 /* libpq, and statements through it. Each wait is a poll() of the connection's socket. */
 #include "postgres/postgres_internal.h"
 
+#include "base/clock.h"
 #include "base/library.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -82,7 +83,7 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
     bool is_told = false;
 
     while (socket.fd >= 0 && poll(&socket, 1, wait_ms) <= 0) {
-        int64_t now_ms = wait_now_ms();
+        int64_t now_ms = clock_monotonic_ms();
 
         /* The check takes a system call, and ten steps of work may fit into a millisecond. */
         if (now_ms != checked_ms && !wait_check(wait, err)) {
@@ -96,9 +97,9 @@ bool postgres_await(struct postgres *postgres, short events, const struct wait *
                           ? NO_ANSWER
                           : "PostgreSQL doesn't answer during authentication: the job gives each "
                             "server connect_timeout, and then tries the next");
-            if (wait_now_ms() >= postgres->warn_ms) {
+            if (clock_monotonic_ms() >= postgres->warn_ms) {
                 log_warning("%s; waiting", wait_reason());
-                postgres->warn_ms = wait_now_ms() + WARN_AGAIN_MS;
+                postgres->warn_ms = clock_monotonic_ms() + WARN_AGAIN_MS;
             }
             is_told = true;
         }

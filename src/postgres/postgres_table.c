@@ -1,5 +1,6 @@
 #include "postgres/postgres_table.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "table/strbuf.h"
 
@@ -367,7 +368,7 @@ static bool table_is_invalid(const struct postgres_table *table)
 
 static bool table_is_old(const struct postgres_table *table)
 {
-    return wait_now_ms() - table->asked_ms >= TABLE_AGE_MS;
+    return clock_monotonic_ms() - table->asked_ms >= TABLE_AGE_MS;
 }
 
 static bool table_needs_confirming(const struct postgres_table *table)
@@ -389,7 +390,7 @@ static bool tables_confirm(struct postgres *postgres, struct table_list list, st
     for (int row = 0; ok && row < (int)list.count; row++) {
         bool is_same = strcmp(postgres_text(postgres, row, 0), list.items[row]->fingerprint) == 0;
 
-        list.items[row]->asked_ms = is_same ? wait_now_ms() : 0;
+        list.items[row]->asked_ms = is_same ? clock_monotonic_ms() : 0;
     }
     table_list_deinit(&list);
     return ok;
@@ -416,7 +417,7 @@ static bool tables_describe(struct postgres *postgres, struct table_list list, s
         free(table->fingerprint);
         table->fingerprint = mem_text(postgres_text(postgres, row, TABLES_FINGERPRINT));
         ok = table_update(table, postgres_text(postgres, row, TABLES_JSON), err);
-        table->asked_ms = table->def != NULL ? wait_now_ms() : 0;
+        table->asked_ms = table->def != NULL ? clock_monotonic_ms() : 0;
     }
     table_list_deinit(&list);
     return ok;

@@ -1,7 +1,7 @@
 /* Runs the user's statements over a batch. */
 #include "sql/user_sql_internal.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ void user_sql_enter_run(struct user_sql *sql, struct batch_run *run)
     sql->last = NULL;
     sql->was_default_topic = false;
     sql->is_stopped = false;
-    sql->until_ms = wait_now_ms() + RUN_MS_MAX;
+    sql->until_ms = clock_monotonic_ms() + RUN_MS_MAX;
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
 }
 

@@ -1,7 +1,7 @@
 /* Programs of the settings are run, bounded, and what they say is kept. */
 #include "base/command.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -52,14 +52,14 @@ static void a_program_that_fails_is_told_with_its_last_words(void **state)
 /* What it has started holds its output open. */
 static void a_program_that_hangs_is_ended_with_what_it_has_started(void **state)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     struct err err;
     char *printed;
 
     (void)state;
     assert_false(command_run("sleep 100 & sleep 100", 100, &printed, &err));
     assert_int_equal(err.kind, ERR_TEMPORARY);
-    assert_true(wait_now_ms() - begun_ms < GENEROUS_MS);
+    assert_true(clock_monotonic_ms() - begun_ms < GENEROUS_MS);
 }
 
 int main(void)

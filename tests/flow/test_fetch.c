@@ -2,8 +2,8 @@
  * answers each path in its own way; the one with TLS is openssl's. */
 #include "web/fetch.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
-#include "base/wait.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -361,7 +361,7 @@ static void a_certificate_must_be_trusted(void **state)
     struct err err;
     int port;
     pid_t tls;
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     (void)state;
     assert_non_null(mkdtemp(folder));
@@ -379,7 +379,7 @@ static void a_certificate_must_be_trusted(void **state)
                          "-cert", certificate, NULL});
     do {
         assert_false(fetch(&request, &answer, &err));
-    } while (err.kind == ERR_TEMPORARY && wait_now_ms() - begun_ms < PATIENCE_MS);
+    } while (err.kind == ERR_TEMPORARY && clock_monotonic_ms() - begun_ms < PATIENCE_MS);
     assert_int_equal(err.kind, ERR_SETTINGS);
     assert_non_null(strstr(err.text, "certificate"));
 

@@ -1,6 +1,7 @@
 /* The group's offsets and marks on the mock cluster: written, read, and overwritten by whom. */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "base/wait.h"
 #include "kafka/group_offsets.h"
 
@@ -23,7 +24,7 @@ static struct group_offset *items_at(struct group_offset items[PARTITIONS], int6
 
 static bool finish(struct group_offsets *writer, struct err *err)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     while (!group_offsets_idle(writer)) {
         struct pollfd fd = {.fd = group_offsets_fd(writer), .events = POLLIN};
@@ -34,7 +35,7 @@ static bool finish(struct group_offsets *writer, struct err *err)
         if (!group_offsets_idle(writer)) {
             poll(&fd, 1, 100);
         }
-        assert_true(wait_now_ms() - begun_ms < DONE_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < DONE_MS_MAX);
     }
     return true;
 }
@@ -94,7 +95,7 @@ static void a_question_given_up_is_over_when_the_coordinator_comes_back(void **s
     assert_true(finish(writer, &err));
     mock_away(mock, 1);
     group_offsets_begin(writer, 2, items_at(items, 200), PARTITIONS);
-    for (begun_ms = wait_now_ms(); wait_now_ms() - begun_ms < GIVEN_UP_MS;) {
+    for (begun_ms = clock_monotonic_ms(); clock_monotonic_ms() - begun_ms < GIVEN_UP_MS;) {
         assert_true(group_offsets_step(writer, &err));
         poll(NULL, 0, 20);
     }
@@ -301,16 +302,16 @@ static void without_a_coordinator_nothing_waits(void **state)
 
     mock_away(mock, 1);
     patience = mock_stop_after(300);
-    begun_ms = wait_now_ms();
+    begun_ms = clock_monotonic_ms();
     assert_false(group_offsets_read(admin, "away", OFFSETS_AS_THEY_ARE, items_at(items, 0),
                                     PARTITIONS, &patience, &err));
     assert_int_equal(err.kind, ERR_STOPPED);
-    assert_true(wait_now_ms() - begun_ms < 5000);
+    assert_true(clock_monotonic_ms() - begun_ms < 5000);
     group_offsets_begin(writer, 1, items_at(items, 10), PARTITIONS);
     for (int i = 0; i < 20; i++) {
-        begun_ms = wait_now_ms();
+        begun_ms = clock_monotonic_ms();
         assert_true(group_offsets_step(writer, &err));
-        assert_true(wait_now_ms() - begun_ms < 2000);
+        assert_true(clock_monotonic_ms() - begun_ms < 2000);
         assert_false(group_offsets_idle(writer));
         poll(NULL, 0, 10);
     }

@@ -1,9 +1,9 @@
 /* How far the job is behind is known and in the ledger, though no plan is made. */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/strlist.h"
-#include "base/wait.h"
 #include "ledger/ledger_status.h"
 #include "parts/status/input_lag.h"
 
@@ -74,10 +74,10 @@ static int64_t end_of(const struct stuck *job, const char *topic)
 
 static void turn_until_known(struct stuck *job)
 {
-    int64_t until_ms = wait_now_ms() + WAIT_MS;
+    int64_t until_ms = clock_monotonic_ms() + WAIT_MS;
 
     while (end_of(job, "orders") != RECORDS) {
-        assert_true(wait_now_ms() < until_ms);
+        assert_true(clock_monotonic_ms() < until_ms);
         input_lag_turn(&job->lag, &job->planner);
     }
 }

@@ -1,7 +1,7 @@
 /* The thread that gets tokens, with a program that leaves a mark each time, and no broker. */
 #include "config_case.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "kafka/client.h"
 
 #include <sys/stat.h>
@@ -21,10 +21,10 @@ static int64_t count_runs(void)
 
 static void await_runs(int64_t count)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     while (count_runs() < count) {
-        assert_true(wait_now_ms() - begun_ms < PATIENCE_MS);
+        assert_true(clock_monotonic_ms() - begun_ms < PATIENCE_MS);
         usleep(PAUSE_US);
     }
 }

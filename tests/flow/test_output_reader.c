@@ -1,6 +1,7 @@
 /* Outputs read back on the mock cluster. */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "base/wait.h"
 #include "core/output_reader.h"
 
@@ -172,10 +173,10 @@ static void without_a_broker_it_waits_and_stops_when_asked(void **state)
     mock_away(mock, 1);
     output_reader = new_readback(mock);
     patience = mock_stop_after(300);
-    begun_ms = wait_now_ms();
+    begun_ms = clock_monotonic_ms();
     assert_false(output_reader_read(output_reader, &span, 1, on_found, &seen, &patience, &err));
     assert_int_equal(err.kind, ERR_STOPPED);
-    assert_true(wait_now_ms() - begun_ms < 5000);
+    assert_true(clock_monotonic_ms() - begun_ms < 5000);
     mock_back(mock, 1);
     patience = mock_patience(120000);
     assert_true(output_reader_read(output_reader, &span, 1, on_found, &seen, &patience, &err));

@@ -1,7 +1,7 @@
 /* What is read of the next batch while one is delivered. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/source_internal.h"
 #include "parts/slow_fetch/slow_fetch_probe.h"
 #include "parts/stage/read_ahead.h"
@@ -55,12 +55,12 @@ static void step(struct reading *reading, int64_t end_ms)
     if (!read_ahead_step(&reading->ahead)) {
         poll(NULL, 0, 10);
     }
-    assert_true(wait_now_ms() < end_ms);
+    assert_true(clock_monotonic_ms() < end_ms);
 }
 
 static void read_on(struct mock *mock, struct reading *reading, size_t bytes_max)
 {
-    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    int64_t end_ms = clock_monotonic_ms() + WAIT_MS_MAX;
 
     begin(mock, reading, RECORDS, bytes_max);
     while (!read_ahead_is_enough(&reading->ahead)) {
@@ -116,7 +116,7 @@ static void a_large_batch_takes_no_more_memory_than_it_may(void **state)
 static void the_next_batch_goes_on_with_the_next_partition(void **state)
 {
     const struct batch_loader loader = {.bytes_max = 1};
-    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    int64_t end_ms = clock_monotonic_ms() + WAIT_MS_MAX;
     struct reading reading;
 
     begin(*state, &reading, RECORDS, loader.bytes_max);
@@ -124,7 +124,7 @@ static void the_next_batch_goes_on_with_the_next_partition(void **state)
         while (rd_kafka_queue_length(reading.ahead.readings[i].partition->queue) <=
                SOURCE_TAKE_MAX) {
             poll(NULL, 0, 10);
-            assert_true(wait_now_ms() < end_ms);
+            assert_true(clock_monotonic_ms() < end_ms);
         }
     }
     for (size_t i = 0; i < PARTITIONS; i++) {
@@ -141,7 +141,7 @@ static void the_next_batch_goes_on_with_the_next_partition(void **state)
 static void an_empty_rest_is_left_to_the_batchs_turn(void **state)
 {
     struct mock *mock = *state;
-    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    int64_t end_ms = clock_monotonic_ms() + WAIT_MS_MAX;
     struct reading reading;
 
     begin(mock, &reading, RECORDS + 10, PLENTY);
@@ -165,7 +165,7 @@ static void records_that_an_error_takes_along_are_left_to_the_batchs_turn(void *
 {
     enum { FETCH = 1, FETCHED_MS = 1500 };
     struct mock *mock = *state;
-    int64_t end_ms = wait_now_ms() + WAIT_MS_MAX;
+    int64_t end_ms = clock_monotonic_ms() + WAIT_MS_MAX;
     struct reading reading;
 
     begin(mock, &reading, RECORDS + 10, PLENTY);

@@ -2,7 +2,7 @@
  * is away. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/source.h"
 #include "parts/slow_fetch/slow_fetch_probe.h"
 #include "parts/slow_fetch/slow_fetch_second.h"
@@ -24,13 +24,13 @@ static enum slow_fetch_probe_answer answer_of(struct mock *mock, int64_t from, i
     struct slow_fetch_probe *probe =
         slow_fetch_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, from, until);
     enum slow_fetch_probe_answer answer = PROBE_UNKNOWN;
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     assert_non_null(probe);
     /* The client may know the high watermark a moment before it hands out the records. */
     while (answer == PROBE_UNKNOWN || answer == PROBE_ANSWERED) {
         answer = slow_fetch_probe_step(probe);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
     slow_fetch_probe_free(probe);
@@ -57,12 +57,13 @@ static void while_the_broker_is_away_it_doesnt_know(void **state)
 
     mock_away(mock, 1);
     probe = slow_fetch_probe_new(&mock->config, CLIENT_INPUT, "probed", 0, 0, 50);
-    for (begun_ms = wait_now_ms(); wait_now_ms() - begun_ms < 4000; poll(NULL, 0, 50)) {
+    for (begun_ms = clock_monotonic_ms(); clock_monotonic_ms() - begun_ms < 4000;
+         poll(NULL, 0, 50)) {
         assert_int_equal(slow_fetch_probe_step(probe), PROBE_UNKNOWN);
     }
     mock_back(mock, 1);
     while (slow_fetch_probe_step(probe) == PROBE_UNKNOWN) {
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         poll(NULL, 0, 10);
     }
     slow_fetch_probe_free(probe);
@@ -83,7 +84,7 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
     struct source_taken taken;
     struct source *source = NULL;
     struct err err = {.kind = ERR_NONE};
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     int64_t back_ms = -1;
     int64_t next = 0;
     bool again = false;
@@ -103,21 +104,21 @@ static void a_range_is_not_called_empty_while_its_broker_is_away(void **state)
         }
         if (next > 0 && back_ms < 0) {
             mock_away(mock, 1);
-            back_ms = wait_now_ms() + AWAY_MS;
+            back_ms = clock_monotonic_ms() + AWAY_MS;
         }
-        if (!again && back_ms > 0 && wait_now_ms() >= back_ms - AGAIN_MS) {
+        if (!again && back_ms > 0 && clock_monotonic_ms() >= back_ms - AGAIN_MS) {
             assert_true(slow_fetch_second_begin(source, &(size_t){0}, 1, true, &err));
             slow_fetch_second_close(source);
             again = true;
         }
-        if (back_ms > 0 && wait_now_ms() >= back_ms) {
+        if (back_ms > 0 && clock_monotonic_ms() >= back_ms) {
             mock_back(mock, 1);
             rd_kafka_mock_broker_set_rtt(mock->cluster, 1, 0);
             back_ms = INT64_MAX;
         }
         assert_int_equal(taken.empty_from, -1);
         assert_int_equal(taken.trouble, SOURCE_FINE);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         if (taken.count == 0) {
             poll(NULL, 0, 10);
         }

@@ -1,7 +1,7 @@
 /* Readings that begin again with a fresh consumer, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/source.h"
 #include "core/source_internal.h"
 #include "kafka/client_reaper.h"
@@ -88,11 +88,11 @@ static void take_all_round(void)
 
 static void read_to_the_end(void)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     while (reading.left > 0) {
         take_all_round();
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
 }
 

@@ -2,7 +2,7 @@
  * on one connection or on any, and each record once, in order. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/reader.h"
 
 #include <poll.h>
@@ -88,7 +88,7 @@ static size_t read_batch(const struct mock *mock, struct source *source, int64_t
                             .count = PARTITIONS,
                             .slow = {.looked_ms = INT64_MAX / 2}}; /* nothing fails */
     int64_t next[PARTITIONS] = {from, from, from};
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     size_t left = PARTITIONS;
     size_t seconds = 0;
     struct err err = {.kind = ERR_NONE};
@@ -110,7 +110,7 @@ static size_t read_batch(const struct mock *mock, struct source *source, int64_t
             left += readings[i].done ? 0 : 1;
         }
         assert_true(reader_step(&reader, true, &ended, &err));
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         if (!moved) {
             poll(&fd, 1, source_wait_ms(source, 20));
         }
@@ -132,9 +132,9 @@ static void a_second_reader_doesnt_wait_for_the_firsts_answer(void **state)
     /* The first answer is the first reader's. */
     rd_kafka_mock_broker_push_request_error_rtts(mock->cluster, SLOW_BROKER, FETCH, 1,
                                                  RD_KAFKA_RESP_ERR_NO_ERROR, SLOW_MS);
-    begun_ms = wait_now_ms();
+    begun_ms = clock_monotonic_ms();
     assert_int_equal(read_batch(mock, source, 0, 300), 1);
-    assert_true(wait_now_ms() - begun_ms < SLOW_MS);
+    assert_true(clock_monotonic_ms() - begun_ms < SLOW_MS);
     source_free(source);
 }
 
@@ -165,7 +165,7 @@ static void a_source_ends_with_second_readers_at_work(void **state)
 {
     struct mock *mock = *state;
     struct source *source = open_source(mock, 300);
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     for (int i = 0; i < 4; i++) {
         rd_kafka_mock_broker_push_request_error_rtts(mock->cluster, SLOW_BROKER, FETCH, 1,
@@ -173,7 +173,7 @@ static void a_source_ends_with_second_readers_at_work(void **state)
     }
     read_batch(mock, source, 0, 20);
     source_free(source);
-    assert_true(wait_now_ms() - begun_ms < SLOW_MS);
+    assert_true(clock_monotonic_ms() - begun_ms < SLOW_MS);
 }
 
 static int set_up(void **state)

@@ -1,7 +1,7 @@
 /* Ranges read exactly, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/source.h"
 
 #include <poll.h>
@@ -91,11 +91,11 @@ static struct source_taken take_checked(struct source *source, size_t index, int
 /* Reads one range to its end from `next` on. */
 static void read_on(struct source *source, const struct range *whole, int64_t next)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     while (take_checked(source, 0, &next), !readings[0].done) {
         rest(source);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
     assert_int_equal(next, whole->until);
 }
@@ -103,7 +103,7 @@ static void read_on(struct source *source, const struct range *whole, int64_t ne
 /* Reads all ranges to their ends and checks that each record came once, in order. */
 static void read_all(struct source *source, const struct range *ranges, size_t count)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     int64_t next[PARTITIONS];
     size_t left = count;
 
@@ -119,7 +119,7 @@ static void read_all(struct source *source, const struct range *ranges, size_t c
                 left -= readings[i].done ? 1 : 0;
             }
         }
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         if (left == left_before) {
             rest(source);
         }
@@ -258,7 +258,7 @@ static void an_end_met_before_a_record_was_written_hides_nothing(void **state)
     begin(source, &first, 1);
     read_all(source, &first, 1);
     begin(source, &second, 1);
-    for (until_ms = wait_now_ms() + 500; wait_now_ms() < until_ms; rest(source)) {
+    for (until_ms = clock_monotonic_ms() + 500; clock_monotonic_ms() < until_ms; rest(source)) {
         take_checked(source, 0, &next);
         assert_false(readings[0].done);
     }
@@ -274,14 +274,14 @@ static void only_partitions_that_are_watched_count_as_still(void **state)
     struct mock *mock = *state;
     struct source *source = new_source(mock);
     struct source_start start = {.topic = topic, .partition = 0, .leader_epoch = -1};
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     struct err err;
 
     new_topic(mock, PARTITIONS);
     assert_true(source_wait_at_ends(source, &start, 1, &err));
     while (!source_is_at_end(source, topic, 0)) {
         rest(source);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
     assert_false(source_is_at_end(source, topic, 1));
     source_free(source);
@@ -294,7 +294,7 @@ static void skipping_goes_on_behind_what_is_lost(void **state)
     struct range whole = range(0, 0, 300);
     struct err err = {.kind = ERR_NONE};
     int64_t next = 0;
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     new_topic(mock, 1);
     mock_feed(mock, topic, 0, 0, 300);
@@ -308,7 +308,7 @@ static void skipping_goes_on_behind_what_is_lost(void **state)
         assert_true(source_skip(source, &readings[0], next, &err));
         while (take_checked(source, 0, &next).count == 0) {
             rest(source);
-            assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+            assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
         }
     }
     read_on(source, &whole, next);
@@ -317,7 +317,7 @@ static void skipping_goes_on_behind_what_is_lost(void **state)
 
 static struct source_taken take_until_trouble(struct source *source)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     int64_t next = 0;
 
     while (true) {
@@ -328,7 +328,7 @@ static struct source_taken take_until_trouble(struct source *source)
             return taken;
         }
         rest(source);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
 }
 
@@ -412,7 +412,8 @@ static void a_broker_that_is_away_for_a_while_costs_nothing_but_time(void **stat
     mock_away(mock, 2);
     source = new_source(mock);
     begin(source, &first, 1);
-    for (int64_t until_ms = wait_now_ms() + 300; wait_now_ms() < until_ms; rest(source)) {
+    for (int64_t until_ms = clock_monotonic_ms() + 300; clock_monotonic_ms() < until_ms;
+         rest(source)) {
         int64_t next = 0;
 
         take_checked(source, 0, &next);
@@ -452,9 +453,9 @@ static void freeing_with_records_kept_and_fetches_under_way_doesnt_hang(void **s
     mock_feed(mock, topic, 0, 0, 300);
     begin(source, &some, 1);
     read_all(source, &some, 1);
-    begun_ms = wait_now_ms();
+    begun_ms = clock_monotonic_ms();
     source_free(source);
-    assert_true(wait_now_ms() - begun_ms < 50000);
+    assert_true(clock_monotonic_ms() - begun_ms < 50000);
     source_free(NULL);
 }
 
@@ -479,11 +480,11 @@ static void what_was_forbidden_can_be_read_again_at_once(void **state)
     }
     begin(source, ranges, PARTITIONS);
     poll(NULL, 0, FETCHED_MS);
-    for (int64_t begun_ms = wait_now_ms();
+    for (int64_t begun_ms = clock_monotonic_ms();
          source_take(source, &readings[0], messages, TAKE_MAX, &taken, &err);) {
         assert_int_equal(taken.count, 0);
         rest(source);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
     assert_int_equal(err.kind, ERR_DECISION);
     assert_string_equal(err.topic, topic);

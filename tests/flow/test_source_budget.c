@@ -1,7 +1,7 @@
 /* More partitions than there is memory for at the same time, against librdkafka's mock cluster. */
 #include "support_mock.h"
 
-#include "base/wait.h"
+#include "base/clock.h"
 #include "core/source.h"
 #include "core/source_internal.h"
 #include "kafka/client_reaper.h"
@@ -90,7 +90,7 @@ static void take_some(size_t index)
 
 static void read_until_left(size_t left)
 {
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
     struct pollfd fd = {.fd = source_fd(reading.source), .events = POLLIN};
 
     while (reading.left > left) {
@@ -99,7 +99,7 @@ static void read_until_left(size_t left)
             reading.most = assigned() > reading.most ? assigned() : reading.most;
         }
         poll(&fd, 1, 10);
-        assert_true(wait_now_ms() - begun_ms < WAIT_MS_MAX);
+        assert_true(clock_monotonic_ms() - begun_ms < WAIT_MS_MAX);
     }
 }
 

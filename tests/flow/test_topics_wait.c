@@ -1,6 +1,7 @@
 /* A topic that isn't there or can't go on, beside others that can. */
 #include "support_mock.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/strlist.h"
 #include "base/wait.h"
@@ -139,13 +140,13 @@ static void an_output_without_its_records_was_emptied_or_cut(void **state)
 
 static void assert_waits_shortly(struct side_by_side *job)
 {
-    int64_t began_ms = wait_now_ms();
+    int64_t began_ms = clock_monotonic_ms();
     struct err err = {.kind = ERR_NONE};
 
     if (!topics_wait(&job->topics, &err)) {
         fail_msg("%s", err.text);
     }
-    assert_true(wait_now_ms() - began_ms < SHORT_MS);
+    assert_true(clock_monotonic_ms() - began_ms < SHORT_MS);
 }
 
 static void a_topic_that_is_tried_again_holds_up_no_other(void **state)

@@ -6,8 +6,8 @@
  *     If a record is missing: outputs read again → the first missing record named */
 #include "recover/survey.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "ledger/ledger_audit.h"
 
 #include <inttypes.h>
@@ -122,7 +122,7 @@ static void tell_progress(struct reading *reading, const struct survey_partition
                           int64_t offset)
 {
     const struct survey_side *outputs = &reading->survey->partitions[SIDE_OUTPUTS];
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
     char at[NUMBER_SIZE];
     char end[NUMBER_SIZE];
 
@@ -247,7 +247,7 @@ static bool read_outputs(struct reading *reading, struct err *err)
     const struct survey_side *outputs = &reading->survey->partitions[SIDE_OUTPUTS];
     bool ok = survey_ask_stable(reading->survey, err);
 
-    reading->told_ms = wait_now_ms();
+    reading->told_ms = clock_monotonic_ms();
     for (size_t i = 0; ok && i < outputs->count; i++) {
         ok = read_output(reading, &outputs->items[i], err);
     }

@@ -9,6 +9,8 @@
  * names. */
 #include "recover/compare.h"
 
+#include "base/clock.h"
+
 #include <signal.h>
 #include <unistd.h>
 
@@ -27,7 +29,7 @@ static bool watch_choose(struct compare *compare)
         struct diff_table *table = &compare->diff->tables[i];
         const struct compare_memory *memory = compare_memory_of(compare, table->topic);
 
-        table->is_chosen &= memory->signature == NULL || wait_now_ms() >= memory->due_ms ||
+        table->is_chosen &= memory->signature == NULL || clock_monotonic_ms() >= memory->due_ms ||
                             strcmp(memory->signature, table->signature) != 0;
         is_any |= table->is_chosen;
     }
@@ -48,7 +50,7 @@ static void watch_schedule(struct compare *compare, bool has_failed)
                    strcmp(memory->signature, table->signature) != 0;
         free(memory->signature);
         memory->signature = mem_text(table->signature);
-        memory->due_ms = wait_now_ms();
+        memory->due_ms = clock_monotonic_ms();
         if (has_failed || table->err.kind != ERR_NONE) {
             memory->due_ms += (int64_t)POLL_S * 1000 * ((1 << memory->failures) - 1);
             memory->failures += memory->failures < FAILURES_MAX ? 1 : 0;

@@ -1,6 +1,7 @@
 #include "recover/compare.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/text.h"
 #include "parts/serde/serde.h"
 
@@ -12,10 +13,10 @@ void compare_tell(struct compare *compare, const char *format, ...)
 {
     va_list values;
 
-    if (wait_now_ms() - compare->told_ms < PROGRESS_MS) {
+    if (clock_monotonic_ms() - compare->told_ms < PROGRESS_MS) {
         return;
     }
-    compare->told_ms = wait_now_ms();
+    compare->told_ms = clock_monotonic_ms();
     va_start(values, format);
     vfprintf(stderr, format, values);
     va_end(values);
@@ -41,7 +42,8 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
                                          .progress = compare_on_progress,
                                          .arg = compare};
 
-    *compare = (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = wait_now_ms()};
+    *compare =
+        (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = clock_monotonic_ms()};
     compare->diff = database_diff_new(config, &options);
     survey->is_told = true;
     if (config->output_table == NULL || config->database == NULL) {
@@ -152,7 +154,7 @@ bool compare_judge(struct compare *compare, struct err *err)
 {
     bool has_suspects = false;
 
-    compare->told_ms = wait_now_ms();
+    compare->told_ms = clock_monotonic_ms();
     if (!compare_check_slot(compare, err) ||
         !database_diff_first_look(compare->diff, &has_suspects, err)) {
         return false;

@@ -4,6 +4,7 @@
 #include "recover/compare.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
@@ -101,7 +102,7 @@ static bool arrivals_note(void *arg, struct survey_partition *partition,
         return false;
     }
     if (time.is_snapshot || (time.ms > 0 && time.ms <= arrivals->looked_ms)) {
-        arrivals->late_ms = wait_now_ms();
+        arrivals->late_ms = clock_monotonic_ms();
     } else {
         partition->own = arrivals; /* it has got past the look */
     }
@@ -115,12 +116,12 @@ bool compare_await_debezium(struct compare *compare, int64_t looked_ms, struct e
     struct survey *survey = compare->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     struct arrivals arrivals = {
-        .compare = compare, .looked_ms = looked_ms, .late_ms = wait_now_ms()};
+        .compare = compare, .looked_ms = looked_ms, .late_ms = clock_monotonic_ms()};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
 
-    while (ok && wait_now_ms() - arrivals.late_ms < survey->line.wait_ms) {
+    while (ok && clock_monotonic_ms() - arrivals.late_ms < survey->line.wait_ms) {
         compare_tell(compare, "waiting for changes that are under way: %" PRId64 " s more (--wait)",
-                     (arrivals.late_ms + survey->line.wait_ms - wait_now_ms()) / 1000 + 1);
+                     (arrivals.late_ms + survey->line.wait_ms - clock_monotonic_ms()) / 1000 + 1);
         compare_sleep(TOPICS_POLL_MS);
         for (size_t i = 0; i < inputs->count; i++) {
             inputs->items[i].from = inputs->items[i].log[OFFSET_LOG_END];
@@ -187,7 +188,7 @@ bool compare_await_job(struct compare *compare, struct err *err)
 {
     struct survey *survey = compare->survey;
     int64_t stall_ms = compare_stall_ms(compare) + 2 * survey->config->batch_interval_ms;
-    int64_t moved_ms = wait_now_ms();
+    int64_t moved_ms = clock_monotonic_ms();
     int64_t lag_before = INT64_MAX;
 
     if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
@@ -204,9 +205,9 @@ bool compare_await_job(struct compare *compare, struct err *err)
         if (behind == NULL) {
             return true;
         }
-        moved_ms = lag < lag_before ? wait_now_ms() : moved_ms;
+        moved_ms = lag < lag_before ? clock_monotonic_ms() : moved_ms;
         lag_before = lag;
-        if (wait_now_ms() - moved_ms > stall_ms) {
+        if (clock_monotonic_ms() - moved_ms > stall_ms) {
             return err_set(err, ERR_TEMPORARY, 0,
                            "some rows differ, but the job hasn't written all of '%s'[%" PRId32
                            "], and has made no progress for %" PRId64 " s. Start it, or see what "
@@ -270,7 +271,7 @@ bool compare_await_replay(void *arg, struct err *err)
 {
     struct compare *compare = arg;
     const struct postgres_server *source = &compare->diff->source;
-    int64_t begun_ms = wait_now_ms();
+    int64_t begun_ms = clock_monotonic_ms();
 
     if (!source->is_standby) {
         return true;
@@ -284,7 +285,7 @@ bool compare_await_replay(void *arg, struct err *err)
              (source->replay_ms == 0 || source->replay_ms >= compare->newest.ms))) {
             return true;
         }
-        if (wait_now_ms() - begun_ms > compare_stall_ms(compare)) {
+        if (clock_monotonic_ms() - begun_ms > compare_stall_ms(compare)) {
             return err_set(
                 err, ERR_TEMPORARY, 0,
                 "source.database is a standby that stays behind the copy: try again when "

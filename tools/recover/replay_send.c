@@ -7,6 +7,7 @@
  * open. */
 #include "recover/replay.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/relay.h"
@@ -204,7 +205,7 @@ static bool commit(struct replay_sender *sender, struct err *err)
 /* Ends the transaction when it is long enough. */
 static bool commit_now_and_then(struct replay_sender *sender, struct err *err)
 {
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
 
     if (now_ms - sender->told_ms >= TELL_EVERY_MS) {
         sender->told_ms = now_ms;
@@ -280,7 +281,7 @@ bool replay_send(struct replay_sender *sender, int64_t *sent_out, struct err *er
         *sent_out = 0;
         return true;
     }
-    sender->begun_ms = sender->told_ms = wait_now_ms();
+    sender->begun_ms = sender->told_ms = clock_monotonic_ms();
     sender->readings = mem_array(sender->batch.range_count, sizeof(*sender->readings));
     for (size_t i = 0; i < sender->batch.range_count; i++) {
         sender->readings[i].range = sender->batch.ranges[i];

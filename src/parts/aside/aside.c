@@ -10,6 +10,7 @@
 #include "parts/aside/aside.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/wait.h"
@@ -47,7 +48,7 @@ static bool count_partitions(const struct delivery *delivery, const char *topic,
     bool is_short =
         topic_pause_may_add(delivery->topics) && !delivery->runtime->config->create_topics;
     int wait_ms = is_short ? TOPIC_GONE_MS : TOPIC_MISSING_MS;
-    int64_t end = wait_now_ms() + wait_ms;
+    int64_t end = clock_monotonic_ms() + wait_ms;
     const struct topic_info *info = topic_metadata_find(metadata, topic);
     bool ok = topic_metadata_refresh(metadata, &patience, err);
     struct err missing;
@@ -57,7 +58,7 @@ static bool count_partitions(const struct delivery *delivery, const char *topic,
         log_warning("%s; waiting for it for %d s", missing.text, wait_ms / 1000);
     }
     while (ok && info->partitions == 0) {
-        if (wait_now_ms() > end) {
+        if (clock_monotonic_ms() > end) {
             *err = missing;
             ok = false;
         } else {
@@ -264,7 +265,7 @@ bool aside_put(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_b
     const struct err refusal = *err;
 
     if (by_broker && err->cause == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
-        refusal_clock_note(&copying->clock, &copying->refusal, true, wait_now_ms());
+        refusal_clock_note(&copying->clock, &copying->refusal, true, clock_monotonic_ms());
     }
     if (by_broker) {
         topics_ask_and_wait(delivery->topics); /* the settings may be new: for the next record */
@@ -279,7 +280,7 @@ bool aside_put(struct delivery *delivery, rd_kafka_headers_t *headers, bool by_b
 static bool settings_are_fresh(const struct topic_info *info)
 {
     return info != NULL && info->configured &&
-           wait_now_ms() - info->configured_ms < SETTINGS_AGE_MS;
+           clock_monotonic_ms() - info->configured_ms < SETTINGS_AGE_MS;
 }
 
 bool aside_is_sure(struct delivery *delivery)
@@ -295,7 +296,7 @@ bool aside_is_sure(struct delivery *delivery)
     copying->view.wall_ms = clock_wall_ms(&delivery->runtime->clock);
     refusal_foresee(&delivery->record, &copying->view, &copying->refusal);
     return delivery->active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE &&
-           refusal_is_sure(&copying->refusal, &copying->clock, wait_now_ms());
+           refusal_is_sure(&copying->refusal, &copying->clock, clock_monotonic_ms());
 }
 
 bool aside_put_unsent(struct delivery *delivery, struct err *err)
@@ -314,7 +315,8 @@ bool aside_put_unsent(struct delivery *delivery, struct err *err)
 
 void aside_note_taken(struct delivery *delivery)
 {
-    refusal_clock_note(&delivery->copying.clock, &delivery->copying.refusal, false, wait_now_ms());
+    refusal_clock_note(&delivery->copying.clock, &delivery->copying.refusal, false,
+                       clock_monotonic_ms());
 }
 
 /* ---- rows of a staged batch ---- */

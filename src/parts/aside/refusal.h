@@ -3,6 +3,7 @@
 #ifndef REFUSAL_H
 #define REFUSAL_H
 
+#include "base/clock.h"
 #include "config/config.h"
 #include "kafka/record.h"
 #include "kafka/topic_metadata.h"
@@ -38,7 +39,7 @@ void refusal_foresee(const struct output_record *record, const struct refusal_vi
  * believed. If it takes a record that is more than a minute out of range, ours is wrong, and is
  * never believed again. */
 struct refusal_clock {
-    int64_t agreed_ms; /* when the broker last agreed (wait_now_ms); 0 = it hasn't */
+    int64_t agreed_ms; /* when the broker last agreed (clock_monotonic_ms); 0 = it hasn't */
     bool wrong;
 };
 

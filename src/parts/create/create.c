@@ -1,5 +1,6 @@
 #include "parts/create/create.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
@@ -96,11 +97,11 @@ __attribute__((format(printf, 3, 4))) static void create_set(struct new_topic *t
 
 static bool create_knows_settings(struct topics *topics, const struct topic_info *input)
 {
-    if (!input->configured || wait_now_ms() - input->configured_ms >= SETTINGS_OLD_MS) {
+    if (!input->configured || clock_monotonic_ms() - input->configured_ms >= SETTINGS_OLD_MS) {
         topics_ask(topics);
         topic_sides_step(&topics->metadata, SETTINGS_WAIT_MS);
     }
-    return input->configured && wait_now_ms() - input->configured_ms < SETTINGS_OLD_MS;
+    return input->configured && clock_monotonic_ms() - input->configured_ms < SETTINGS_OLD_MS;
 }
 
 /* Only settings that were set on the input itself are copied. The others come from the brokers'
@@ -193,12 +194,12 @@ static bool create_await(struct topics *topics, const char *topic, int32_t parti
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
     struct patience patience = loop_patience(&topics->runtime->loop, -1);
-    int64_t end_ms = wait_now_ms() + TOPIC_MISSING_MS;
+    int64_t end_ms = clock_monotonic_ms() + TOPIC_MISSING_MS;
     struct wait wait;
 
     wait_init(&wait, &patience);
     while (info != NULL && info->partitions < partitions) {
-        if (wait_now_ms() >= end_ms) {
+        if (clock_monotonic_ms() >= end_ms) {
             return create_refuse(topics->config, &topics->metadata, topic, err);
         }
         loop_wait(&topics->runtime->loop, MADE_PAUSE_MS);

@@ -11,6 +11,7 @@
  * without an answer is like a kill: the job's row tells what became of it. */
 #include "parts/database/database_internal.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -402,7 +403,7 @@ static bool database_write(struct database *database, void *arg, struct err *err
     if (is_there) {
         return postgres_run(postgres, mem_text("COMMIT"), err);
     }
-    began_ms = wait_now_ms();
+    began_ms = clock_monotonic_ms();
     database_refused_init(&refused, job);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&

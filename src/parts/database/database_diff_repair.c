@@ -8,6 +8,7 @@
  * are tried again after all others (V8, the refused repair). */
 #include "parts/database/database_diff_internal.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "postgres/postgres_repair.h"
 
@@ -56,7 +57,7 @@ static bool piece_write_rows(struct piece *piece, enum repair_op op, size_t coun
     struct err why;
 
     for (size_t done = 0, size = count; done < count;) {
-        if (wait_now_ms() - piece->locked_ms > PIECE_MS_MAX) {
+        if (clock_monotonic_ms() - piece->locked_ms > PIECE_MS_MAX) {
             return err_set(err, ERR_TEMPORARY, 0,
                            "the servers are too slow to write a row within two seconds");
         }
@@ -181,7 +182,7 @@ static bool piece_run(struct piece *piece, struct err *err)
     if (!postgres_repair_lock(&copy, err)) {
         return diff_blame(IN_COPY, err);
     }
-    piece->locked_ms = wait_now_ms();
+    piece->locked_ms = clock_monotonic_ms();
     if (!diff_check_unchanged(piece->diff, piece->table, IN_COPY, err)) {
         return false;
     }
@@ -247,9 +248,9 @@ static bool piece_try(struct piece *piece, struct diff_slice *slice, int64_t *si
         }
         *size = (*size + 1) / 2;
     }
-    if (wait_now_ms() - piece->locked_ms > PIECE_MS) {
+    if (clock_monotonic_ms() - piece->locked_ms > PIECE_MS) {
         *size = (*size + 1) / 2;
-    } else if (wait_now_ms() - piece->locked_ms < PIECE_MS / 2) {
+    } else if (clock_monotonic_ms() - piece->locked_ms < PIECE_MS / 2) {
         *size = 2 * (int64_t)look->count;
     }
     for (size_t i = 0; i < look->count; i++) {

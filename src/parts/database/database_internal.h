@@ -13,6 +13,7 @@
 #ifndef DATABASE_INTERNAL_H
 #define DATABASE_INTERNAL_H
 
+#include "base/clock.h"
 #include "core/job_internal.h"
 #include "parts/database/database.h"
 #include "parts/database/database_refused.h"
@@ -92,7 +93,7 @@ MUST_CHECK bool database_write_rows(struct database *database, struct database_r
 /* ---- database_limit.c ---- */
 
 /* After each try to write and commit the batch's rows, before the connection is ended. May add the
- * way out to the `err` of a failed one. `began_ms`: of wait_now_ms. */
+ * way out to the `err` of a failed one. `began_ms`: of clock_monotonic_ms. */
 void database_limit_learn(struct database *database, int64_t began_ms, bool is_written,
                           struct err *err);
 

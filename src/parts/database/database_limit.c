@@ -13,6 +13,7 @@
 
 #include "base/advice.h"
 #include "base/clamp.h"
+#include "base/clock.h"
 #include "base/log.h"
 
 #include <inttypes.h>
@@ -75,7 +76,7 @@ static void limit_shrink(struct database *database, int64_t took_ms, struct err 
     /* After the smallest queries come the largest again: they make the shortest transaction. */
     limit->rows = is_smallest ? 0 : (size + SHRINK_FACTOR - 1) / SHRINK_FACTOR;
     limit->failed_after_ms = took_ms;
-    limit->probe_ms = wait_now_ms() + PROBE_SHARE * (took_ms + RECONNECT_MS);
+    limit->probe_ms = clock_monotonic_ms() + PROBE_SHARE * (took_ms + RECONNECT_MS);
     database_limit_batches(database);
     if (limit->state == LIMIT_STUCK) {
         limit_advise(database, is_locks, err);
@@ -97,7 +98,8 @@ static void limit_grow(struct database *database, int64_t took_ms)
     int64_t query_ms = took_ms * limit->rows / clamp(limit_batch_size(database), 1, INT64_MAX);
 
     limit->state = LIMIT_PASSED;
-    if (SHRINK_FACTOR * query_ms < limit->failed_after_ms || wait_now_ms() >= limit->probe_ms) {
+    if (SHRINK_FACTOR * query_ms < limit->failed_after_ms ||
+        clock_monotonic_ms() >= limit->probe_ms) {
         limit->rows = limit->rows < ROWS_UNLIMITED ? 2 * limit->rows : 0;
     }
 }
@@ -106,10 +108,10 @@ void database_limit_learn(struct database *database, int64_t began_ms, bool is_w
                           struct err *err)
 {
     if (is_written) {
-        limit_grow(database, wait_now_ms() - began_ms);
+        limit_grow(database, clock_monotonic_ms() - began_ms);
     } else if (err->kind == ERR_TEMPORARY &&
                postgres_limit_met(database->postgres) != POSTGRES_LIMIT_NONE) {
-        limit_shrink(database, wait_now_ms() - began_ms, err);
+        limit_shrink(database, clock_monotonic_ms() - began_ms, err);
     }
 }
 

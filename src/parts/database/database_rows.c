@@ -3,6 +3,7 @@
  * row, or a limit (database_limit.c) takes more. */
 #include "parts/database/database_internal.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
 
@@ -72,7 +73,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     for (size_t i = 0; ok && i < tables->count; i++) {
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
         if (tables->items[i].def != NULL) {
-            table_def_renew_warnings(tables->items[i].def, wait_now_ms());
+            table_def_renew_warnings(tables->items[i].def, clock_monotonic_ms());
             ok =
                 !table_gets_emptied(&tables->items[i]) ||
                 postgres_job_find_other(database->postgres, database->job->runtime.config,

@@ -17,6 +17,7 @@
 
 #include "base/advice.h"
 #include "base/clamp.h"
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "core/topics_inputs.h"
@@ -297,7 +298,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
         !postgres_offset_begin(postgres, job_name(database), ranges, &database->begun, err)) {
         return false;
     }
-    began_ms = wait_now_ms();
+    began_ms = clock_monotonic_ms();
     database_refused_init(&refused, job);
     database_refused_in_member(&refused, database->retried, database->retried_count);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
@@ -335,7 +336,7 @@ static bool write_patiently(struct database *database, struct shared_offsets *ra
     int64_t limit_ms =
         clamp(database->answer_ms, job->runtime.config->max_poll_interval_ms, INT64_MAX);
     int64_t half = batch_planned(&job->active.plan) / 2;
-    int64_t began_ms = wait_now_ms();
+    int64_t began_ms = clock_monotonic_ms();
     int64_t took_ms;
     struct patience patience = delivery_patience(&job->delivery);
     bool ok;
@@ -345,7 +346,7 @@ static bool write_patiently(struct database *database, struct shared_offsets *ra
     patience.arg = job;
     postgres_wait_with(database->postgres, patience);
     ok = database_try(database, write_attempt, ranges, err);
-    took_ms = wait_now_ms() - began_ms;
+    took_ms = clock_monotonic_ms() - began_ms;
     if (ok) {
         database->answer_ms = ANSWER_MARGIN * took_ms;
     } else if (err->kind == ERR_TEMPORARY && took_ms >= limit_ms) {
@@ -455,7 +456,7 @@ static bool poll_offsets(struct database *database, const struct shared_offsets 
 
 static bool poll_count(struct database *database, struct err *err)
 {
-    int64_t began_ms = wait_now_ms();
+    int64_t began_ms = clock_monotonic_ms();
     struct aside_counts counts;
 
     if (began_ms < database->count_ms) {
@@ -465,7 +466,7 @@ static bool poll_count(struct database *database, struct err *err)
         return false;
     }
     database->waiting = counts.waiting;
-    database->count_ms = began_ms + COUNT_SHARE * (wait_now_ms() - began_ms);
+    database->count_ms = began_ms + COUNT_SHARE * (clock_monotonic_ms() - began_ms);
     return true;
 }
 
@@ -482,10 +483,10 @@ bool database_poll(struct database *database, struct err *err)
     struct shared_offsets held = {0};
     bool ok;
 
-    if (wait_now_ms() < database->poll_ms) {
+    if (clock_monotonic_ms() < database->poll_ms) {
         return true;
     }
-    database->poll_ms = wait_now_ms() + POLL_MS;
+    database->poll_ms = clock_monotonic_ms() + POLL_MS;
     postgres_wait_with(database->postgres, stage_patience(database->job));
     database_list_held(database, &held);
     ok = database_try(database, poll_attempt, &held, err);

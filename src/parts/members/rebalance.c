@@ -7,15 +7,15 @@
 
 #include "core/job_internal.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "core/delivery_producer.h"
 #include "core/keeper_group.h"
 #include "parts/database/database.h"
-#include "parts/members/takeover_member.h"
 #include "parts/members/shared_group.h"
+#include "parts/members/takeover_member.h"
 #include "parts/patterns/patterns.h"
 
 #include <inttypes.h>
@@ -34,7 +34,7 @@ enum {
 static void membership_warn_if_outside(struct job *job)
 {
     const struct config *config = job->runtime.config;
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
 
     if (now_ms - job->member_looked_ms < MEMBERSHIP_CHECK_MS) {
         return;
@@ -63,7 +63,7 @@ static void membership_warn_if_outside(struct job *job)
 
 bool members_are_without_us(const struct job *job)
 {
-    return job->outside_ms > 0 && wait_now_ms() - job->outside_ms >= OUTSIDE_MS;
+    return job->outside_ms > 0 && clock_monotonic_ms() - job->outside_ms >= OUTSIDE_MS;
 }
 
 /* A rebalance ends the batch under way. */

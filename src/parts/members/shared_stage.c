@@ -6,8 +6,8 @@
  *     its transaction has expired: the next ones are smaller ┘               taken over again */
 #include "parts/members/members.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "core/job_internal.h"
 #include "core/keeper.h"
 #include "kafka/client.h"
@@ -52,7 +52,7 @@ bool members_reacquire(struct job *job, struct err *err)
         settle_nothing(job);
     }
     job->drops++;
-    job->dropped_ms = wait_now_ms();
+    job->dropped_ms = clock_monotonic_ms();
     memcpy(job->dropped_for, err->text, sizeof(job->dropped_for));
     return loop_back_off(&job->runtime.loop,
                          job->drops < DROPS_COUNTED ? job->drops : DROPS_COUNTED, err);
@@ -60,8 +60,9 @@ bool members_reacquire(struct job *job, struct err *err)
 
 const char *members_why_dropping(const struct job *job)
 {
-    return job->drops > 1 && wait_now_ms() - job->dropped_ms < DROP_SHOWN_MS ? job->dropped_for
-                                                                             : NULL;
+    return job->drops > 1 && clock_monotonic_ms() - job->dropped_ms < DROP_SHOWN_MS
+               ? job->dropped_for
+               : NULL;
 }
 
 /* How long ago the batch's transaction began; 0 = it had none. */

@@ -11,6 +11,7 @@
  * ledger knows by its inputs that there was one. If that start found no topic, a note tells. */
 #include "parts/patterns/patterns.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
@@ -453,7 +454,7 @@ bool patterns_are_due(const struct topics *topics)
 bool patterns_look(struct topics *topics, struct err *err)
 {
     const struct config *config = topics->runtime->config;
-    int64_t end = wait_now_ms() + TOPIC_MISSING_MS;
+    int64_t end = clock_monotonic_ms() + TOPIC_MISSING_MS;
 
     if (!patterns_are_due(topics)) {
         return true;
@@ -465,7 +466,7 @@ bool patterns_look(struct topics *topics, struct err *err)
         if (config->input_topics.count > 0) {
             return true;
         }
-        if (topics->needs_all && wait_now_ms() >= end) {
+        if (topics->needs_all && clock_monotonic_ms() >= end) {
             return err_set(err, ERR_DECISION, 0,
                            "no topic matches '%s': fix input.topics, or create one; then start "
                            "again",

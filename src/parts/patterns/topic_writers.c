@@ -2,6 +2,7 @@
  * endless, since a partition without a leader mustn't hold up the job's other topics. */
 #include "parts/patterns/topic_writers.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/first_records.h"
 #include "kafka/list_offsets.h"
@@ -28,13 +29,13 @@ static bool writers_drop_empty(struct writer_search *search, rd_kafka_t *admin, 
 {
     struct list_offsets *question =
         list_offsets_ask(admin, OFFSET_LOG_END, search->partitions, search->count);
-    int64_t end_ms = wait_now_ms() + TOPIC_ANSWER_MS;
+    int64_t end_ms = clock_monotonic_ms() + TOPIC_ANSWER_MS;
     struct err trouble;
     bool done = false;
     bool ok = true;
     size_t kept = 0;
 
-    while (ok && !done && wait_now_ms() < end_ms &&
+    while (ok && !done && clock_monotonic_ms() < end_ms &&
            list_offsets_wait(question, WAIT_STEP_MS, &done, &trouble)) {
         ok = wait_check(&search->wait, err);
     }
@@ -72,7 +73,7 @@ static bool writers_read(struct writer_search *search, struct err *err)
     bool ok = search->count == 0 || first_records_new(search->config, &records, err);
 
     for (size_t from = 0; ok && from < search->count; from += FIRST_RECORDS_MAX) {
-        int64_t end_ms = wait_now_ms() + TOPIC_ANSWER_MS;
+        int64_t end_ms = clock_monotonic_ms() + TOPIC_ANSWER_MS;
         size_t count = 0;
 
         for (; count < FIRST_RECORDS_MAX && from + count < search->count; count++) {
@@ -81,7 +82,8 @@ static bool writers_read(struct writer_search *search, struct err *err)
                                       .partition = search->partitions[from + count].partition};
         }
         first_records_ask(records, items, count);
-        while (ok && first_records_wait(records, WAIT_STEP_MS) > 0 && wait_now_ms() < end_ms) {
+        while (ok && first_records_wait(records, WAIT_STEP_MS) > 0 &&
+               clock_monotonic_ms() < end_ms) {
             ok = wait_check(&search->wait, err);
         }
         first_records_end(records);

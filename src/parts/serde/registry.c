@@ -10,6 +10,7 @@
 #include "parts/serde/registry.h"
 
 #include "base/advice.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_renew.h"
@@ -119,7 +120,7 @@ static bool ask(struct registry *registry, const char *path, const struct patien
                 .key_password = settings->key_password,
                 .unverified = !settings->is_verified},
     };
-    int64_t began_ms = wait_now_ms();
+    int64_t began_ms = clock_monotonic_ms();
     struct fetch *fetch = fetch_start(&request, err);
     bool ended = false;
     bool ok = fetch != NULL;
@@ -129,7 +130,7 @@ static bool ask(struct registry *registry, const char *path, const struct patien
     while (ok && !ended) {
         struct pollfd fd = {.fd = fetch_fd(fetch), .events = POLLIN};
 
-        if (wait_now_ms() - began_ms >= TELL_MS) {
+        if (clock_monotonic_ms() - began_ms >= TELL_MS) {
             wait_tell("waiting for the schema registry %.*s", (int)address.size, address.at);
         }
         poll(&fd, 1, WAIT_STEP_MS);

@@ -11,6 +11,7 @@
  * Only a schema that compiles is kept. */
 #include "parts/serde/schema_cache.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -263,7 +264,7 @@ static const struct registry_schema *lookup_decide(struct lookup *lookup,
         return NULL;
     }
     /* Don't wait for each of many kept schemas. */
-    if (lookup->kept != NULL && wait_now_ms() < schemas->away_until_ms) {
+    if (lookup->kept != NULL && clock_monotonic_ms() < schemas->away_until_ms) {
         return lookup->kept;
     }
     if (lookup->kept != NULL) {
@@ -283,7 +284,7 @@ static const struct registry_schema *lookup_decide(struct lookup *lookup,
         if (named->schema == NULL) {
             log_notice("%s; going on with the schemas that the ledger has kept", err->text);
         }
-        schemas->away_until_ms = wait_now_ms() + AGAIN_MS;
+        schemas->away_until_ms = clock_monotonic_ms() + AGAIN_MS;
         wait_over();
         return lookup->kept;
     }
@@ -346,7 +347,7 @@ static bool named_learn(struct schema_cache *schemas, struct named_schema *named
         ok = true;
     }
     if (ok) {
-        named->asked_ms = wait_now_ms();
+        named->asked_ms = clock_monotonic_ms();
     }
     registry_schema_free(lookup.kept);
     registry_schema_free(lookup.told);
@@ -396,7 +397,7 @@ bool schema_cache_named(struct schema_cache *schemas, const struct framing *fram
         found = &schemas->items[schemas->count++];
         *found = named;
     } else if (!found->is_final && patience != NULL &&
-               wait_now_ms() - found->asked_ms >= AGAIN_MS &&
+               clock_monotonic_ms() - found->asked_ms >= AGAIN_MS &&
                !named_learn(schemas, found, patience, err)) {
         return false;
     }

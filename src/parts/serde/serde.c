@@ -1,5 +1,6 @@
 #include "parts/serde/serde.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -341,7 +342,7 @@ static bool write_part(struct serde *serde, const char *topic, enum part part,
         }
         return true;
     }
-    if (!subject->is_fresh && wait_now_ms() - subject->asked_ms >= STALE_MS) {
+    if (!subject->is_fresh && clock_monotonic_ms() - subject->asked_ms >= STALE_MS) {
         subject->is_wanted = true; /* there may be a newer one that it fits */
         return true;
     }
@@ -462,7 +463,7 @@ bool serde_learn(struct serde *serde, const struct patience *patience, struct er
         }
         schema_free(subject->schema);
         subject->schema = schema;
-        subject->asked_ms = wait_now_ms();
+        subject->asked_ms = clock_monotonic_ms();
         subject->is_fresh = true;
         subject->is_wanted = false;
     }

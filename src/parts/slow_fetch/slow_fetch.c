@@ -8,6 +8,7 @@
 #include "parts/slow_fetch/slow_fetch.h"
 
 #include "base/clamp.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -244,7 +245,7 @@ static bool tell_failure(struct reader *reader, struct err *err)
     struct slow_fetch_limits limits = limits_of(reader);
     size_t *resting = mem_array(reader->count, sizeof(*resting));
     size_t count = list_readings(reader, SLOW_RESTING, resting);
-    int64_t rest_ms = reader->slow.rest_until_ms - wait_now_ms();
+    int64_t rest_ms = reader->slow.rest_until_ms - clock_monotonic_ms();
     int64_t waited_ms =
         slow_fetch_rules_attempt_ms(&limits, reader->readings[resting[0]].slow.rests - 1);
     char names[NAMES_SIZE];
@@ -318,7 +319,7 @@ static int64_t look_every_ms(const struct reader *reader)
 bool slow_fetch_step(struct reader *reader, bool idle, bool *consumers_ended_out, struct err *err)
 {
     struct slow_fetch_limits limits = limits_of(reader);
-    int64_t now_ms = wait_now_ms();
+    int64_t now_ms = clock_monotonic_ms();
     bool failed;
 
     if (idle && source_has_replaced(reader->source)) {

@@ -2,8 +2,8 @@
  * the rest of its range is empty, or its leader owes an answer. */
 #include "core/source_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "parts/slow_fetch/slow_fetch_probe.h"
 
 #include <inttypes.h>
@@ -66,11 +66,11 @@ static bool ask_leader(struct source *source, struct source_partition *partition
         log_debug("input %s[%" PRId32 "]: no record before offset %" PRId64
                   " to compare leader epochs with; asking the leader",
                   partition->topic, partition->partition, partition->next);
-        partition->slow.unsure_ms = wait_now_ms();
+        partition->slow.unsure_ms = clock_monotonic_ms();
         source_unassign(partition);
         return source_apply(source, err);
     }
-    if (wait_now_ms() - partition->slow.unsure_ms < UNSURE_MS) {
+    if (clock_monotonic_ms() - partition->slow.unsure_ms < UNSURE_MS) {
         return true;
     }
     source_assign(partition, partition->next, -1); /* without a comparison */
@@ -136,7 +136,7 @@ static void begin_probe(struct source *source, struct source_reading *reading)
     if (partition->slow.probe != NULL) {
         source->slow.probe_count++;
     } else {
-        partition->slow.probed_ms = wait_now_ms(); /* tried again after STALL_MS */
+        partition->slow.probed_ms = clock_monotonic_ms(); /* tried again after STALL_MS */
     }
 }
 
@@ -162,7 +162,7 @@ static bool probe(struct source *source, struct source_reading *reading, struct 
         break;
     }
     slow_fetch_forget(source, partition);
-    partition->slow.probed_ms = wait_now_ms();
+    partition->slow.probed_ms = clock_monotonic_ms();
     hits = ++partition->slow.hits;
     if (hits < HITS_SURE || (hits & (hits - 1)) != 0) {
         /* The reader may be passing much aborted data, and would have to begin that again. So it is
@@ -186,7 +186,8 @@ static bool look_at_silence(struct source *source, struct source_reading *readin
     if (partition->slow.probe != NULL) {
         return probe(source, reading, taken, is_owed, err);
     }
-    if (reading->silent_ms >= stall_ms && wait_now_ms() - partition->slow.probed_ms >= stall_ms) {
+    if (reading->silent_ms >= stall_ms &&
+        clock_monotonic_ms() - partition->slow.probed_ms >= stall_ms) {
         begin_probe(source, reading);
     }
     return true;
@@ -211,7 +212,7 @@ bool slow_fetch_look(struct source *source, struct source_reading *reading,
     struct slow_fetch_partition *slow = &partition->slow;
     bool is_missing = partition->missing_since_ms > 0;
     int64_t silent_ms =
-        is_missing ? wait_now_ms() - partition->missing_since_ms : reading->silent_ms;
+        is_missing ? clock_monotonic_ms() - partition->missing_since_ms : reading->silent_ms;
 
     if (slow->tried_at != partition->next) {
         slow->tried_at = partition->next;

@@ -14,9 +14,9 @@
  * position has moved: it may come from an earlier answer. */
 #include "parts/slow_fetch/slow_fetch_probe.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "kafka/client_conf.h"
 #include "kafka/client_reaper.h"
 
@@ -137,7 +137,7 @@ enum slow_fetch_probe_answer slow_fetch_probe_step(struct slow_fetch_probe *prob
         return PROBE_UNKNOWN;
     }
     if (probe->answered_ms == 0) {
-        probe->answered_ms = wait_now_ms();
+        probe->answered_ms = clock_monotonic_ms();
     }
-    return wait_now_ms() - probe->answered_ms >= PROBE_MS ? PROBE_EMPTY : PROBE_ANSWERED;
+    return clock_monotonic_ms() - probe->answered_ms >= PROBE_MS ? PROBE_EMPTY : PROBE_ANSWERED;
 }

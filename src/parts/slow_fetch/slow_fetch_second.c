@@ -9,8 +9,8 @@
  * again. */
 #include "parts/slow_fetch/slow_fetch_second.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/wait.h"
 #include "core/source_internal.h"
 #include "kafka/client_reaper.h"
 
@@ -95,7 +95,7 @@ static void end_probes(struct source *source)
 bool slow_fetch_begin(struct source *source, struct err *err)
 {
     end_probes(source);
-    if (source->consumer_count == 1 || wait_now_ms() - source->slow.moved_ms < QUIET_MS) {
+    if (source->consumer_count == 1 || clock_monotonic_ms() - source->slow.moved_ms < QUIET_MS) {
         return true;
     }
     if (source->slow.replaced_count >= SLOW_REPLACED_MAX) {
@@ -139,7 +139,7 @@ bool slow_fetch_second_begin(struct source *source, const size_t *indexes, size_
     struct err trouble;
 
     assert(count > 0 && slow_fetch_second_can_begin(source));
-    source->slow.moved_ms = wait_now_ms();
+    source->slow.moved_ms = clock_monotonic_ms();
     if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, true, &trouble)) {
         log_warning("no fresh consumer: %s; going on with the one there is", trouble.text);
         return true;

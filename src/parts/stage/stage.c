@@ -19,6 +19,7 @@
  * With a backlog the next batch is begun while one is delivered (stage_next.c). */
 #include "parts/stage/stage_internal.h"
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "base/strlist.h"
@@ -329,7 +330,7 @@ static bool staging_run(struct staging *staging, struct err *err)
     struct job *job = staging->job;
     struct active_batch *active = &job->active;
     struct batch_sql *sql = &active->plan.sql;
-    int64_t began_ms = wait_now_ms();
+    int64_t began_ms = clock_monotonic_ms();
 
     staging->run.batch = staging->retry == NULL ? &active->plan : retry_batch(staging->retry);
     staging->run.records = &active->records;
@@ -347,7 +348,7 @@ static bool staging_run(struct staging *staging, struct err *err)
     if (serde_needs_schemas(job->serde)) {
         return err_set(err, ERR_TEMPORARY, 0, "the SQL sends records whose schema isn't known yet");
     }
-    sql->run_ms = wait_now_ms() - began_ms;
+    sql->run_ms = clock_monotonic_ms() - began_ms;
     sql->set_aside = (int64_t)staging->run.aside_count;
     sql->rows_changed = staging->run.rows_changed + (int64_t)rows_count(&job->active.outbox.rows);
     return staging_find_outputs(staging, err);

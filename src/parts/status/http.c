@@ -2,11 +2,11 @@
  * be had. */
 #include "parts/status/http.h"
 
+#include "base/clock.h"
 #include "base/library.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/threads.h"
-#include "base/wait.h"
 #include "config/config_address.h"
 #include "http_page.h"
 #include "ledger/ledger_status.h"
@@ -130,7 +130,7 @@ static enum MHD_Result answer_live(struct http *http, struct MHD_Connection *con
     int64_t silent_ms;
 
     pthread_mutex_lock(&http->lock);
-    silent_ms = wait_now_ms() - http->alive_ms;
+    silent_ms = clock_monotonic_ms() - http->alive_ms;
     pthread_mutex_unlock(&http->lock);
     return silent_ms <= ALIVE_MS_MAX ? answer_text(http, connection, MHD_HTTP_OK, "alive\n")
                                      : answer_text(http, connection, MHD_HTTP_SERVICE_UNAVAILABLE,
@@ -300,7 +300,7 @@ bool http_open(const char *address, const char *ledger, struct http **http_out, 
     int fd = -1;
 
     pthread_mutex_init(&http->lock, NULL);
-    http->alive_ms = wait_now_ms();
+    http->alive_ms = clock_monotonic_ms();
     http->ledger = mem_text(ledger);
     snprintf(http->state, sizeof(http->state), "starting");
     if (!listen_at(address, &fd, err) || !http_library_load(&http->library, err)) {
@@ -350,7 +350,7 @@ void http_state(struct http *http, bool ready, const char *text)
     pthread_mutex_lock(&http->lock);
     snprintf(http->state, sizeof(http->state), "%s", text);
     http->ready = ready;
-    http->alive_ms = wait_now_ms();
+    http->alive_ms = clock_monotonic_ms();
     pthread_mutex_unlock(&http->lock);
 }
 

@@ -3,9 +3,9 @@
  * paused. A job that keeps up never makes that consumer. */
 #include "parts/status/input_ages.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/wait.h"
 #include "config/config_inputs.h"
 
 #include <stdlib.h>
@@ -151,7 +151,7 @@ static void ages_ask(struct input_ages *ages, const struct config *config, int64
     if (ages->asked == 0) {
         return;
     }
-    ages->asked_ms = wait_now_ms();
+    ages->asked_ms = clock_monotonic_ms();
     if (ages->consumer == NULL && !first_records_new(config, &ages->consumer, &err)) {
         log_debug("the lag in seconds goes without timestamps: %s", err.text);
         ages_take_answers(ages, now_ms);
@@ -162,7 +162,7 @@ static void ages_ask(struct input_ages *ages, const struct config *config, int64
 
 void input_ages_turn(struct input_ages *ages, const struct runtime *runtime)
 {
-    int64_t waited_ms = wait_now_ms() - ages->asked_ms;
+    int64_t waited_ms = clock_monotonic_ms() - ages->asked_ms;
     int64_t now_ms = clock_wall_ms(&runtime->clock);
     size_t unanswered = ages->consumer == NULL ? 0 : first_records_wait(ages->consumer, 0);
 

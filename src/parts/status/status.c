@@ -6,10 +6,10 @@
  * hangs. */
 #include "parts/status/status.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "base/wait.h"
 #include "core/keeper.h"
 #include "core/topics.h"
 #include "parts/database/database.h"
@@ -157,10 +157,10 @@ static bool renew_ages(struct job *job)
     char *before = status->ages_in_lock;
     bool differ;
 
-    if (wait_now_ms() - status->aged_ms < AGES_MS) {
+    if (clock_monotonic_ms() - status->aged_ms < AGES_MS) {
         return false;
     }
-    status->aged_ms = wait_now_ms();
+    status->aged_ms = clock_monotonic_ms();
     input_ages_look(&status->ages, &job->planner, has_metrics(status));
     status->ages_in_lock = ledger_status_ages(status->ages.items, status->ages.count);
     differ = before == NULL || strcmp(before, status->ages_in_lock) != 0;
@@ -176,7 +176,7 @@ static void tell_state(struct job *job)
     const struct trouble *trouble = &status->trouble;
     char text[SD_NOTIFY_STATUS_SIZE];
 
-    status->told_ms = wait_now_ms();
+    status->told_ms = clock_monotonic_ms();
     look_at_job(job);
     status_describe(job, text);
     sd_notify_status(&status->notify, text);
@@ -255,7 +255,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         }
     }
     free(text);
-    status->written_ms = wait_now_ms();
+    status->written_ms = clock_monotonic_ms();
     status->due = false;
 }
 
@@ -271,7 +271,7 @@ static void count_and_write(struct job *job, bool up, int exit_code)
 
 static bool wants_metrics(const struct status *status, int64_t age_ms)
 {
-    return has_metrics(status) && wait_now_ms() - status->written_ms >= age_ms;
+    return has_metrics(status) && clock_monotonic_ms() - status->written_ms >= age_ms;
 }
 
 /* ---- events and the log ---- */
@@ -353,7 +353,7 @@ void status_ready(struct job *job)
     status->ready = true;
     tell_state(job);
     if (status->notify.phase == SD_NOTIFY_STARTING) { /* a stop may have come first */
-        sd_notify_ready(&status->notify, wait_now_ms());
+        sd_notify_ready(&status->notify, clock_monotonic_ms());
     }
     if (wants_metrics(status, 0)) {
         count_and_write(job, true, 0);
@@ -363,7 +363,7 @@ void status_ready(struct job *job)
 void status_started(struct job *job)
 {
     job->status->started = true;
-    job->status->turned_ms = wait_now_ms();
+    job->status->turned_ms = clock_monotonic_ms();
     tell_state(job);
 }
 
@@ -375,14 +375,14 @@ static void step_state(struct job *job)
     if (job->runtime.admin[SIDE_INPUTS] != NULL) {
         input_lag_turn(&status->lag, &job->planner);
     }
-    if (wait_now_ms() - status->told_ms >= TELL_MS) {
+    if (clock_monotonic_ms() - status->told_ms >= TELL_MS) {
         input_ages_turn(&status->ages, &job->runtime);
         tell_state(job);
     }
     if (stop_requested(&job->runtime.loop.stop) && status->notify.phase != SD_NOTIFY_STOPPING) {
-        sd_notify_stopping(&status->notify, wait_now_ms());
+        sd_notify_stopping(&status->notify, clock_monotonic_ms());
     }
-    sd_notify_step(&status->notify, wait_now_ms());
+    sd_notify_step(&status->notify, clock_monotonic_ms());
 }
 
 void status_alive(struct job *job)
@@ -403,7 +403,7 @@ void status_turn(struct job *job)
     if (status == NULL) {
         return; /* the job's parts end */
     }
-    status->turned_ms = wait_now_ms();
+    status->turned_ms = clock_monotonic_ms();
     step_state(job);
     trouble_log(job);
     note_hold(job);
@@ -445,7 +445,7 @@ void status_ended(struct job *job, bool ok, const struct err *err)
     }
     sd_notify_status(notify, ok ? "stopped: everything is settled" : err->text);
     if (notify->phase != SD_NOTIFY_STOPPING) {
-        sd_notify_stopping(notify, wait_now_ms());
+        sd_notify_stopping(notify, clock_monotonic_ms());
     }
     sd_notify_close(notify);
     http_close(status->http);

@@ -5,6 +5,7 @@
  * the state of the parts. Nothing is remembered here: what is over isn't shown any longer. */
 #include "parts/status/status_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/wait.h"
@@ -31,7 +32,7 @@ void trouble_watch(const struct job *job)
     bool delivers = job->active.phase == PHASE_DELIVERING;
 
     if (!delivers || !still->delivers || still->seen != seen) {
-        still->since_ms = wait_now_ms();
+        still->since_ms = clock_monotonic_ms();
         still->replicas[0] = '\0';
     }
     still->delivers = delivers;
@@ -52,7 +53,7 @@ static void describe_cause(const struct job *job, char text[TROUBLE_TEXT_SIZE])
 static bool stands_still(const struct job *job)
 {
     return job->active.phase == PHASE_DELIVERING && job->delivery.producer != NULL &&
-           wait_now_ms() - job->status->still.since_ms >= STILL_MS;
+           clock_monotonic_ms() - job->status->still.since_ms >= STILL_MS;
 }
 
 static bool waits_for_brokers(const struct job *job)
@@ -64,7 +65,7 @@ static bool waits_for_brokers(const struct job *job)
         return false; /* the start or the SQL may be what takes so long */
     }
     /* A call that asks them hasn't let the loop turn. */
-    return wait_now_ms() - job->status->turned_ms >= STILL_MS;
+    return clock_monotonic_ms() - job->status->turned_ms >= STILL_MS;
 }
 
 /* Slowness that a quota causes isn't counted: client_quota.c tells of that. */
@@ -186,8 +187,8 @@ void trouble_log(struct job *job)
     struct standstill *still = &job->status->still;
     char cause[TROUBLE_TEXT_SIZE];
 
-    if (stands_still(job) && wait_now_ms() - still->told_ms >= STILL_MS) {
-        still->told_ms = wait_now_ms();
+    if (stands_still(job) && clock_monotonic_ms() - still->told_ms >= STILL_MS) {
+        still->told_ms = clock_monotonic_ms();
         describe_replicas(&job->topics, still->replicas);
         describe_cause(job, cause);
         log_warning("batch %" PRId64 ": waiting for brokers (%" PRIu64 " records on their way)%s%s",

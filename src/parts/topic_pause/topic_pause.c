@@ -1,5 +1,6 @@
 #include "parts/topic_pause/topic_pause.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
@@ -175,14 +176,14 @@ bool topic_pause_check_leader(const struct topics *topics, const char *input, st
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input);
     int64_t since_ms = info == NULL ? 0 : info->leaderless_since_ms;
 
-    if (since_ms == 0 || wait_now_ms() - since_ms < LEADERLESS_MS ||
+    if (since_ms == 0 || clock_monotonic_ms() - since_ms < LEADERLESS_MS ||
         !topic_pause_can_add(topics, input)) {
         return true;
     }
     err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE,
             "no broker has led its partition %" PRId32 " for %" PRId64
             " s: start the brokers that have its replicas",
-            info->leaderless, (wait_now_ms() - since_ms) / 1000);
+            info->leaderless, (clock_monotonic_ms() - since_ms) / 1000);
     return err_about(err, input);
 }
 
