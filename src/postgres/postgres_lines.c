@@ -240,7 +240,7 @@ static void round_row_set_rank(const struct postgres_writer *writer, struct roun
                             !is_text && column->kind != COLUMN_TEXT;
     } else if (guard->version == NULL &&
                (column->source == FROM_TOPIC || column->source == FROM_PARTITION)) {
-        planned->source = rounds_hash(planned->source * 31, value);
+        planned->source = bytes_fnv(planned->source * 31, value);
     }
 }
 
@@ -279,7 +279,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         planned->unique = 0;
     } else if (slot->is_unique && planned->unique != 0) {
         planned->unique =
-            rounds_hash(planned->unique * 31 + 2 * (uint64_t)value.size + is_text, value);
+            bytes_fnv(planned->unique * 31 + 2 * (uint64_t)value.size + is_text, value);
     }
     if (slot->is_key) {
         planned->key_is_exact &= column_tells_apart(slot->column, value);
@@ -314,15 +314,15 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     enum rows_op op = rows_op(writer->from->rows, rest);
     bool is_plain_delete = op == ROWS_DELETE && writer->is_keyed;
 
-    *planned = (struct round_row){
-        .row = (uint32_t)row,
-        .writes = op == ROWS_WRITE,
-        .is_needed = writer->def->has_row_checks,
-        .key_is_exact = writer->is_keyed,
-        .key.size = -1,
-        .unique = writer->knows_unique && op == ROWS_WRITE ? ROUNDS_HASH_FIRST : 0,
-        .is_guarded = writer->is_guarded,
-        .has_rank = true};
+    *planned =
+        (struct round_row){.row = (uint32_t)row,
+                           .writes = op == ROWS_WRITE,
+                           .is_needed = writer->def->has_row_checks,
+                           .key_is_exact = writer->is_keyed,
+                           .key.size = -1,
+                           .unique = writer->knows_unique && op == ROWS_WRITE ? BYTES_FNV_FIRST : 0,
+                           .is_guarded = writer->is_guarded,
+                           .has_rank = true};
     writer->unescaped.size = 0;
     if (writer_needs_values(writer, rest)) {
         (void)rows_take_value(&rest); /* where it comes from */

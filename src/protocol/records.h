@@ -15,6 +15,18 @@ struct bytes {
     int64_t size; /* −1 = null; an empty value isn't null */
 };
 
+/* FNV-1a. Begin with BYTES_FNV_FIRST. Ledgers store its values (table/repeats.h), so it must never
+ * change, and base/hash.h is no substitute. */
+#define BYTES_FNV_FIRST UINT64_C(14695981039346656037)
+
+static inline uint64_t bytes_fnv(uint64_t hash, struct bytes bytes)
+{
+    for (int64_t i = 0; i < bytes.size; i++) {
+        hash = (hash ^ (unsigned char)bytes.at[i]) * UINT64_C(1099511628211);
+    }
+    return hash;
+}
+
 /* gcc takes a function that only prefetches for one without effect, and drops its calls. */
 #define PREFETCHES __attribute__((always_inline)) inline
 

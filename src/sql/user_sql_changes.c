@@ -13,7 +13,6 @@
 #include "table/change.h"
 #include "table/change_order.h"
 #include "table/logical_type.h"
-#include "table/rounds.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -63,7 +62,7 @@ static void mark_last(struct changes_cursor *cursor)
     cursor->is_last = mem_grow(cursor->is_last, cursor->count + 1, sizeof(*cursor->is_last));
     for (size_t i = cursor->count; i-- > 0;) {
         uint32_t record = cursor->order[i];
-        uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST, run->records->items[record].key);
+        uint64_t hash = bytes_fnv(BYTES_FNV_FIRST, run->records->items[record].key);
         size_t at = (hash ^ hash >> 32) & (room - 1);
 
         cursor->is_last[i] = true;

@@ -6,10 +6,9 @@
 #include "base/log.h"
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
+#include "table/compat.h"
 #include "table/ddl.h"
 #include "table/logical_type.h"
-#include "table/compat.h"
-#include "table/rounds.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -214,7 +213,7 @@ void cell_note_field_name(const struct table_def *def, struct column *column, st
     if (column->name_size + CHARACTER_BYTES_MAX <= def->dialect->name_max) {
         return;
     }
-    hash = rounds_hash(ROUNDS_HASH_FIRST, name);
+    hash = bytes_fnv(BYTES_FNV_FIRST, name);
     if (column->field_hash == 0) {
         column->field_hash = hash;
     } else if (column->field_hash != hash && warn_once(&column->warned, WARN_OF_NAME)) {

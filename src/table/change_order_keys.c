@@ -8,7 +8,6 @@
 #include "table/change_order.h"
 
 #include "table/change.h"
-#include "table/rounds.h"
 
 #include <yyjson.h>
 
@@ -30,7 +29,7 @@ static uint64_t hash_json(uint64_t hash, yyjson_val *json)
     char *text = json != NULL ? change_json_write(json, &size) : NULL;
 
     hash =
-        rounds_hash(hash, (struct bytes){.at = text, .size = text == NULL ? 0 : (int64_t)size + 1});
+        bytes_fnv(hash, (struct bytes){.at = text, .size = text == NULL ? 0 : (int64_t)size + 1});
     free(text);
     return hash;
 }
@@ -56,7 +55,7 @@ static bool half_read(struct half *half, const struct change *change, uint32_t i
                           ? yyjson_read(header.at, (size_t)header.size, YYJSON_READ_NUMBER_AS_RAW)
                           : NULL;
     yyjson_val *old = yyjson_doc_get_root(doc);
-    uint64_t hash = ROUNDS_HASH_FIRST + input;
+    uint64_t hash = BYTES_FNV_FIRST + input;
 
     if (yyjson_obj_size(old) == 2 && yyjson_obj_get(old, "schema") != NULL &&
         yyjson_obj_get(old, "payload") != NULL) {

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/strlist.h"
 #include "base/text.h"
-#include "table/rounds.h"
 #include "table/strbuf.h"
 
 #include <yyjson.h>
@@ -150,11 +149,11 @@ static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintpt
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
 
     if (part->type != NULL) {
-        return rounds_hash(shape, (struct bytes){.at = (char *)&schema, .size = sizeof(schema)});
+        return bytes_fnv(shape, (struct bytes){.at = (char *)&schema, .size = sizeof(schema)});
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        shape = rounds_hash(shape, (struct bytes){.at = change_json_name(name),
-                                                  .size = (int64_t)yyjson_get_len(name) + 1});
+        shape = bytes_fnv(shape, (struct bytes){.at = change_json_name(name),
+                                                .size = (int64_t)yyjson_get_len(name) + 1});
     }
     return shape + 1;
 }
@@ -162,7 +161,7 @@ static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintpt
 /* Events of one shape have the same key and fields. */
 static uint64_t shape_of(const struct change *change, const struct change_part *row)
 {
-    return shape_add(shape_add(ROUNDS_HASH_FIRST, &change->key, change->key_schema), row,
+    return shape_add(shape_add(BYTES_FNV_FIRST, &change->key, change->key_schema), row,
                      change->value_schema);
 }
 

@@ -1,7 +1,5 @@
 #include "table/fk_order.h"
 
-#include "table/rounds.h"
-
 enum {
     ABSENT = ' ',          /* among roles: the column isn't written */
     DELETED_BITS = 1 << 16 /* keys may collide: that only costs a phase */
@@ -52,7 +50,7 @@ static bool open_is_current(const struct fk_order *fk_order, const struct fk_ord
  * spellings. */
 static bool row_bit(const struct row *row, const struct table_def *def, size_t *bit_out)
 {
-    uint64_t hash = ROUNDS_HASH_FIRST;
+    uint64_t hash = BYTES_FNV_FIRST;
 
     for (size_t i = 0; row->key != NULL && i < row->key->count; i++) {
         size_t column = row->key->columns[i];
@@ -60,7 +58,7 @@ static bool row_bit(const struct row *row, const struct table_def *def, size_t *
         if (!column_tells_apart(&def->columns[column], row->cells[column].text)) {
             return false;
         }
-        hash = rounds_hash(hash, row->cells[column].text);
+        hash = bytes_fnv(hash, row->cells[column].text);
     }
     *bit_out = (hash ^ hash >> 32) % DELETED_BITS;
     return row->key != NULL;

@@ -1,6 +1,5 @@
 #include "table/repeats.h"
 
-#include "table/rounds.h"
 #include "table/strbuf.h"
 
 #include <inttypes.h>
@@ -126,7 +125,7 @@ static uint64_t header_hash(const struct change *change, const char *name)
 {
     struct bytes value = change_header(change->record, name);
 
-    return value.size > 0 ? rounds_hash(ROUNDS_HASH_FIRST, value) : 0;
+    return value.size > 0 ? bytes_fnv(BYTES_FNV_FIRST, value) : 0;
 }
 
 bool repeats_note_run(struct repeats *repeats, const struct change *change,
@@ -166,7 +165,7 @@ static bool record_is_tombstone(const struct input_record *record)
 static const struct input_record **tombstones_find(const struct tombstones *tombstones,
                                                    const struct input_record *record)
 {
-    uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST + record->range, record->key);
+    uint64_t hash = bytes_fnv(BYTES_FNV_FIRST + record->range, record->key);
     size_t at = (hash ^ hash >> 32) % tombstones->room;
 
     for (const struct input_record *found; (found = tombstones->slots[at]) != NULL;) {

@@ -18,7 +18,7 @@ struct planning {
 /* The hash table's slot for that key: it has the key's latest row, or is empty. */
 static struct round_row **planning_find(const struct planning *planning, struct bytes key)
 {
-    uint64_t hash = rounds_hash(ROUNDS_HASH_FIRST, key);
+    uint64_t hash = bytes_fnv(BYTES_FNV_FIRST, key);
     size_t at = (hash ^ hash >> 32) & (planning->room - 1);
 
     for (const struct round_row *found; (found = planning->latest[at]) != NULL;) {

@@ -55,15 +55,4 @@ enum { ROUND_LEFT_OUT = 0 }; /* a later row overwrites all that this one does */
  * caller frees the array. */
 struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_order order);
 
-/* FNV-1a. Begin with ROUNDS_HASH_FIRST. */
-#define ROUNDS_HASH_FIRST UINT64_C(14695981039346656037)
-
-static inline uint64_t rounds_hash(uint64_t hash, struct bytes bytes)
-{
-    for (int64_t i = 0; i < bytes.size; i++) {
-        hash = (hash ^ (unsigned char)bytes.at[i]) * UINT64_C(1099511628211);
-    }
-    return hash;
-}
-
 #endif
