@@ -2,12 +2,12 @@
 #include "check/check_internal.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/database/database_columns.h"
 #include "parts/database/database_admin.h"
+#include "parts/database/database_columns.h"
 #include "parts/stage/pipeline.h"
 #include "table/fk_order.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,10 +4,10 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
 #include "ledger/ledger_origin.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
 
 #define KEPT_AS "postgresql" /* its name in the ledger's table of schema registry answers */
 

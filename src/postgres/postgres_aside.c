@@ -1,8 +1,8 @@
 #include "postgres/postgres_aside.h"
 
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "postgres/postgres_job.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

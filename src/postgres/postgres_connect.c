@@ -7,9 +7,9 @@
 #include "postgres/postgres_internal.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config_renew.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <netdb.h>

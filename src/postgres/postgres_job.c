@@ -1,9 +1,9 @@
 #include "postgres/postgres_job.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "config/config_inputs.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

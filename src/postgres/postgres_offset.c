@@ -1,7 +1,7 @@
 #include "postgres/postgres_offset.h"
 
 #include "base/log.h"
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "postgres/postgres_relation.h"
 
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "postgres/postgres_table.h"
-#include "table/strbuf.h"
 
 /* hashtextextended depends on the server's byte order and encoding, and no version promises it. */
 #define SERVER_SQL                                                                                 \

@@ -1,6 +1,6 @@
 #include "postgres/postgres_repair.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 /* Readers never wait for this lock. Once it is held, we wait only briefly for others: a foreign key
  * may need a row that the job has locked while the job waits for us. So we give way long before the

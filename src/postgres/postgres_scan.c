@@ -1,6 +1,6 @@
 #include "postgres/postgres_scan.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -7,8 +7,8 @@
  *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
 #include "postgres/postgres_writer.h"
 
+#include "base/strbuf.h"
 #include "table/row.h"
-#include "table/strbuf.h"
 
 #define FLAGS "oncesink_marks"
 

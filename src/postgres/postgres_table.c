@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <assert.h>
 

@@ -2,8 +2,8 @@
 #include "sql/json_path.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "table/change.h"
-#include "table/strbuf.h"
 
 #include <ctype.h>
 #include <stdlib.h>

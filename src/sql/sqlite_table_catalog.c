@@ -4,8 +4,8 @@
 
 #include "base/advice.h"
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
-#include "table/strbuf.h"
 
 #include <ctype.h>
 #include <strings.h>

@@ -4,9 +4,9 @@
  * table/. */
 #include "sql/sqlite_table_internal.h"
 
-#include "table/version_guard.h"
+#include "base/strbuf.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
+#include "table/version_guard.h"
 
 #include <strings.h>
 

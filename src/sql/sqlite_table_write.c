@@ -8,9 +8,9 @@
  *     ?2N+2, ?2N+3    in a retry: has this run written the row with the key? With the new key? */
 #include "sql/sqlite_table_internal.h"
 
-#include "table/version_guard.h"
+#include "base/strbuf.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
+#include "table/version_guard.h"
 
 #include <search.h>
 

@@ -9,8 +9,8 @@
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "sql/json_path.h"
-#include "table/strbuf.h"
 
 #include <math.h>
 #include <stdlib.h>

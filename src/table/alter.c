@@ -1,12 +1,12 @@
 #include "table/alter.h"
 
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "base/text.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
 #include "table/ddl.h"
-#include "table/strbuf.h"
 
 #include <yyjson.h>
 

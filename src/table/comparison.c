@@ -1,9 +1,9 @@
 #include "table/comparison.h"
 
+#include "base/strbuf.h"
 #include "config/config_list.h"
 #include "table/change.h"
 #include "table/row.h"
-#include "table/strbuf.h"
 
 /* ---- forms ---- */
 

@@ -1,8 +1,8 @@
 #include "table/ddl.h"
 
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "table/cell.h"
-#include "table/strbuf.h"
 
 #include <yyjson.h>
 

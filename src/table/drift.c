@@ -1,9 +1,9 @@
 #include "table/drift.h"
 
 #include "base/err.h"
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "base/text.h"
-#include "table/strbuf.h"
 
 #include <yyjson.h>
 

@@ -11,8 +11,8 @@
  * flag in the type says that an SRID follows. */
 #include "table/logical_type_shape.h"
 
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
-#include "table/strbuf.h"
 
 #include <yyjson.h>
 

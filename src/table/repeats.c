@@ -1,6 +1,6 @@
 #include "table/repeats.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <inttypes.h>
 

@@ -1,6 +1,6 @@
 #include "table/table_def.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <ctype.h>
 #include <strings.h>

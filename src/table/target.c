@@ -1,10 +1,10 @@
 #include "table/target.h"
 
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
 
 #include <ctype.h>
 #include <yyjson.h>

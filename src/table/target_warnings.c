@@ -4,8 +4,8 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "base/strlist.h"
-#include "table/strbuf.h"
 
 #include <ctype.h>
 #include <inttypes.h>

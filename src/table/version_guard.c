@@ -3,7 +3,7 @@
  * is compared with the row's offset. Between partitions, timestamps decide. */
 #include "table/version_guard.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 /* IS NOT FALSE: a row that another program has written may have NULL in the column. */
 static char *version_guard_not_lower(const struct column *column, const char *values)

@@ -1,8 +1,8 @@
 #include "support_scene.h"
 #include "support_ledger.h"
 
+#include "base/strbuf.h"
 #include "protocol/packed_headers.h"
-#include "table/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

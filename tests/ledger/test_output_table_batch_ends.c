@@ -4,8 +4,8 @@
 #include "support_user_sql.h"
 
 #include "draw.h"
+#include "base/strbuf.h"
 #include "protocol/packed_headers.h"
-#include "table/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
  * That the forms give equal texts takes two servers: test_recover_compare.py. */
 #include "table/comparison.h"
 
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

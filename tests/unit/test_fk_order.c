@@ -2,7 +2,7 @@
 #include "table/fk_order.h"
 
 #include "draw.h"
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

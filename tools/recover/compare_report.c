@@ -2,9 +2,9 @@
  * but never a value. */
 #include "recover/compare.h"
 
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "parts/status/metrics.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 

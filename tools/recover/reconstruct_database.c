@@ -10,11 +10,11 @@
 #include "recover/reconstruct.h"
 
 #include "base/advice.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 #include "ledger/ledger_origin.h"
-#include "table/strbuf.h"
 #include "table/target.h"
 
 #include <inttypes.h>

@@ -15,6 +15,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
@@ -23,7 +24,6 @@
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
 #include "table/compat.h"
-#include "table/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* The two servers, and the list of tables. */
 #include "parts/database/database_diff_internal.h"
 
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "config/config_inputs.h"
 #include "postgres/postgres_job.h"
 #include "postgres/postgres_offset.h"
 #include "postgres/postgres_table.h"
-#include "table/strbuf.h"
 #include "table/target.h"
 
 #include <inttypes.h>

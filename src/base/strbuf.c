@@ -1,4 +1,4 @@
-#include "table/strbuf.h"
+#include "base/strbuf.h"
 
 #include "base/mem.h"
 
