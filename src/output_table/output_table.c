@@ -10,8 +10,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "change/change_order.h"
 #include "config/config_list.h"
-#include "table/change_order.h"
 #include "table/compat.h"
 #include "table/later_events.h"
 

@@ -1,4 +1,5 @@
-/* What a run does about events that Debezium repeats. table/repeats.h has the signs of a repeat. */
+/* What a run does about events that Debezium repeats. change/repeats.h has the signs of a
+ * repeat. */
 #include "output_table/output_table_internal.h"
 
 #include "base/advice.h"

@@ -1,7 +1,7 @@
 /* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
  * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
  * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once.
- * The same holds for the topic's latest events (table/repeats.h).
+ * The same holds for the topic's latest events (change/repeats.h).
  *
  * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses stays
  * staged, and isn't run again when the job starts with output.alter.columns. */

@@ -14,8 +14,8 @@
 #ifndef ALTER_H
 #define ALTER_H
 
+#include "change/source_table.h"
 #include "table/row.h"
-#include "table/source_table.h"
 
 /* The ledger stores these numbers. */
 enum alter_need {

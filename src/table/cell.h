@@ -3,8 +3,8 @@
 #define CELL_H
 
 #include "base/buffer.h"
+#include "change/change.h"
 #include "config/config.h"
-#include "table/change.h"
 #include "table/table_def.h"
 
 /* Debezium sends it in place of a large value (TOAST) that an update didn't change. */

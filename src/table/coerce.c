@@ -1,9 +1,9 @@
 #include "table/coerce.h"
 
+#include "change/change.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
-#include "table/change.h"
 
 #include <ctype.h>
 #include <yyjson.h>

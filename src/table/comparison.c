@@ -1,8 +1,8 @@
 #include "table/comparison.h"
 
 #include "base/strbuf.h"
+#include "change/change.h"
 #include "config/config_list.h"
-#include "table/change.h"
 #include "table/row.h"
 
 /* ---- forms ---- */

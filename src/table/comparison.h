@@ -8,7 +8,7 @@
 #define COMPARISON_H
 
 #include "base/buffer.h"
-#include "table/source_table.h"
+#include "change/source_table.h"
 #include "table/table_def.h"
 
 /* In the order in which a row is read (V2, the copy first). */

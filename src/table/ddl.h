@@ -4,8 +4,8 @@
 #ifndef DDL_H
 #define DDL_H
 
+#include "change/change.h"
 #include "config/config.h"
-#include "table/change.h"
 #include "table/table_def.h"
 
 struct ddl_column {

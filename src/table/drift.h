@@ -11,8 +11,8 @@
 #ifndef DRIFT_H
 #define DRIFT_H
 
-#include "table/change.h"
-#include "table/source_table.h"
+#include "change/change.h"
+#include "change/source_table.h"
 #include "table/table_def.h"
 
 /* Of one topic. Zero at first. */

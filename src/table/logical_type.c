@@ -1,8 +1,8 @@
 #include "table/logical_type.h"
 
+#include "change/change.h"
 #include "formats/avro_decimal.h"
 #include "formats/json_writer.h"
-#include "table/change.h"
 #include "table/logical_type_shape.h"
 #include "table/logical_type_time.h"
 

@@ -6,8 +6,8 @@
 #ifndef ROW_H
 #define ROW_H
 
+#include "change/source_table.h"
 #include "table/cell.h"
-#include "table/source_table.h"
 
 enum row_op {
     ROW_SKIP,     /* a tombstone whose key identifies no row */

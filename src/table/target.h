@@ -8,10 +8,10 @@
 #ifndef TARGET_H
 #define TARGET_H
 
+#include "change/repeats.h"
 #include "table/alter.h"
 #include "table/ddl.h"
 #include "table/drift.h"
-#include "table/repeats.h"
 #include "table/row.h"
 
 /* State for the warnings about columns without a field, and fields without a column. */

@@ -1,6 +1,6 @@
 /* What a value of a logical type becomes for each kind of column. In all texts here, ' stands for
  * ". */
-#include "table/change.h"
+#include "change/change.h"
 #include "table/logical_type.h"
 
 #include <setjmp.h>

@@ -5,10 +5,10 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
+#include "change/change.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
-#include "table/change.h"
 
 #include <inttypes.h>
 #include <time.h>

@@ -1,5 +1,5 @@
 /* Reads and writes the JSON of records, which may have invalid Unicode. */
-#include "table/change.h"
+#include "change/change.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -1,4 +1,4 @@
-#include "table/change.h"
+#include "change/change.h"
 
 #include "protocol/packed_headers.h"
 

@@ -5,9 +5,9 @@
  *     partition 1        +1 -3→2
  *
  * Here a record is named by its index in the order that the timestamps have given. */
-#include "table/change_order.h"
+#include "change/change_order.h"
 
-#include "table/change.h"
+#include "change/change.h"
 
 #include <yyjson.h>
 

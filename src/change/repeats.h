@@ -20,8 +20,8 @@
 #ifndef REPEATS_H
 #define REPEATS_H
 
-#include "table/change.h"
-#include "table/source_table.h"
+#include "change/change.h"
+#include "change/source_table.h"
 
 /* The events that a connector has written between two of its starts. */
 struct connector_run {

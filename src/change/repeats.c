@@ -1,4 +1,4 @@
-#include "table/repeats.h"
+#include "change/repeats.h"
 
 #include "base/strbuf.h"
 

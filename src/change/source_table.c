@@ -1,4 +1,4 @@
-#include "table/source_table.h"
+#include "change/source_table.h"
 
 #include "base/mem.h"
 #include "base/strlist.h"

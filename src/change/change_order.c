@@ -1,6 +1,6 @@
-#include "table/change_order.h"
+#include "change/change_order.h"
 
-#include "table/change.h"
+#include "change/change.h"
 
 #include <yyjson.h>
 
