@@ -97,7 +97,7 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
     }
     check_say(it->check, "table", def->name, "%s", strbuf_text(&text));
     buffer_deinit(&text);
-    return rows->column_count == (rows_follow_topic(rows) ? 1 : 0) ||
+    return rows->column_count == (rows_have_op_column(rows) ? 1 : 0) ||
            database_admin_try_rows(it->admin, def, rows, err);
 }
 

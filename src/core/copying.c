@@ -282,9 +282,9 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
         if (!surely_fits(copying, &delivery->record)) {
             refusal_foresee(&delivery->record, &copying->view, &copying->refusal);
         }
-        delivery->record.is_doubtful = copying->refusal.certainty != REFUSAL_NONE;
+        delivery->record.may_be_refused = copying->refusal.certainty != REFUSAL_NONE;
     }
-    if (delivery->record.is_doubtful && aside_is_sure(delivery)) {
+    if (delivery->record.may_be_refused && aside_is_sure(delivery)) {
         return aside_put_unsent(delivery, err) ? SUPPLIED_AGAIN : SUPPLIED_ERROR;
     }
     *record_out = &delivery->record;
@@ -293,7 +293,7 @@ static enum supplied next_record(struct delivery *delivery, struct output_record
 
 static void record_sent(struct delivery *delivery, bool is_there)
 {
-    if (is_there && delivery->record.is_doubtful) {
+    if (is_there && delivery->record.may_be_refused) {
         aside_note_taken(delivery);
     }
     leave_behind(delivery);

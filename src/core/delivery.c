@@ -118,8 +118,8 @@ static bool is_suspect(const struct delivery *delivery, const struct output_reco
 {
     struct record_origin origin;
 
-    if (record->is_doubtful || delivery->suspect_count == 0) {
-        return record->is_doubtful;
+    if (record->may_be_refused || delivery->suspect_count == 0) {
+        return record->may_be_refused;
     }
     delivery->supply->origin(delivery, record->cookie, &origin);
     for (size_t i = 0; i < delivery->suspect_count; i++) {

@@ -22,9 +22,9 @@ void group_mark_write(struct group_mark *mark)
     struct group_offset *offsets;
     size_t count = 0;
     bool is_synced;
-    struct err met_again;
+    struct err ignored;
 
-    if (!ledger_synced(mark->runtime->ledger, true, &is_synced, &met_again)) {
+    if (!ledger_synced(mark->runtime->ledger, true, &is_synced, &ignored)) {
         return;
     }
     offsets = mem_array(topics->inputs.count, sizeof(*offsets));

@@ -33,7 +33,7 @@ struct output_record {
     /* Another job made the input record of one that we have sent: the two copy in a circle. The
      * other job's hash; "" = no */
     char circle[9];
-    bool is_doubtful; /* its output may refuse it: it travels alone (C1, the refused record) */
+    bool may_be_refused; /* its output may refuse it: it travels alone (C1, the refused record) */
 
     /* The producer's notes; false at first. */
     bool headers_complete; /* `headers` has `oncesink.error` */

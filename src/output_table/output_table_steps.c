@@ -9,13 +9,13 @@ enum { STEP_RECORDS = 128 }; /* about a millisecond at most, for which PostgreSQ
 /* The caller loads and checks a batch's definitions only in its turn. */
 static bool output_table_knows_tables(const struct output_table *table, const struct batch *batch)
 {
-    struct err met_again;
+    struct err ignored;
 
     for (size_t i = 0; i < batch->range_count; i++) {
         struct target *target =
             targets_find(table->targets, batch->definition.inputs[batch->ranges[i].input].topic);
 
-        if (target->def == NULL || !target_check(table->targets, target, &met_again)) {
+        if (target->def == NULL || !target_check(table->targets, target, &ignored)) {
             return false;
         }
     }
@@ -24,11 +24,11 @@ static bool output_table_knows_tables(const struct output_table *table, const st
 
 void output_table_begin(struct output_table *table, struct batch_run *run)
 {
-    struct err met_again;
+    struct err ignored;
 
     assert(table->run == NULL && table->sqlite == NULL);
     if (run->limit > 0 && run->records->faults == 0 &&
-        output_table_knows_tables(table, run->batch) && !table_run_begin(table, run, &met_again)) {
+        output_table_knows_tables(table, run->batch) && !table_run_begin(table, run, &ignored)) {
         output_table_drop(table);
     }
 }
@@ -36,12 +36,12 @@ void output_table_begin(struct output_table *table, struct batch_run *run)
 bool output_table_step(struct output_table *table)
 {
     struct table_run *table_run = table->run;
-    struct err met_again;
+    struct err ignored;
 
     if (table_run == NULL) {
         return false;
     }
-    if (!table_run_take_some(table_run, STEP_RECORDS, &met_again) || table_run->needs_ddl ||
+    if (!table_run_take_some(table_run, STEP_RECORDS, &ignored) || table_run->needs_ddl ||
         table_run->rekeyed != NULL || table_run->run->aside_count > 0) {
         output_table_drop(table);
         return false;

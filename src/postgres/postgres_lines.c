@@ -135,7 +135,7 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         bool is_key = rows->roles != NULL && rows->roles[i] == ROWS_KEY;
 
         /* A table that follows a topic gets only the columns that it still has. */
-        if (column == NULL && (is_key || !rows_follow_topic(rows))) {
+        if (column == NULL && (is_key || !rows_have_op_column(rows))) {
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writer->def->name, name);
         }
@@ -144,7 +144,7 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         writer->slots[i].skips_coercion = column == NULL || !coerce_applies_to(column);
         writer->is_keyed |= is_key;
         has_column |= column != NULL;
-        if (column != NULL && column->source != FROM_FIELD && rows_follow_topic(rows) &&
+        if (column != NULL && column->source != FROM_FIELD && rows_have_op_column(rows) &&
             (rows->roles == NULL || rows->roles[i] != ROWS_FIELD)) {
             writer->guard.parts[column->source] = column;
         }
@@ -256,7 +256,8 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
                                 size_t at, struct bytes value)
 {
     struct slot *slot = &writer->slots[at];
-    bool is_doubtful = rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_DOUBTFUL;
+    bool may_be_unchanged_toast =
+        rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_DOUBTFUL;
     bool is_text;
     char flag = writer_take_flag(writer, slot, &value, &is_text);
     bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED || flag == FLAG_OBSOLETE;
@@ -264,7 +265,8 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
     if (slot->column == NULL) {
         return;
     }
-    writer->has_doubts |= is_doubtful && !was_warned(slot->column->warned, WARN_OF_NULL);
+    writer->may_be_unchanged_toast |=
+        may_be_unchanged_toast && !was_warned(slot->column->warned, WARN_OF_NULL);
     planned->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
@@ -365,10 +367,10 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     const struct rows_table *rows = writer->from->rows;
     char *guard;
 
-    writer->width = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
+    writer->width = rows->column_count - (rows_have_op_column(rows) ? 1 : 0);
     writer->slots = mem_array(writer->width, sizeof(*writer->slots));
     writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
-    writer->nulls_are_defaults = rows->roles == NULL && rows_follow_topic(rows);
+    writer->nulls_are_defaults = rows->roles == NULL && rows_have_op_column(rows);
     writer->guard.is_retry = rows->is_retry;
     /* age() counts from this transaction, whose savepoints have later ids. */
     writer->guard.is_own_row = writer->def->shows_xmin ? "age(t.xmin) <= 0" : NULL;

@@ -36,7 +36,7 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
 {
     struct bytes line = writer->lines[planned->row];
     struct bytes earlier = planned->earlier != NULL ? writer->lines[planned->earlier->row] : line;
-    bool has_doubts = false;
+    bool may_be_unchanged_toast = false;
 
     (void)rows_take_value(&line);
     (void)rows_take_value(&earlier);
@@ -47,27 +47,27 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
         if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
             continue;
         }
-        has_doubts |= planned->earlier == NULL || !value_is_null(old);
+        may_be_unchanged_toast |= planned->earlier == NULL || !value_is_null(old);
         if (old.size >= ROW_LARGE_BYTES) {
             row_warn_of_null(writer->def, writer->slots[i].column);
         }
     }
-    return has_doubts;
+    return may_be_unchanged_toast;
 }
 
 bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until)
 {
-    if (!writer->has_doubts && !writer->has_flags) {
+    if (!writer->may_be_unchanged_toast && !writer->has_flags) {
         return false;
     }
-    if (writer->has_doubts && from == 0) { /* for each row's `earlier` */
+    if (writer->may_be_unchanged_toast && from == 0) { /* for each row's `earlier` */
         free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
     }
     writer->asks_old = true;
     for (size_t i = from; i < until; i++) {
         struct bytes line = writer->lines[writer->rows[i].row];
 
-        if ((writer->has_doubts && writer_check_doubts(writer, &writer->rows[i])) ||
+        if ((writer->may_be_unchanged_toast && writer_check_doubts(writer, &writer->rows[i])) ||
             (writer->has_flags && i < RESET_CHECKS_MAX && writer_may_reset(writer, line))) {
             postgres_writer_add_to_arrays(writer, line, false);
         }

@@ -252,7 +252,7 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists)
 {
     const struct table_def *def = writer->def;
-    char *table = mem_print("%s%s", def->has_heirs ? "ONLY " : "", def->name);
+    char *table = mem_print("%s%s", def->has_children ? "ONLY " : "", def->name);
     char *guard = version_guard_for_write(&writer->guard, "s");
     /* Row security may keep a row from the UPDATE. Then its INSERT is refused. */
     bool asks_update = !def->takes_copy && guard == NULL && lists->updates.size > 0;
@@ -291,7 +291,7 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
                          const struct lists *lists, const char *which)
 {
     const struct column *deleted = writer->guard.parts[FROM_DELETED];
-    const char *only = which == NULL && writer->def->has_heirs ? "ONLY " : "";
+    const char *only = which == NULL && writer->def->has_children ? "ONLY " : "";
 
     if (deleted != NULL) {
         strbuf_add(text, "UPDATE %s%s t SET %s FROM ", only, writer->def->name, lists->deleted.at);

@@ -531,7 +531,7 @@ bool postgres_table_check(const struct table_def *def, const struct rows_table *
                           struct err *err)
 {
     const struct table_key *key = table_def_primary(def);
-    size_t count = rows->column_count - (rows_follow_topic(rows) ? 1 : 0);
+    size_t count = rows->column_count - (rows_have_op_column(rows) ? 1 : 0);
     size_t key_columns = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -543,7 +543,7 @@ bool postgres_table_check(const struct table_def *def, const struct rows_table *
         }
         key_columns += table_key_has(key, (size_t)(column - def->columns)) ? 1 : 0;
     }
-    if (rows_follow_topic(rows) && !rows->never_deletes &&
+    if (rows_have_op_column(rows) && !rows->never_deletes &&
         (key == NULL || key_columns < key->count)) {
         return err_set(err, ERR_SETTINGS, 0,
                        "INSERT INTO db.%s has " ROWS_DELETES ", but no row could be found: %s",

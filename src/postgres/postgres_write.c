@@ -419,7 +419,7 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
 static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
-    bool deletes = writer->is_keyed && rows_follow_topic(writer->from->rows);
+    bool deletes = writer->is_keyed && rows_have_op_column(writer->from->rows);
 
     return postgres_writer_send(writer, writer->needs_merge ? STATEMENT_MERGE : STATEMENT_WRITE,
                                 err) &&
@@ -534,8 +534,8 @@ static void ahead_take_old_values(void *arg, size_t statement)
     postgres_resets_warn(ahead->postgres, &ahead->tables[ahead_find(ahead, statement)]);
 }
 
-bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *tables, size_t count,
-                          bool is_last, size_t *written_out, struct err *err)
+bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *tables, size_t count,
+                              bool is_last, size_t *written_out, struct err *err)
 {
     struct ahead ahead = {.postgres = postgres, .tables = tables};
     bool ok = true;

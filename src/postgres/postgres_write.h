@@ -1,7 +1,7 @@
 /* Writes rows into their tables, and finds those that PostgreSQL refuses. The transaction is one
  * for a batch (postgres_job_begin, postgres_offset_begin).
  *
- *     postgres_write_ahead ─► all are written
+ *     postgres_write_pipelined ─► all are written
  *       ▲      ▲   │   └ a deferred constraint is broken ─┐
  *       │      │   ▼ it stops at a table                  │
  *       │    postgres_write                               │
@@ -27,7 +27,7 @@ struct postgres_rows {
     bool (*refused)(void *arg, size_t row, struct bytes line, struct err *err);
     void *arg;
 
-    /* postgres_write_ahead leaves these for postgres_write. */
+    /* postgres_write_pipelined leaves these for postgres_write. */
     bool has_failed; /* PostgreSQL has refused the rows as a whole, */
     size_t named;    /* … and this one seems to be the cause */
 };
@@ -45,9 +45,9 @@ MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const ch
  *
  * `is_last`: no other tables follow. Then, if all are written, it checks the deferred constraints.
  * ERR_CONTENT: one is broken. */
-MUST_CHECK bool postgres_write_ahead(struct postgres *postgres, struct postgres_rows *tables,
-                                     size_t count, bool is_last, size_t *written_out,
-                                     struct err *err);
+MUST_CHECK bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *tables,
+                                         size_t count, bool is_last, size_t *written_out,
+                                         struct err *err);
 
 /* The table, which must be there, ends as if the rows came one by one. Without any row, the call
  * only tries the statements. ERR_SETTINGS: a column that the rows need is missing. */

@@ -12,8 +12,8 @@
 #define POSTGRES_WRITER_H
 
 #include "postgres/postgres_write.h"
-#include "table/version_guard.h"
 #include "table/rounds.h"
+#include "table/version_guard.h"
 
 enum statement {
     STATEMENT_READ,   /* only casts the values to their columns' types */
@@ -86,7 +86,8 @@ struct postgres_writer {
     bool omits_conflict;     /* the keys should be new, so this attempt does without it */
     bool nulls_are_defaults; /* rows_table.roles tells when */
     bool has_flags;
-    bool has_doubts;  /* some null is doubtful, in a column that the log hasn't warned of */
+    /* Some null is doubtful, in a column that the log hasn't warned of. */
+    bool may_be_unchanged_toast;
     bool asks_old;    /* the arrays are for STATEMENT_OLD_VALUES */
     bool asks_place;  /* … or need only the columns of the table's key */
     bool has_updates; /* rows_is_update of some row, and WARN_OF_NO_ROW is still to come */

@@ -56,7 +56,7 @@ void rows_begin(struct rows *rows, const struct rows *shape)
     }
 }
 
-bool rows_follow_topic(const struct rows_table *table)
+bool rows_have_op_column(const struct rows_table *table)
 {
     return table->roles != NULL ||
            strcmp(table->columns[table->column_count - 1], ROWS_DELETES) == 0;
@@ -337,7 +337,7 @@ struct rows_origin rows_origin(struct bytes line)
 
 enum rows_op rows_op(const struct rows_table *table, struct bytes line)
 {
-    return rows_follow_topic(table) ? (enum rows_op)line.at[line.size - 1] : ROWS_WRITE;
+    return rows_have_op_column(table) ? (enum rows_op)line.at[line.size - 1] : ROWS_WRITE;
 }
 
 bool rows_is_update(const struct rows_table *table, struct bytes line)
@@ -355,7 +355,7 @@ void rows_others(struct bytes line, struct buffer *out)
 
 char *rows_json(const struct rows_table *table, struct bytes line, const char *input)
 {
-    size_t count = table->column_count - (rows_follow_topic(table) ? 1 : 0);
+    size_t count = table->column_count - (rows_have_op_column(table) ? 1 : 0);
     enum rows_op op = rows_op(table, line);
     const char *verb = op == ROWS_WRITE || op == ROWS_REPLACE ? ",\"is\":{" : ",\"was\":{";
     char *name = mem_print("db.%s", table->name);

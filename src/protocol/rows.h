@@ -68,7 +68,7 @@ enum rows_flag {
     ROWS_KEPT = 'K',
     ROWS_UNAVAILABLE = 'U',
     ROWS_OBSOLETE = 'O', /* as ROWS_UNAVAILABLE, in a row whose delete follows */
-    ROWS_DOUBTFUL = 'Q', /* null, in a cell that is_doubtful */
+    ROWS_DOUBTFUL = 'Q', /* null, in a cell that may_be_unchanged_toast */
     ROWS_TEXT = 'T',     /* a text follows that looks like a number */
 };
 
@@ -118,7 +118,7 @@ void rows_add_column(struct rows_table *table, char *name);
 void rows_begin(struct rows *rows, const struct rows *shape);
 
 /* The table's last column is ROWS_DELETES. */
-bool rows_follow_topic(const struct rows_table *table);
+bool rows_have_op_column(const struct rows_table *table);
 
 size_t rows_count(const struct rows *rows);
 size_t rows_size(const struct rows *rows); /* bytes of memory */

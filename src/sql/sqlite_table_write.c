@@ -451,7 +451,7 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
         if (cells[i].kind == CELL_MISSING && sqlite3_column_int(statement, (int)i) != 0) {
             row_warn_of_reset(writer->def, &writer->def->columns[i]);
         }
-        if (cells[i].is_doubtful && sqlite3_column_int(statement, (int)i) == 2) {
+        if (cells[i].may_be_unchanged_toast && sqlite3_column_int(statement, (int)i) == 2) {
             row_warn_of_null(writer->def, &writer->def->columns[i]);
         }
     }
@@ -465,7 +465,8 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
 static bool row_has_doubts(const struct row *row, const struct table_def *def)
 {
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
-        if (row->cells[i].is_doubtful && !was_warned(def->columns[i].warned, WARN_OF_NULL)) {
+        if (row->cells[i].may_be_unchanged_toast &&
+            !was_warned(def->columns[i].warned, WARN_OF_NULL)) {
             return true;
         }
     }

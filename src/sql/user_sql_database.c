@@ -86,7 +86,7 @@ static int database_add(sqlite3_vtab *base, int argc, sqlite3_value **argv, sqli
     const struct batch_run *run = table->sql->run;
     const struct input_record *last = table->sql->last;
     struct rows_table *rows = &run->outbox->rows.tables[table->index];
-    int values = argc - (rows_follow_topic(rows) ? 1 : 0);
+    int values = argc - (rows_have_op_column(rows) ? 1 : 0);
     struct rows_origin origin = {0};
 
     if (last != NULL) {

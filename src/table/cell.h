@@ -26,7 +26,8 @@ enum cell_kind {
 /* Zero at first. */
 struct cell {
     enum cell_kind kind;
-    bool is_doubtful;   /* a CELL_NULL that Debezium may have sent for an unchanged large value */
+    /* A CELL_NULL that Debezium may have sent for an unchanged large value. */
+    bool may_be_unchanged_toast;
     struct bytes text;  /* for CELL_TEXT and later kinds; borrowed from the change or `room` */
     struct buffer room; /* reused from record to record */
 };

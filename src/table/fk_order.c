@@ -211,7 +211,7 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
         if (roles[i] == ABSENT) {
             continue;
         }
-        if (kind == CELL_NULL && cells[i].is_doubtful) {
+        if (kind == CELL_NULL && cells[i].may_be_unchanged_toast) {
             rows_put_flag(table, ROWS_DOUBTFUL);
         } else if (kind <= CELL_NULL ||
                    (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {

@@ -275,7 +275,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row->may_have_new_key = row->lacks_values = row->delete_follows = false;
     row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
     for (size_t i = 0; i < def->count; i++) {
-        row->cells[i].is_doubtful = false;
+        row->cells[i].may_be_unchanged_toast = false;
     }
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
     row->has_usual_fields = source->is_matched;

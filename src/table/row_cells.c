@@ -234,7 +234,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
-        cell->is_doubtful = row_builder_doubts_null(builder, column, field.type);
+        cell->may_be_unchanged_toast = row_builder_doubts_null(builder, column, field.type);
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }

@@ -59,7 +59,7 @@ void row_builder_doubt_before(struct row_builder *builder)
     for (size_t i = 0; is_from_postgres && i < def->count; i++) {
         struct field old = row_part_field(def, &builder->change->before, &def->columns[i]);
 
-        builder->row->cells[i].is_doubtful =
+        builder->row->cells[i].may_be_unchanged_toast =
             old.json == NULL && type_may_lack_placeholder(&def->columns[i], old.type) &&
             yyjson_obj_get(builder->change->before.json, def->columns[i].name) != NULL;
     }

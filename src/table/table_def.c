@@ -117,7 +117,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->is_ordered_by_keys = member_is_true(root, "key_order");
     def->takes_copy = member_is_true(root, "copy");
     def->has_row_checks = member_is_true(root, "judges");
-    def->has_heirs = member_is_true(root, "heirs");
+    def->has_children = member_is_true(root, "heirs");
     def->shows_xmin = member_is_true(root, "xmin");
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));

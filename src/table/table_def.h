@@ -150,7 +150,7 @@ struct table_def {
     /* The table has constraints that only writing a row can test: a CHECK, a domain, a partition's
      * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;
-    bool has_heirs;       /* other tables inherit from it, and aren't its partitions */
+    bool has_children;    /* other tables inherit from it, and aren't its partitions */
     bool shows_xmin;      /* it has this system column, and the job may read it */
     bool is_utc;          /* the session's time zone is UTC */
     bool hides_rows;      /* row security may keep a row from the job's delete */

@@ -423,7 +423,7 @@ static void assert_disturbed(struct ledger *ledger, const char *topic, int32_t p
     struct err err = {0};
     bool disturbed = !wanted;
 
-    must(ledger_output_disturbed(ledger, topic, partition, &disturbed, &err));
+    must(ledger_output_may_be_unordered(ledger, topic, partition, &disturbed, &err));
     assert_true(disturbed == wanted);
 }
 

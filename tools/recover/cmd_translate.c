@@ -237,15 +237,15 @@ static bool describe_hitch(const struct translating *it, const struct translate_
         }
         return there > pair->to;
     case TRANSLATE_NOT_COPIED:
-        snprintf(to, room, "isn't copied yet, only up to %" PRId64, pair->hitch);
+        snprintf(to, room, "isn't copied yet, only up to %" PRId64, pair->problem_offset);
         break;
-    case TRANSLATE_NEEDS_SCHEMA:
+    case TRANSLATE_MISSING_IN_COPY:
         snprintf(to, room,
                  "the group hasn't read record %" PRId64 ", and %s doesn't have it (any more)",
-                 pair->hitch, pair->copy->topic);
+                 pair->problem_offset, pair->copy->topic);
         break;
     case TRANSLATE_BEYOND:
-        snprintf(to, room, "the topic ends at %" PRId64, pair->hitch);
+        snprintf(to, room, "the topic ends at %" PRId64, pair->problem_offset);
         break;
     case TRANSLATE_LOST:
         snprintf(to, room, "%s has lost records. Start the job: it says what to do",

@@ -7,11 +7,12 @@
 
 enum translate_verdict {
     TRANSLATE_FOUND,
-    TRANSLATE_NOT_COPIED,   /* up to `hitch` only */
-    TRANSLATE_NEEDS_SCHEMA, /* the input has a record at `hitch` that the copy doesn't have */
-    TRANSLATE_BEYOND,       /* the input ends at `hitch` */
-    TRANSLATE_LOST,         /* the copy has lost records, and nobody has decided yet what then */
-    TRANSLATE_DISORDERED,   /* records that the group has read stand behind others */
+    TRANSLATE_NOT_COPIED, /* up to `problem_offset` only */
+    /* The input has a record at `problem_offset` that the copy doesn't have. */
+    TRANSLATE_MISSING_IN_COPY,
+    TRANSLATE_BEYOND,     /* the input ends at `problem_offset` */
+    TRANSLATE_LOST,       /* the copy has lost records, and nobody has decided yet what then */
+    TRANSLATE_DISORDERED, /* records that the group has read stand behind others */
 };
 
 /* A pair: an input partition that the group reads, and its copy. It is the `own` of both. */
@@ -21,14 +22,14 @@ struct translate_partition {
 
     enum translate_verdict verdict;
     int64_t to; /* with TRANSLATE_FOUND: where the group goes on in the copy */
-    int64_t hitch;
+    int64_t problem_offset;
 
     /* the search's own: */
     struct translation translation;
-    int64_t settled; /* up to where the job has copied; −1 = it hasn't read the partition */
-    int64_t began;   /* from where on */
-    bool disturbed;  /* the copy may be out of order */
-    bool answered;   /* there was a record in this turn */
+    int64_t settled;       /* up to where the job has copied; −1 = it hasn't read the partition */
+    int64_t began;         /* from where on */
+    bool may_be_unordered; /* the copy may be out of order */
+    bool answered;         /* there was a record in this turn */
 };
 
 struct translating {

@@ -37,7 +37,7 @@ static bool ask_inputs(const struct translating *it, struct err *err)
     for (size_t i = 0; i < it->count; i++) {
         if (it->pairs[i].offset > it->pairs[i].input->log[OFFSET_LOG_END]) {
             it->pairs[i].verdict = TRANSLATE_BEYOND;
-            it->pairs[i].hitch = it->pairs[i].input->log[OFFSET_LOG_END];
+            it->pairs[i].problem_offset = it->pairs[i].input->log[OFFSET_LOG_END];
         }
     }
     return true;
@@ -88,8 +88,8 @@ static bool ask_outputs(const struct translating *it, struct err *err)
         }
         ok = ledger_sent_again_after(it->survey->ledger, input->topic, input->partition,
                                      pair->offset, &again, err) &&
-             ledger_output_disturbed(it->survey->ledger, copy->topic, copy->partition,
-                                     &pair->disturbed, err);
+             ledger_output_may_be_unordered(it->survey->ledger, copy->topic, copy->partition,
+                                            &pair->may_be_unordered, err);
         if (ok) {
             translation_init(&pair->translation, pair->offset, again, copy->log[OFFSET_LOG_START],
                              copy->log[OFFSET_LOG_END]);
@@ -118,7 +118,7 @@ static bool on_copy(void *arg, struct survey_partition *copy, const rd_kafka_mes
                        copy->topic, (int)copy->partition, input->topic, (int)input->partition,
                        message->offset);
     }
-    if (pair->disturbed) {
+    if (pair->may_be_unordered) {
         translation_add(&pair->translation, message->offset, provenance.batch, provenance.offset);
         return true;
     }
@@ -138,7 +138,7 @@ static bool search_turn(struct translating *it, bool *more_out, struct err *err)
 
         pair->answered = true;
         pair->copy->from = pair->copy->until = 0;
-        if (pair->verdict == TRANSLATE_FOUND && !pair->disturbed &&
+        if (pair->verdict == TRANSLATE_FOUND && !pair->may_be_unordered &&
             translation_next(&pair->translation, &pair->copy->from)) {
             pair->answered = false;
             pair->copy->until = pair->translation.high;
@@ -157,13 +157,13 @@ static bool search_turn(struct translating *it, bool *more_out, struct err *err)
     return true;
 }
 
-static bool read_disturbed(struct translating *it, struct err *err)
+static bool read_unordered(struct translating *it, struct err *err)
 {
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
         struct survey_partition *copy = it->pairs[i].copy;
-        bool is_read = it->pairs[i].verdict == TRANSLATE_FOUND && it->pairs[i].disturbed;
+        bool is_read = it->pairs[i].verdict == TRANSLATE_FOUND && it->pairs[i].may_be_unordered;
 
         copy->from = is_read ? copy->log[OFFSET_LOG_START] : 0;
         copy->until = is_read ? copy->log[OFFSET_LOG_END] : 0;
@@ -174,7 +174,7 @@ static bool read_disturbed(struct translating *it, struct err *err)
     for (size_t i = 0; ok && i < it->count; i++) {
         struct translate_partition *pair = &it->pairs[i];
 
-        if (pair->verdict == TRANSLATE_FOUND && pair->disturbed &&
+        if (pair->verdict == TRANSLATE_FOUND && pair->may_be_unordered &&
             translation_repeats(&pair->translation)) {
             pair->verdict = TRANSLATE_DISORDERED;
         }
@@ -223,8 +223,8 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
     if (!aside) {
         pair->verdict = translation_gap(&pair->translation, pair->settled).ahead
                             ? TRANSLATE_NOT_COPIED
-                            : TRANSLATE_NEEDS_SCHEMA;
-        pair->hitch = message->offset;
+                            : TRANSLATE_MISSING_IN_COPY;
+        pair->problem_offset = message->offset;
         input->until = message->offset + 1;
     }
     return true;
@@ -243,7 +243,7 @@ static bool prove(struct translating *it, struct err *err)
         }
         if (pair->settled < 0 || (gap.ahead && pair->offset > input_end(it->survey, pair))) {
             pair->verdict = TRANSLATE_NOT_COPIED; /* or a transaction is open in the input */
-            pair->hitch = pair->settled < 0 ? 0 : gap.from;
+            pair->problem_offset = pair->settled < 0 ? 0 : gap.from;
             continue;
         }
         pair->input->from = gap.from;
@@ -264,5 +264,5 @@ bool translate_search(struct translating *it, struct err *err)
             return false;
         }
     }
-    return read_disturbed(it, err) && prove(it, err);
+    return read_unordered(it, err) && prove(it, err);
 }

@@ -133,7 +133,7 @@ bool database_columns_load(const struct database_columns *columns, const struct 
 
         ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
                          : postgres_table_refuse_missing(columns->postgres, names[i], err);
-        if (ok && def != NULL && rows_follow_topic(&shape->tables[i])) {
+        if (ok && def != NULL && rows_have_op_column(&shape->tables[i])) {
             columns_warn_of_policies(def);
         }
     }

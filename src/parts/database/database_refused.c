@@ -101,7 +101,7 @@ static struct ledger_row_origin refused_line_origin(const struct definition *def
     const struct definition_input *input = &definition->inputs[index];
 
     return (struct ledger_row_origin){
-        .topic = rows_follow_topic(table) ? mem_text(input->topic) : NULL,
+        .topic = rows_have_op_column(table) ? mem_text(input->topic) : NULL,
         .partition = origin.partition,
         .offset = origin.offset,
         .error_topic = mem_text(input->error_topic),

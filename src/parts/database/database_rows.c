@@ -159,8 +159,8 @@ static bool database_write_tables(struct database *database, struct database_ref
         size_t count = is_last ? tables.count - at : size;
         size_t written = 0;
 
-        ok = postgres_write_ahead(database->postgres, tables.items + at, count, is_last, &written,
-                                  err);
+        ok = postgres_write_pipelined(database->postgres, tables.items + at, count, is_last,
+                                      &written, err);
         at += written;
         if (!ok || (is_last && written == count)) {
             break;

@@ -81,7 +81,7 @@ static void make_from_outbox(const void *arg, void *const *cookies, size_t index
         .later_size = 0,
         .cookie = cookies[index],
         .circle = "",
-        .is_doubtful = false,
+        .may_be_refused = false,
         .headers_complete = false,
         .foreign_headers = false,
         .is_odd_lap = false,

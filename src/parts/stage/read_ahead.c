@@ -19,7 +19,7 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source, const str
                       struct batch_loader loader)
 {
     struct read_ahead before = *ahead;
-    struct err met_again;
+    struct err ignored;
 
     *ahead = (struct read_ahead){
         .loader = loader,
@@ -32,7 +32,7 @@ void read_ahead_begin(struct read_ahead *ahead, struct source *source, const str
         ahead->readings[i].range = batch->ranges[i];
         ahead->done += batch->ranges[i].from >= batch->ranges[i].until ? 1 : 0;
     }
-    if (source_begin(source, &batch->definition, ahead->readings, ahead->count, &met_again)) {
+    if (source_begin(source, &batch->definition, ahead->readings, ahead->count, &ignored)) {
         ahead->source = source;
     }
     read_ahead_drop(&before);
@@ -45,13 +45,13 @@ static bool take(struct read_ahead *ahead, size_t range, size_t *count_out)
     int32_t epoch = reading->epoch;
     rd_kafka_message_t *messages[SOURCE_TAKE_MAX];
     struct source_taken taken;
-    struct err met_again;
+    struct err ignored;
 
-    if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &met_again)) {
+    if (!source_take(ahead->source, reading, messages, SOURCE_TAKE_MAX, &taken, &ignored)) {
         return false;
     }
     ahead->needs_schema =
-        !batch_load_add(&ahead->loader, range, reading, messages, taken.count, &met_again);
+        !batch_load_add(&ahead->loader, range, reading, messages, taken.count, &ignored);
     *count_out = taken.count;
     ahead->done += reading->done ? 1 : 0;
     if (taken.empty_from >= 0) {

@@ -101,7 +101,7 @@ static int next_make_rows(struct job *job)
 {
     struct next_batch *next = &job->next;
     struct records *records = &job->ahead.records;
-    struct err met_again;
+    struct err ignored;
     bool is_synced;
 
     if (job->pipeline->sql != NULL) {
@@ -110,7 +110,7 @@ static int next_make_rows(struct job *job)
     if (next->run.records == NULL) {
         /* While the ledger is synced, reading it would wait, and PostgreSQL would get no rows. */
         if (output_table_reads_ledger(job->pipeline->table) &&
-            (!ledger_synced(job->runtime.ledger, false, &is_synced, &met_again) || !is_synced)) {
+            (!ledger_synced(job->runtime.ledger, false, &is_synced, &ignored) || !is_synced)) {
             return SYNC_MS;
         }
         records_sort(records, next->plan.range_count);
