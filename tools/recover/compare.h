@@ -4,11 +4,11 @@
  *                                                                          ─► compare_report
  *
  * compare.c has the run, compare_wait.c its waits, and compare_report.c its answer. The work in the
- * two databases is behind parts/database/database_diff.h. Main thread. */
+ * two databases is behind compare/diff.h. Main thread. */
 #ifndef COMPARE_H
 #define COMPARE_H
 
-#include "parts/database/database_diff.h"
+#include "compare/diff.h"
 #include "recover/survey.h"
 
 /* What the last run with a table has found. It outlasts the run, for --watch and its metrics. */

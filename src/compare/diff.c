@@ -1,5 +1,5 @@
 /* The two servers, and the list of tables. */
-#include "parts/database/database_diff_internal.h"
+#include "compare/diff_internal.h"
 
 #include "base/strbuf.h"
 #include "base/strlist.h"

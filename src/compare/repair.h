@@ -4,7 +4,7 @@
 #ifndef POSTGRES_REPAIR_H
 #define POSTGRES_REPAIR_H
 
-#include "postgres/postgres_scan.h"
+#include "compare/side_scan.h"
 
 enum repair_op { REPAIR_DELETE, REPAIR_UPDATE, REPAIR_INSERT, REPAIR_OPS };
 

@@ -1,4 +1,4 @@
-#include "postgres/postgres_relation.h"
+#include "compare/relation.h"
 
 #include "base/strbuf.h"
 #include "base/strlist.h"

@@ -9,7 +9,7 @@
  * Without a key, the whole row is its own key, and its copies are counted. Such a row has no
  * identity that a look could follow. So the second step reads all rows, as the first look, and the
  * second look is the same scan again: the table is judged only if no row has changed. */
-#include "parts/database/database_diff_internal.h"
+#include "compare/diff_internal.h"
 
 enum {
     SHARE_ROWS = 200000, /* of each file of hashes, while there are files to spare */

@@ -10,8 +10,8 @@
 #ifndef DATABASE_DIFF_INTERNAL_H
 #define DATABASE_DIFF_INTERNAL_H
 
-#include "parts/database/database_diff.h"
-#include "postgres/postgres_scan.h"
+#include "compare/diff.h"
+#include "compare/side_scan.h"
 
 /* A row that may differ. */
 struct suspect {

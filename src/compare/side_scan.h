@@ -1,4 +1,4 @@
-/* Reads one side of a comparison (table/comparison.h): the table in the source, or its copy. The
+/* Reads one side of a comparison (compare/comparison.h): the table in the source, or its copy. The
  * server hashes the rows, so only hashes and keys travel.
  *
  *     postgres_scan_measure → for each piece: postgres_scan_ask_sums     sums of rows' hashes
@@ -17,7 +17,7 @@
 #define POSTGRES_SCAN_H
 
 #include "postgres/postgres.h"
-#include "table/comparison.h"
+#include "compare/comparison.h"
 
 enum { SCAN_BUCKETS = 1 << 14 };
 

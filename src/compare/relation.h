@@ -4,7 +4,7 @@
 #define POSTGRES_RELATION_H
 
 #include "postgres/postgres.h"
-#include "table/comparison.h"
+#include "compare/comparison.h"
 
 enum { SERVER_TEXT_SIZE = 256 };
 

@@ -1,4 +1,4 @@
-#include "postgres/postgres_scan.h"
+#include "compare/side_scan.h"
 
 #include "base/strbuf.h"
 

@@ -1,4 +1,4 @@
-#include "parts/database/database_diff_internal.h"
+#include "compare/diff_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,11 +6,11 @@
  * The job waits while the lock is held. So a piece that takes long makes the next one smaller, and
  * one that meets a timeout is given up, and tried again with fewer rows. Rows that the copy refuses
  * are tried again after all others (V8, the refused repair). */
-#include "parts/database/database_diff_internal.h"
+#include "compare/diff_internal.h"
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "postgres/postgres_repair.h"
+#include "compare/repair.h"
 
 enum {
     PIECE_ROWS_FIRST = 100,

@@ -1,4 +1,4 @@
-#include "table/comparison.h"
+#include "compare/comparison.h"
 
 #include "base/strbuf.h"
 #include "change/change.h"

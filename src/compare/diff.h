@@ -14,7 +14,7 @@
 #ifndef DATABASE_DIFF_H
 #define DATABASE_DIFF_H
 
-#include "postgres/postgres_relation.h"
+#include "compare/relation.h"
 #include "postgres/postgres_source.h"
 #include "protocol/shared_offsets.h"
 

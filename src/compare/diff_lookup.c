@@ -1,6 +1,6 @@
 /* The two looks at the suspects. The first notes both xmin of each that still differs. The second
  * judges those that have kept both (V1, the unchanged row). */
-#include "parts/database/database_diff_internal.h"
+#include "compare/diff_internal.h"
 
 #include "base/strlist.h"
 #include "base/text.h"

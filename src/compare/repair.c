@@ -1,4 +1,4 @@
-#include "postgres/postgres_repair.h"
+#include "compare/repair.h"
 
 #include "base/strbuf.h"
 
