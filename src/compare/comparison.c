@@ -214,7 +214,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
 {
     const struct comparison_facts *facts = &comparison->facts;
     const struct source_field *field =
-        facts->note == NULL ? NULL : source_table_field(facts->note, name);
+        facts->source_table == NULL ? NULL : source_table_field(facts->source_table, name);
     char *whole = mem_print("%s.%s", facts->name, name);
     bool is_excluded = config_columns_have(facts->config->source_excluded, whole);
 
@@ -223,7 +223,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
         return "excluded";
     }
     if (field == NULL) {
-        return facts->note == NULL ? NULL : "in no event";
+        return facts->source_table == NULL ? NULL : "in no event";
     }
     return field->is_masked ? "masked" : NULL;
 }
@@ -234,7 +234,7 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     const struct table_def *def = facts->defs[IN_COPY];
     const char *why = comparison_why_unsent(comparison, source->name);
     const struct source_field *field =
-        facts->note == NULL ? NULL : source_table_field(facts->note, source->name);
+        facts->source_table == NULL ? NULL : source_table_field(facts->source_table, source->name);
     struct pair pair = {.copy = table_def_column(def, source->name, source->name_size, 0),
                         .source = source,
                         .field = field == NULL ? FIELD_ANY : field->kind};
@@ -416,7 +416,7 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
     const struct table_def *copy = facts->defs[IN_COPY];
     const struct table_def *source = facts->defs[IN_SOURCE];
     const size_t flag_size = strlen(CHANGE_DELETED_FIELD);
-    bool has_soft_deletes = facts->note == NULL || !facts->note->lacks_soft_deletes;
+    bool has_soft_deletes = facts->source_table == NULL || !facts->source_table->lacks_soft_deletes;
 
     *comparison = (struct comparison){
         .facts = *facts,
@@ -430,8 +430,8 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
     for (size_t i = 0; i < source->count; i++) {
         comparison_add(comparison, &source->columns[i]);
     }
-    for (size_t i = 0; facts->note != NULL && i < facts->note->key.count; i++) {
-        const char *why = comparison_why_unsent(comparison, facts->note->key.items[i]);
+    for (size_t i = 0; facts->source_table != NULL && i < facts->source_table->key.count; i++) {
+        const char *why = comparison_why_unsent(comparison, facts->source_table->key.items[i]);
 
         comparison->has_masked_key |= why != NULL;
     }
@@ -462,18 +462,18 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     const struct relation *copy = facts->relations[IN_COPY];
     bool has_usual_key = row_usual_key(facts->defs[IN_COPY], settings) != NULL;
 
-    if (facts->note == NULL) {
+    if (facts->source_table == NULL) {
         return "oncesink_source doesn't say what its events have. The job writes that at the "
                "table's next event, if it runs with source.database";
     }
-    if (facts->note->table[0] == '\0') {
+    if (facts->source_table->table[0] == '\0') {
         return "its events don't name their source";
     }
-    if (!facts->note->has_schema && facts->config->source_excluded == NULL) {
+    if (!facts->source_table->has_schema && facts->config->source_excluded == NULL) {
         return "its events have no schema, so nothing tells which columns the connector masks. "
                "Name them in source.exclude.columns; if there are none, set it to nothing";
     }
-    if (facts->note->keeps_old_forms) {
+    if (facts->source_table->keeps_old_forms) {
         return "it keeps its values in the forms of an earlier release";
     }
     if (settings->key != TABLE_KEY_KEY && !has_usual_key) {
@@ -482,7 +482,7 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     if (comparison->has_masked_key) {
         return "its key is masked or excluded";
     }
-    if (comparison->key_count == 0 && (has_usual_key || facts->note->key.count > 0)) {
+    if (comparison->key_count == 0 && (has_usual_key || facts->source_table->key.count > 0)) {
         return "the job finds its rows by a key that can't be compared: both tables need a unique "
                "index of NOT NULL columns that are compared";
     }

@@ -32,23 +32,22 @@ static void diff_table_deinit(struct diff_table *table)
     free(table->refused_why);
 }
 
-static void diff_reset(struct database_diff *diff)
+static void diff_reset(struct diff *diff)
 {
     for (size_t i = 0; i < diff->count; i++) {
         diff_table_deinit(&diff->tables[i]);
     }
     free(diff->tables);
-    source_topics_deinit(&diff->notes);
-    diff_file_close(diff->suspects);
+    source_topics_deinit(&diff->source_topics);
+    diff_file_close(diff->candidates);
     diff->tables = NULL;
     diff->count = 0;
-    diff->suspects = NULL;
+    diff->candidates = NULL;
 }
 
-struct database_diff *database_diff_new(const struct config *config,
-                                        const struct diff_options *options)
+struct diff *diff_new(const struct config *config, const struct diff_options *options)
 {
-    struct database_diff *diff = mem_zero(sizeof(*diff));
+    struct diff *diff = mem_zero(sizeof(*diff));
 
     diff->config = config;
     diff->options = *options;
@@ -60,7 +59,7 @@ struct database_diff *database_diff_new(const struct config *config,
     return diff;
 }
 
-void database_diff_free(struct database_diff *diff)
+void diff_free(struct diff *diff)
 {
     if (diff != NULL) {
         diff_reset(diff);
@@ -72,7 +71,7 @@ void database_diff_free(struct database_diff *diff)
 
 /* ---- the servers ---- */
 
-bool diff_blame(enum table_side side, struct err *err)
+bool diff_wrap_error(enum table_side side, struct err *err)
 {
     if (err->kind == ERR_CONTENT) {
         err->kind = ERR_DECISION; /* no row can be set aside here */
@@ -80,20 +79,20 @@ bool diff_blame(enum table_side side, struct err *err)
     return err_wrap(err, "%s", side == IN_COPY ? "the copy" : "the source");
 }
 
-void diff_disconnect(struct database_diff *diff)
+void diff_disconnect(struct diff *diff)
 {
     postgres_disconnect(diff->servers[IN_COPY]);
     postgres_disconnect(diff->servers[IN_SOURCE]);
 }
 
 /* After an error outside of any table. */
-static bool diff_fail(struct database_diff *diff, enum table_side side, struct err *err)
+static bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
 {
     diff_disconnect(diff);
-    return diff_blame(side, err);
+    return diff_wrap_error(side, err);
 }
 
-bool diff_reach(struct database_diff *diff, struct err *err)
+bool diff_reach(struct diff *diff, struct err *err)
 {
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         if (!postgres_is_connected(diff->servers[side]) &&
@@ -106,15 +105,14 @@ bool diff_reach(struct database_diff *diff, struct err *err)
     return true;
 }
 
-bool database_diff_ask_source(struct database_diff *diff, struct err *err)
+bool diff_ask_source(struct diff *diff, struct err *err)
 {
     return diff_reach(diff, err) &&
-           (postgres_server_ask(diff->servers[IN_SOURCE], &diff->source, err) ||
+           (server_facts_ask(diff->servers[IN_SOURCE], &diff->source, err) ||
             diff_fail(diff, IN_SOURCE, err));
 }
 
-bool database_diff_ask_offsets(struct database_diff *diff, struct shared_offsets *offsets,
-                               struct err *err)
+bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets, struct err *err)
 {
     struct postgres *copy = diff->servers[IN_COPY];
     const char *job = diff->config->job_name;
@@ -148,25 +146,24 @@ bool database_diff_ask_offsets(struct database_diff *diff, struct shared_offsets
 
 /* ---- the list of tables ---- */
 
-static const struct source_table *diff_find_note(const struct database_diff *diff,
-                                                 const char *topic)
+static const struct source_table *diff_find_note(const struct diff *diff, const char *topic)
 {
-    for (size_t i = 0; i < diff->notes.count; i++) {
-        if (strcmp(diff->notes.items[i].topic, topic) == 0) {
-            return &diff->notes.items[i].source;
+    for (size_t i = 0; i < diff->source_topics.count; i++) {
+        if (strcmp(diff->source_topics.items[i].topic, topic) == 0) {
+            return &diff->source_topics.items[i].source;
         }
     }
     return NULL;
 }
 
-/* Without a note, the topic's name tells the source's table: PREFIX.SCHEMA.TABLE. */
-static void diff_table_init(struct diff_table *table, const struct database_diff *diff,
-                            const char *topic, const struct target *target)
+/* Without a row in oncesink_source, the topic's name tells the table: PREFIX.SCHEMA.TABLE. */
+static void diff_table_init(struct diff_table *table, const struct diff *diff, const char *topic,
+                            const struct target *target)
 {
-    const struct source_table *note = diff_find_note(diff, topic);
-    bool is_named = note != NULL && note->table[0] != '\0';
-    char *schema = is_named ? mem_text(note->schema) : config_table_name("{schema}", topic);
-    char *name = is_named ? mem_text(note->table) : config_table_name("{table}", topic);
+    const struct source_table *source_table = diff_find_note(diff, topic);
+    bool is_named = source_table != NULL && source_table->table[0] != '\0';
+    char *schema = is_named ? mem_text(source_table->schema) : config_table_name("{schema}", topic);
+    char *name = is_named ? mem_text(source_table->table) : config_table_name("{table}", topic);
 
     *table = (struct diff_table){
         .topic = mem_text(topic),
@@ -175,24 +172,24 @@ static void diff_table_init(struct diff_table *table, const struct database_diff
                       target_name_in_database(schema[0] == '\0' ? NULL : schema,
                                               name[0] == '\0' ? topic : name)},
         .is_chosen = true,
-        .note = note,
+        .source_table = source_table,
     };
     if (target->topics.count > 1) {
         table->not_compared = table->refusal = "several topics fill its copy";
-    } else if (note != NULL && note->has_several_sources) {
+    } else if (source_table != NULL && source_table->has_several_sources) {
         table->not_compared = table->refusal = "its topic has events of several tables";
     }
     free(schema);
     free(name);
 }
 
-static void diff_list_topics(struct database_diff *diff)
+static void diff_list_topics(struct diff *diff)
 {
     struct targets *targets = targets_new(diff->config);
 
-    for (size_t i = 0; i < diff->notes.count; i++) {
-        if (config_inputs_has(diff->config, diff->notes.items[i].topic)) {
-            (void)targets_find(targets, diff->notes.items[i].topic);
+    for (size_t i = 0; i < diff->source_topics.count; i++) {
+        if (config_inputs_has(diff->config, diff->source_topics.items[i].topic)) {
+            (void)targets_find(targets, diff->source_topics.items[i].topic);
         }
     }
     diff->count = targets->topic_count;
@@ -204,7 +201,7 @@ static void diff_list_topics(struct database_diff *diff)
     targets_free(targets);
 }
 
-static bool diff_list_relations(struct database_diff *diff, enum table_side side, struct err *err)
+static bool diff_list_relations(struct diff *diff, enum table_side side, struct err *err)
 {
     char **names = mem_array(diff->count, sizeof(*names));
     struct relation *relations = mem_array(diff->count, sizeof(*relations));
@@ -213,7 +210,7 @@ static bool diff_list_relations(struct database_diff *diff, enum table_side side
     for (size_t i = 0; i < diff->count; i++) {
         names[i] = diff->tables[i].sql_names[side];
     }
-    ok = postgres_relations_ask(diff->servers[side], names, diff->count, relations, err);
+    ok = relations_ask(diff->servers[side], names, diff->count, relations, err);
     for (size_t i = 0; i < diff->count; i++) {
         diff->tables[i].relations[side] = relations[i];
     }
@@ -222,23 +219,24 @@ static bool diff_list_relations(struct database_diff *diff, enum table_side side
     return ok || diff_fail(diff, side, err);
 }
 
-/* Decides what the catalogs and the note can tell. */
-static bool diff_table_check(const struct database_diff *diff, struct diff_table *table,
+/* Decides what the catalogs and oncesink_source can tell. */
+static bool diff_table_check(const struct diff *diff, struct diff_table *table,
                              bool is_one_database, struct err *err)
 {
     const struct relation *copy = &table->relations[IN_COPY];
     const struct relation *source = &table->relations[IN_SOURCE];
-    const struct source_table *note = table->note;
-    char *json = note == NULL ? mem_text("") : source_table_write(note);
+    const struct source_table *source_table = table->source_table;
+    char *json = source_table == NULL ? mem_text("") : source_table_write(source_table);
 
     table->signature = mem_print("%s %s %s", copy->fingerprint, source->fingerprint, json);
     free(json);
-    if (note != NULL && note->connector[0] != '\0' && strcmp(note->connector, "postgresql") != 0) {
+    if (source_table != NULL && source_table->connector[0] != '\0' &&
+        strcmp(source_table->connector, "postgresql") != 0) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "the events of '%s' are from %s, and only a source in PostgreSQL can be read. "
             "Let Debezium take a new snapshot instead: see oncesink-debezium(7)",
-            table->topic, note->connector);
+            table->topic, source_table->connector);
     }
     if (is_one_database && copy->id != 0 && copy->id == source->id) {
         return err_set(err, ERR_DECISION, 0,
@@ -246,11 +244,11 @@ static bool diff_table_check(const struct database_diff *diff, struct diff_table
                        "Debezium reads",
                        postgres_name(diff->servers[IN_SOURCE]));
     }
-    if (diff->options.is_for_repair && note != NULL && note->table[0] != '\0' &&
-        strcmp(note->db, diff->source.database) != 0) {
+    if (diff->options.is_for_repair && source_table != NULL && source_table->table[0] != '\0' &&
+        strcmp(source_table->db, diff->source.database) != 0) {
         return err_set(err, ERR_DECISION, 0,
                        "source.database is %s, but the events of '%s' are from the database %s",
-                       postgres_name(diff->servers[IN_SOURCE]), table->topic, note->db);
+                       postgres_name(diff->servers[IN_SOURCE]), table->topic, source_table->db);
     }
     if (table->not_compared != NULL) {
         return true;
@@ -265,12 +263,12 @@ static bool diff_table_check(const struct database_diff *diff, struct diff_table
     return true;
 }
 
-bool database_diff_list(struct database_diff *diff, struct err *err)
+bool diff_list(struct diff *diff, struct err *err)
 {
-    struct postgres_server copy;
+    struct server_facts copy;
 
     diff_reset(diff);
-    if (!database_diff_ask_source(diff, err)) {
+    if (!diff_ask_source(diff, err)) {
         return false;
     }
     if (diff->options.is_for_repair && diff->source.is_standby) {
@@ -279,8 +277,9 @@ bool database_diff_list(struct database_diff *diff, struct err *err)
                        "name the primary for a repair",
                        postgres_name(diff->servers[IN_SOURCE]));
     }
-    if (!postgres_server_ask(diff->servers[IN_COPY], &copy, err) ||
-        !postgres_source_read(diff->servers[IN_COPY], diff->config->job_name, &diff->notes, err)) {
+    if (!server_facts_ask(diff->servers[IN_COPY], &copy, err) ||
+        !postgres_source_read(diff->servers[IN_COPY], diff->config->job_name, &diff->source_topics,
+                              err)) {
         return diff_fail(diff, IN_COPY, err);
     }
     diff->uses_md5 = strcmp(copy.probe, diff->source.probe) != 0;
@@ -297,7 +296,7 @@ bool database_diff_list(struct database_diff *diff, struct err *err)
     return true;
 }
 
-bool database_diff_list_others(struct database_diff *diff, struct strlist *names, struct err *err)
+bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
 {
     struct buffer ids = {0};
     bool ok;
@@ -306,7 +305,7 @@ bool database_diff_list_others(struct database_diff *diff, struct strlist *names
         strbuf_list(&ids, ",", "%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
     }
     ok = diff_reach(diff, err) &&
-         (postgres_relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), names, err) ||
+         (relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), names, err) ||
           diff_fail(diff, IN_SOURCE, err));
     buffer_deinit(&ids);
     return ok;
@@ -314,13 +313,13 @@ bool database_diff_list_others(struct database_diff *diff, struct strlist *names
 
 /* ---- one table ---- */
 
-struct postgres_scan diff_scan_of(const struct database_diff *diff, const struct diff_table *table,
-                                  enum table_side side)
+struct side_scan diff_scan_of(const struct diff *diff, const struct diff_table *table,
+                              enum table_side side)
 {
-    return (struct postgres_scan){.postgres = diff->servers[side],
-                                  .comparison = &table->comparison,
-                                  .side = side,
-                                  .uses_md5 = diff->uses_md5};
+    return (struct side_scan){.postgres = diff->servers[side],
+                              .comparison = &table->comparison,
+                              .side = side,
+                              .uses_md5 = diff->uses_md5};
 }
 
 static bool diff_describe_side(struct postgres *postgres, const char *name,
@@ -328,7 +327,7 @@ static bool diff_describe_side(struct postgres *postgres, const char *name,
 {
     struct postgres_tables tables = {0};
     struct table_def *def = NULL;
-    bool ok = postgres_scan_begin(postgres, false, err) &&
+    bool ok = side_scan_begin(postgres, false, err) &&
               postgres_tables_need(&tables, postgres, name, &def, err) &&
               postgres_run(postgres, mem_text("COMMIT"), err);
 
@@ -339,15 +338,15 @@ static bool diff_describe_side(struct postgres *postgres, const char *name,
     return ok;
 }
 
-bool diff_describe(struct database_diff *diff, struct diff_table *table, struct err *err)
+bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
 {
     struct comparison_facts facts = {
-        .config = diff->config, .name = table->name, .note = table->note};
+        .config = diff->config, .name = table->name, .source_table = table->source_table};
 
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         if (!diff_describe_side(diff->servers[side], table->sql_names[side], &table->defs[side],
                                 err)) {
-            return diff_blame(side, err);
+            return diff_wrap_error(side, err);
         }
         facts.defs[side] = table->defs[side];
         facts.relations[side] = &table->relations[side];
@@ -357,7 +356,7 @@ bool diff_describe(struct database_diff *diff, struct diff_table *table, struct 
     table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
     if (table->comparison.count == 0) {
         table->not_compared = "none of its columns can be compared";
-    } else if (table->note == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&
+    } else if (table->source_table == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&
                table->defs[IN_SOURCE]->parts[FROM_DELETED] != NULL) { /* table/compat.h */
         table->not_compared = "only oncesink_source can tell what its kafka_deleted means";
     } else if (diff->options.needs_key && table->comparison.key_count == 0) {
@@ -368,13 +367,13 @@ bool diff_describe(struct database_diff *diff, struct diff_table *table, struct 
 }
 
 /* *is_same_out: the table is as it was listed. */
-static bool diff_ask_again(struct database_diff *diff, const struct diff_table *table,
-                           enum table_side side, bool *is_same_out, struct err *err)
+static bool diff_ask_again(struct diff *diff, const struct diff_table *table, enum table_side side,
+                           bool *is_same_out, struct err *err)
 {
     struct relation now = {0};
 
-    if (!postgres_relations_ask(diff->servers[side], &table->sql_names[side], 1, &now, err)) {
-        return diff_blame(side, err);
+    if (!relations_ask(diff->servers[side], &table->sql_names[side], 1, &now, err)) {
+        return diff_wrap_error(side, err);
     }
     *is_same_out = strcmp(now.fingerprint, table->relations[side].fingerprint) == 0;
     relation_deinit(&now);
@@ -385,11 +384,11 @@ static bool diff_refuse_changed(enum table_side side, struct err *err)
 {
     err_set(err, ERR_TEMPORARY, 0,
             "the table was dropped, rewritten or altered meanwhile: try again");
-    return diff_blame(side, err);
+    return diff_wrap_error(side, err);
 }
 
-bool diff_check_unchanged(struct database_diff *diff, const struct diff_table *table,
-                          enum table_side side, struct err *err)
+bool diff_check_unchanged(struct diff *diff, const struct diff_table *table, enum table_side side,
+                          struct err *err)
 {
     bool is_same = false;
 
@@ -398,9 +397,9 @@ bool diff_check_unchanged(struct database_diff *diff, const struct diff_table *t
 }
 
 /* A migration shows as all kinds of errors: a table or a column is missing, a cast fails. */
-bool diff_give_up(struct database_diff *diff, struct diff_table *table, struct err *err)
+bool diff_give_up(struct diff *diff, struct diff_table *table, struct err *err)
 {
-    table->suspects = (struct diff_slice){0};
+    table->candidates = (struct candidate_list){0};
     diff_disconnect(diff);
     if (table->err.kind == ERR_FAILED) {
         *err = table->err;

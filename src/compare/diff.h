@@ -1,29 +1,31 @@
 /* Finds the rows in which the job's tables differ from their source, and repairs them, while source
  * and job run. For oncesink-recover; it needs no ledger.
  *
- *     database_diff_list          the tables; the caller chooses among them
- *     database_diff_first_look    scans both sides, and notes both xmin of each row that differs
+ *     diff_list          the tables; the caller chooses among them
+ *     diff_first_look    scans both sides, and keeps both xmin of each row that differs
  *       … the caller waits for Debezium and the job (V3, the wait for Debezium; V4, the wait for
  *         the job) …
- *     database_diff_second_look   a row differs if it has kept both (V1, the unchanged row)
- *     database_diff_repair        writes these rows
+ *     diff_second_look   a row differs if it still has both (V1, the unchanged row)
+ *     diff_repair        writes these rows
  *
  * A new list begins a new run. Trouble with one table goes into its `err`, and the others go on. A
  * call itself fails if a server can't be reached. Keys wait in unnamed files in $TMPDIR, so memory
  * doesn't grow with them. Main thread. */
-#ifndef DATABASE_DIFF_H
-#define DATABASE_DIFF_H
+#ifndef DIFF_H
+#define DIFF_H
 
 #include "compare/relation.h"
 #include "postgres/postgres_source.h"
 #include "protocol/shared_offsets.h"
 
-enum diff_kind { DIFF_MISSING, DIFF_SURPLUS, DIFF_OTHER_VALUES, DIFF_KINDS };
+enum diff_kind { DIFF_MISSING, DIFF_SURPLUS, DIFF_OTHER_VALUES, DIFF_EQUAL };
+
+enum { DIFF_KINDS = DIFF_EQUAL }; /* of differences: equal rows aren't counted */
 
 enum { DIFF_EXAMPLES_MAX = 3 }; /* of each kind */
 
-/* A run of suspects in a file (database_diff_internal.h). */
-struct diff_slice {
+/* Consecutive candidates in a file (diff_internal.h). */
+struct candidate_list {
     int64_t from, count;
 };
 
@@ -32,7 +34,7 @@ struct diff_table {
     char *topic;
     char *name;                   /* in the source, as SCHEMA.TABLE without quotes */
     char *sql_names[TABLE_SIDES]; /* as PostgreSQL reads them */
-    char *signature; /* changes with the definition of either table, a rewrite, or the note */
+    char *signature; /* changes with either table's definition, a rewrite, or source_table */
     bool is_chosen;  /* true at first */
 
     const char *not_compared; /* why; NULL = it is compared */
@@ -48,17 +50,16 @@ struct diff_table {
     struct strlist examples[DIFF_KINDS]; /* keys, as "(7,a)" */
 
     int64_t written[DIFF_KINDS];
-    int64_t
-        overtaken;   /* rows that weren't written, since they have changed after the second look */
-    int64_t refused; /* rows that the copy has refused */
-    char *refused_why; /* for the first of them; NULL = there is none */
+    int64_t changed_meanwhile; /* rows that weren't written: changed after the second look */
+    int64_t refused;           /* rows that the copy has refused */
+    char *refused_why;         /* for the first of them; NULL = there is none */
 
     /* Private. */
-    const struct source_table *note;
+    const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
     struct relation relations[TABLE_SIDES];
     struct table_def *defs[TABLE_SIDES];
-    struct diff_slice suspects;
-    uint64_t versions[TABLE_SIDES]; /* without a key: a hash of all rows and their xmin */
+    struct candidate_list candidates;
+    uint64_t xmin_hashes[TABLE_SIDES]; /* without a key: a hash of all rows and their xmin */
 };
 
 struct diff_options {
@@ -73,46 +74,43 @@ struct diff_options {
     void *arg;
 };
 
-struct database_diff {
+struct diff {
     const struct config *config;
     struct diff_options options;
     struct diff_table *tables; /* by topic */
     size_t count;
-    struct postgres_server source; /* as database_diff_ask_source has last found it */
+    struct server_facts source; /* as diff_ask_source has last found it */
 
     /* Private. */
     struct postgres *servers[TABLE_SIDES];
-    struct source_topics notes;
+    struct source_topics source_topics;
     bool uses_md5;
-    FILE *suspects; /* of all tables */
+    FILE *candidates; /* of all tables */
 };
 
 /* Doesn't connect. `config` is borrowed. */
-struct database_diff *database_diff_new(const struct config *config,
-                                        const struct diff_options *options);
-void database_diff_free(struct database_diff *diff); /* accepts NULL */
+struct diff *diff_new(const struct config *config, const struct diff_options *options);
+void diff_free(struct diff *diff); /* accepts NULL */
 
-/* Connects, and lists a table for each topic that the settings have now, or that has a note.
+/* Connects, and lists a table for each topic that is in the settings now, or in oncesink_source.
  * ERR_SETTINGS: the events aren't PostgreSQL's. ERR_DECISION: the source is the copy itself. */
-MUST_CHECK bool database_diff_list(struct database_diff *diff, struct err *err);
+MUST_CHECK bool diff_list(struct diff *diff, struct err *err);
 
 /* Adds the names of the source's tables that aren't in the list. */
-MUST_CHECK bool database_diff_list_others(struct database_diff *diff, struct strlist *names,
-                                          struct err *err);
+MUST_CHECK bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err);
 
-MUST_CHECK bool database_diff_ask_source(struct database_diff *diff, struct err *err);
+MUST_CHECK bool diff_ask_source(struct diff *diff, struct err *err);
 
 /* Adds the offsets up to which the copy has the job's rows, whether it is shared or not. */
-MUST_CHECK bool database_diff_ask_offsets(struct database_diff *diff,
-                                          struct shared_offsets *offsets, struct err *err);
+MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,
+                                 struct err *err);
 
-/* *has_suspects_out: the second look is needed. */
-MUST_CHECK bool database_diff_first_look(struct database_diff *diff, bool *has_suspects_out,
-                                         struct err *err);
-MUST_CHECK bool database_diff_second_look(struct database_diff *diff, struct err *err);
+/* *has_candidates_out: the second look is needed. */
+MUST_CHECK bool diff_first_look(struct diff *diff, bool *has_candidates_out, struct err *err);
+MUST_CHECK bool diff_second_look(struct diff *diff, struct err *err);
 
 /* Writes to each table that has no refusal. */
-MUST_CHECK bool database_diff_repair(struct database_diff *diff, struct err *err);
+MUST_CHECK bool diff_repair(struct diff *diff, struct err *err);
 
 /* The sum of a count for each kind. */
 static inline int64_t diff_total(const int64_t counts[DIFF_KINDS])

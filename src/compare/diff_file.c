@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* What stands before a suspect's key. */
-struct suspect_head {
+/* What stands before a candidate's key. */
+struct candidate_head {
     uint32_t xmins[TABLE_SIDES];
     uint32_t key_size;
 };
@@ -66,32 +66,34 @@ bool diff_file_read(FILE *file, void *to, size_t size, struct err *err)
     return fread(to, 1, size, file) == size || diff_file_refuse(EIO, err);
 }
 
-void diff_file_add(FILE *file, struct diff_slice *slice, const struct suspect *suspect)
+void diff_file_add(FILE *file, struct candidate_list *list, const struct candidate *candidate)
 {
-    const struct suspect_head head = {.xmins = {suspect->xmins[IN_COPY], suspect->xmins[IN_SOURCE]},
-                                      .key_size = (uint32_t)strlen(suspect->key) + 1};
+    const struct candidate_head head = {
+        .xmins = {candidate->xmins[IN_COPY], candidate->xmins[IN_SOURCE]},
+        .key_size = (uint32_t)strlen(candidate->key) + 1};
 
-    if (slice->count++ == 0) {
-        slice->from = ftello(file);
+    if (list->count++ == 0) {
+        list->from = ftello(file);
     }
     fwrite(&head, sizeof(head), 1, file);
-    fwrite(suspect->key, 1, head.key_size, file);
+    fwrite(candidate->key, 1, head.key_size, file);
 }
 
-int64_t diff_file_size(const struct suspect *suspect)
+int64_t diff_file_size(const struct candidate *candidate)
 {
-    return (int64_t)(sizeof(struct suspect_head) + strlen(suspect->key) + 1);
+    return (int64_t)(sizeof(struct candidate_head) + strlen(candidate->key) + 1);
 }
 
-bool diff_file_take(FILE *file, struct buffer *room, struct suspect *suspect_out, struct err *err)
+bool diff_file_take(FILE *file, struct buffer *room, struct candidate *candidate_out,
+                    struct err *err)
 {
-    struct suspect_head head;
+    struct candidate_head head;
 
     if (!diff_file_read(file, &head, sizeof(head), err) ||
         !diff_file_read(file, buffer_room(room, head.key_size), head.key_size, err)) {
         return false;
     }
-    *suspect_out =
-        (struct suspect){.key = room->at, .xmins = {head.xmins[IN_COPY], head.xmins[IN_SOURCE]}};
+    *candidate_out =
+        (struct candidate){.key = room->at, .xmins = {head.xmins[IN_COPY], head.xmins[IN_SOURCE]}};
     return true;
 }

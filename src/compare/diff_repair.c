@@ -1,11 +1,11 @@
-/* Writes the rows that the second look has judged, in small pieces. A piece is one transaction:
+/* Writes the rows that the second look has judged, in small transactions:
  *
  *     lock the copy's table ─► look at the copy ─► look at the source, with its values ─► write
  *     (V6, the table's lock)   (V7, the check under the lock)                             ─► COMMIT
  *
- * The job waits while the lock is held. So a piece that takes long makes the next one smaller, and
- * one that meets a timeout is given up, and tried again with fewer rows. Rows that the copy refuses
- * are tried again after all others (V8, the refused repair). */
+ * The job waits while the lock is held. So a transaction that takes long makes the next one
+ * smaller, and one that meets a timeout is given up, and tried again with fewer rows. Rows that the
+ * copy refuses are tried again after all others (V8, the refused repair). */
 #include "compare/diff_internal.h"
 
 #include "base/clock.h"
@@ -13,65 +13,65 @@
 #include "compare/repair.h"
 
 enum {
-    PIECE_ROWS_FIRST = 100,
-    PIECE_VALUES_BYTES = 4 << 20,
-    PIECE_MS = 250, /* how long the lock shall be held */
-    PIECE_MS_MAX =
-        2000, /* many refused rows take many statements, and no server limits their sum */
-    PIECE_TRIES_MAX = 12,
-    ROUNDS_MAX = 10,
+    TXN_ROWS_FIRST = 100,
+    TXN_VALUES_BYTES = 4 << 20,
+    TXN_MS = 250,      /* how long the lock shall be held */
+    TXN_MS_MAX = 2000, /* refused rows take many statements, and no server limits their sum */
+    TXN_TRIES_MAX = 12,
+    PASSES_MAX = 10,
 };
 
-struct piece {
-    struct database_diff *diff;
+struct repair_txn {
+    struct diff *diff;
     struct diff_table *table;
-    struct look *look;
+    struct lookup *lookup;
     int64_t locked_ms; /* when the lock was got */
 
     /* What it has done. This counts only after the COMMIT. */
     int64_t written[DIFF_KINDS];
-    int64_t overtaken;
-    bool is_refused[LOOK_ROWS_MAX];
+    int64_t changed_meanwhile;
+    bool is_refused[LOOKUP_ROWS_MAX];
     struct err refusal; /* the first */
     size_t refusal_index;
 
-    /* The rows of one statement, and the index of each in `look`. */
-    struct repair_row rows[LOOK_ROWS_MAX];
-    size_t indexes[LOOK_ROWS_MAX];
+    /* The rows of one statement, and the index of each in `lookup`. */
+    struct repair_row rows[LOOKUP_ROWS_MAX];
+    size_t indexes[LOOKUP_ROWS_MAX];
 };
 
-static void piece_refuse(struct piece *piece, size_t index, const struct err *why)
+static void repair_txn_refuse(struct repair_txn *txn, size_t index, const struct err *why)
 {
-    piece->is_refused[index] = true;
-    if (piece->refusal.kind == ERR_NONE) {
-        piece->refusal = *why;
-        piece->refusal_index = index;
+    txn->is_refused[index] = true;
+    if (txn->refusal.kind == ERR_NONE) {
+        txn->refusal = *why;
+        txn->refusal_index = index;
     }
 }
 
 /* Writes the first `count` rows. After a refusal it goes on with half as many, until it has the
  * row; after a success with twice as many. */
-static bool piece_write_rows(struct piece *piece, enum repair_op op, size_t count, struct err *err)
+static bool repair_txn_write_rows(struct repair_txn *txn, enum repair_op op, size_t count,
+                                  struct err *err)
 {
-    const struct postgres_scan copy = diff_scan_of(piece->diff, piece->table, IN_COPY);
+    const struct side_scan copy = diff_scan_of(txn->diff, txn->table, IN_COPY);
     struct err why;
 
     for (size_t done = 0, size = count; done < count;) {
-        if (clock_monotonic_ms() - piece->locked_ms > PIECE_MS_MAX) {
+        if (clock_monotonic_ms() - txn->locked_ms > TXN_MS_MAX) {
             return err_set(err, ERR_TEMPORARY, 0,
                            "the servers are too slow to write a row within two seconds");
         }
         size = size < count - done ? size : count - done;
-        if (postgres_repair_write(&copy, op, &piece->rows[done], size, &why)) {
+        if (repair_write(&copy, op, &txn->rows[done], size, &why)) {
             for (size_t end = done + size; done < end; done++) {
-                piece->written[look_kind(piece->look, piece->indexes[done])]++;
+                txn->written[lookup_kind(txn->lookup, txn->indexes[done])]++;
             }
             size *= 2;
         } else if (why.kind != ERR_CONTENT) {
             *err = why;
             return false;
         } else if (size == 1) {
-            piece_refuse(piece, piece->indexes[done++], &why);
+            repair_txn_refuse(txn, txn->indexes[done++], &why);
         } else {
             size /= 2;
         }
@@ -80,220 +80,220 @@ static bool piece_write_rows(struct piece *piece, enum repair_op op, size_t coun
 }
 
 /* The columns that an update of the row writes. NULL: only generated ones differ. */
-static const char *piece_changed(struct piece *piece, size_t index)
+static const char *repair_txn_changed(struct repair_txn *txn, size_t index)
 {
-    const struct comparison *comparison = &piece->table->comparison;
+    const struct comparison *comparison = &txn->table->comparison;
     char *changed = mem_zero(comparison->count + 1);
     const char *kept = NULL;
 
-    look_columns(piece->look, index, changed, comparison->count);
+    lookup_columns(txn->lookup, index, changed, comparison->count);
     for (size_t i = 0; i < comparison->count; i++) {
         if (comparison->columns[i].columns[IN_COPY]->generation >= GENERATED_ALWAYS) {
             changed[i] = 'f';
         }
     }
-    if (strchr(changed, 't') != NULL || !piece->look->sights[index][IN_COPY].is_there) {
-        kept = arena_copy(&piece->look->texts, changed, comparison->count);
+    if (strchr(changed, 't') != NULL || !txn->lookup->versions[index][IN_COPY].is_there) {
+        kept = arena_copy(&txn->lookup->texts, changed, comparison->count);
     }
     free(changed);
     return kept;
 }
 
-/* REPAIR_OPS = the row isn't written. */
-static enum repair_op piece_op(const struct piece *piece, size_t index)
+static enum repair_op repair_txn_op(const struct repair_txn *txn, size_t index)
 {
-    enum diff_kind kind = look_kind(piece->look, index);
+    enum diff_kind kind = lookup_kind(txn->lookup, index);
 
-    if (kind == DIFF_KINDS || !look_is_unchanged(piece->look, index)) {
-        return REPAIR_OPS;
+    if (kind == DIFF_EQUAL || !lookup_is_unchanged(txn->lookup, index)) {
+        return REPAIR_NONE;
     }
     if (kind == DIFF_SURPLUS) {
-        assert(piece->diff->options.deletes);
+        assert(txn->diff->options.deletes);
         return REPAIR_DELETE;
     }
-    return piece->look->sights[index][IN_COPY].xmin == 0 ? REPAIR_INSERT : REPAIR_UPDATE;
+    return txn->lookup->versions[index][IN_COPY].xmin == 0 ? REPAIR_INSERT : REPAIR_UPDATE;
 }
 
 /* Deletes come first, and inserts last: each may free a unique value for the next. */
-static bool piece_write(struct piece *piece, struct err *err)
+static bool repair_txn_write(struct repair_txn *txn, struct err *err)
 {
     static const struct err GENERATED = {.kind = ERR_CONTENT,
                                          .text = "the copy generates the columns that differ"};
-    const struct look *look = piece->look;
+    const struct lookup *lookup = txn->lookup;
 
-    for (size_t i = 0; i < look->count; i++) {
-        piece->overtaken += look_is_unchanged(look, i) ? 0 : 1;
+    for (size_t i = 0; i < lookup->count; i++) {
+        txn->changed_meanwhile += lookup_is_unchanged(lookup, i) ? 0 : 1;
     }
-    for (enum repair_op op = 0; op < REPAIR_OPS; op++) {
+    for (enum repair_op op = REPAIR_DELETE; op <= REPAIR_INSERT; op++) {
         size_t count = 0;
 
-        for (size_t i = 0; i < look->count; i++) {
-            struct repair_row row = {.place = look->sights[i][IN_COPY].place,
-                                     .values = look->sights[i][IN_SOURCE].values,
-                                     .hashes = look->sights[i][IN_SOURCE].hashes};
+        for (size_t i = 0; i < lookup->count; i++) {
+            struct repair_row row = {.tid = lookup->versions[i][IN_COPY].tid,
+                                     .values = lookup->versions[i][IN_SOURCE].values,
+                                     .hashes = lookup->versions[i][IN_SOURCE].hashes};
 
-            if (piece_op(piece, i) != op) {
+            if (repair_txn_op(txn, i) != op) {
                 continue;
             }
-            if (op == REPAIR_UPDATE && (row.changed = piece_changed(piece, i)) == NULL) {
-                piece_refuse(piece, i, &GENERATED);
+            if (op == REPAIR_UPDATE && (row.changed = repair_txn_changed(txn, i)) == NULL) {
+                repair_txn_refuse(txn, i, &GENERATED);
                 continue;
             }
-            piece->indexes[count] = i;
-            piece->rows[count++] = row;
+            txn->indexes[count] = i;
+            txn->rows[count++] = row;
         }
-        if (!piece_write_rows(piece, op, count, err)) {
+        if (!repair_txn_write_rows(txn, op, count, err)) {
             return false;
         }
     }
     return true;
 }
 
-/* The piece ends before the first row whose values didn't fit into the answer. */
-static bool piece_read_source(struct piece *piece, struct err *err)
+/* The transaction ends before the first row whose values didn't fit into the answer. */
+static bool repair_txn_read_source(struct repair_txn *txn, struct err *err)
 {
-    const struct postgres_scan source = diff_scan_of(piece->diff, piece->table, IN_SOURCE);
-    struct look *look = piece->look;
+    const struct side_scan source = diff_scan_of(txn->diff, txn->table, IN_SOURCE);
+    struct lookup *lookup = txn->lookup;
 
-    if (!postgres_scan_begin(source.postgres, false, err) ||
+    if (!side_scan_begin(source.postgres, false, err) ||
         !postgres_run(source.postgres, mem_text("SET LOCAL statement_timeout = '2s'"), err) ||
-        !look_at(look, &source, PIECE_VALUES_BYTES, err) ||
+        !lookup_read(lookup, &source, TXN_VALUES_BYTES, err) ||
         !postgres_run(source.postgres, mem_text("COMMIT"), err)) {
-        return diff_blame(IN_SOURCE, err);
+        return diff_wrap_error(IN_SOURCE, err);
     }
-    for (size_t i = 0; i < look->count; i++) {
-        const char *values = look->sights[i][IN_SOURCE].values;
+    for (size_t i = 0; i < lookup->count; i++) {
+        const char *values = lookup->versions[i][IN_SOURCE].values;
 
         if (values != NULL && values[0] == '\0') {
-            look->count = i;
+            lookup->count = i;
         }
     }
-    return diff_check_unchanged(piece->diff, piece->table, IN_SOURCE, err);
+    return diff_check_unchanged(txn->diff, txn->table, IN_SOURCE, err);
 }
 
-static bool piece_run(struct piece *piece, struct err *err)
+static bool repair_txn_run(struct repair_txn *txn, struct err *err)
 {
-    const struct postgres_scan copy = diff_scan_of(piece->diff, piece->table, IN_COPY);
+    const struct side_scan copy = diff_scan_of(txn->diff, txn->table, IN_COPY);
 
-    memset(piece->written, 0, sizeof(piece->written));
-    memset(piece->is_refused, 0, sizeof(piece->is_refused));
-    piece->overtaken = 0;
-    piece->refusal.kind = ERR_NONE;
-    if (!postgres_repair_lock(&copy, err)) {
-        return diff_blame(IN_COPY, err);
+    memset(txn->written, 0, sizeof(txn->written));
+    memset(txn->is_refused, 0, sizeof(txn->is_refused));
+    txn->changed_meanwhile = 0;
+    txn->refusal.kind = ERR_NONE;
+    if (!repair_lock(&copy, err)) {
+        return diff_wrap_error(IN_COPY, err);
     }
-    piece->locked_ms = clock_monotonic_ms();
-    if (!diff_check_unchanged(piece->diff, piece->table, IN_COPY, err)) {
+    txn->locked_ms = clock_monotonic_ms();
+    if (!diff_check_unchanged(txn->diff, txn->table, IN_COPY, err)) {
         return false;
     }
-    if (!look_at(piece->look, &copy, 0, err)) {
-        return diff_blame(IN_COPY, err);
+    if (!lookup_read(txn->lookup, &copy, 0, err)) {
+        return diff_wrap_error(IN_COPY, err);
     }
-    if (!piece_read_source(piece, err)) {
+    if (!repair_txn_read_source(txn, err)) {
         return false;
     }
-    return (piece_write(piece, err) && postgres_run(copy.postgres, mem_text("COMMIT"), err)) ||
-           diff_blame(IN_COPY, err);
+    return (repair_txn_write(txn, err) && postgres_run(copy.postgres, mem_text("COMMIT"), err)) ||
+           diff_wrap_error(IN_COPY, err);
 }
 
-/* After the COMMIT. The refused rows become the table's suspects, in `refused`. */
-static void piece_count(const struct piece *piece, FILE *refused)
+/* After the COMMIT. The refused rows become the table's candidates, in `refused`. */
+static void repair_txn_count(const struct repair_txn *txn, FILE *refused)
 {
-    struct diff_table *table = piece->table;
+    struct diff_table *table = txn->table;
 
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
-        table->written[kind] += piece->written[kind];
+        table->written[kind] += txn->written[kind];
     }
-    table->overtaken += piece->overtaken;
-    for (size_t i = 0; i < piece->look->count; i++) {
-        if (piece->is_refused[i]) {
-            diff_file_add(refused, &table->suspects, &piece->look->suspects[i]);
+    table->changed_meanwhile += txn->changed_meanwhile;
+    for (size_t i = 0; i < txn->lookup->count; i++) {
+        if (txn->is_refused[i]) {
+            diff_file_add(refused, &table->candidates, &txn->lookup->candidates[i]);
             table->refused++;
         }
     }
-    if (piece->refusal.kind != ERR_NONE && table->refused_why == NULL) {
-        const char *key = piece->look->suspects[piece->refusal_index].key;
+    if (txn->refusal.kind != ERR_NONE && table->refused_why == NULL) {
+        const char *key = txn->lookup->candidates[txn->refusal_index].key;
         char *example = table->comparison.key_count == 0
                             ? mem_text("")
                             : mem_print("(%.*s): ", (int)strlen(key) - 2, key + 1);
         char shown[TEXT_SHOWN_SIZE];
 
-        table->refused_why = mem_print("%s%s", text_shown(example, shown), piece->refusal.text);
+        table->refused_why = mem_print("%s%s", text_shown(example, shown), txn->refusal.text);
         free(example);
     }
 }
 
-/* Runs one piece of at most *size rows, from the slice's beginning, and takes its rows off the
- * slice. Sets the size for the next one. */
-static bool piece_try(struct piece *piece, struct diff_slice *slice, int64_t *size, struct err *err)
+/* Runs one transaction of at most *size rows, from the list's beginning, and takes its rows off the
+ * list. Sets the size for the next one. */
+static bool repair_txn_try(struct repair_txn *txn, struct candidate_list *list, int64_t *size,
+                           struct err *err)
 {
-    struct database_diff *diff = piece->diff;
-    struct look *look = piece->look;
+    struct diff *diff = txn->diff;
+    struct lookup *lookup = txn->lookup;
     struct err trouble;
 
     for (int tries = 1;; tries++) {
-        if (!diff_file_seek(diff->suspects, slice->from, err) ||
-            !look_load(look, piece->table, diff->suspects,
-                       *size < slice->count ? *size : slice->count, err) ||
+        if (!diff_file_seek(diff->candidates, list->from, err) ||
+            !lookup_load(lookup, txn->table, diff->candidates,
+                         *size < list->count ? *size : list->count, err) ||
             !diff_reach(diff, err)) {
             return false;
         }
-        if (piece_run(piece, &trouble)) {
+        if (repair_txn_run(txn, &trouble)) {
             break;
         }
         diff_disconnect(diff);
-        if (trouble.kind != ERR_TEMPORARY || tries == PIECE_TRIES_MAX) {
+        if (trouble.kind != ERR_TEMPORARY || tries == TXN_TRIES_MAX) {
             *err = trouble;
             return false;
         }
         *size = (*size + 1) / 2;
     }
-    if (clock_monotonic_ms() - piece->locked_ms > PIECE_MS) {
+    if (clock_monotonic_ms() - txn->locked_ms > TXN_MS) {
         *size = (*size + 1) / 2;
-    } else if (clock_monotonic_ms() - piece->locked_ms < PIECE_MS / 2) {
-        *size = 2 * (int64_t)look->count;
+    } else if (clock_monotonic_ms() - txn->locked_ms < TXN_MS / 2) {
+        *size = 2 * (int64_t)lookup->count;
     }
-    for (size_t i = 0; i < look->count; i++) {
-        slice->from += diff_file_size(&look->suspects[i]);
-        slice->count--;
+    for (size_t i = 0; i < lookup->count; i++) {
+        list->from += diff_file_size(&lookup->candidates[i]);
+        list->count--;
     }
     return true;
 }
 
-static bool table_repair(struct database_diff *diff, struct diff_table *table, FILE *refused,
+static bool table_repair(struct diff *diff, struct diff_table *table, FILE *refused,
                          struct err *err)
 {
-    struct piece *piece = mem_zero(sizeof(*piece));
-    struct diff_slice slice = table->suspects;
-    const int64_t all = slice.count;
-    int64_t size = PIECE_ROWS_FIRST;
+    struct repair_txn *txn = mem_zero(sizeof(*txn));
+    struct candidate_list list = table->candidates;
+    const int64_t all = list.count;
+    int64_t size = TXN_ROWS_FIRST;
     bool ok = true;
 
-    piece->diff = diff;
-    piece->table = table;
-    piece->look = mem_zero(sizeof(*piece->look));
-    table->suspects = (struct diff_slice){0};
+    txn->diff = diff;
+    txn->table = table;
+    txn->lookup = mem_zero(sizeof(*txn->lookup));
+    table->candidates = (struct candidate_list){0};
     table->refused = 0;
     free(table->refused_why);
     table->refused_why = NULL;
-    while (ok && slice.count > 0) {
-        diff->options.progress(diff->options.arg, table, "repair", all - slice.count, all);
-        ok = piece_try(piece, &slice, &size, err);
+    while (ok && list.count > 0) {
+        diff->options.progress(diff->options.arg, table, "repair", all - list.count, all);
+        ok = repair_txn_try(txn, &list, &size, err);
         if (ok) {
-            piece_count(piece, refused);
+            repair_txn_count(txn, refused);
         }
     }
-    look_free(piece->look);
-    free(piece);
+    lookup_free(txn->lookup);
+    free(txn);
     return ok;
 }
 
-bool database_diff_repair(struct database_diff *diff, struct err *err)
+bool diff_repair(struct diff *diff, struct err *err)
 {
     bool has_written = true;
     bool ok = true;
 
-    for (int round = 0; ok && has_written && round < ROUNDS_MAX; round++) {
+    for (int pass = 0; ok && has_written && pass < PASSES_MAX; pass++) {
         FILE *refused = NULL;
 
         has_written = false;
@@ -302,14 +302,14 @@ bool database_diff_repair(struct database_diff *diff, struct err *err)
             struct diff_table *table = &diff->tables[i];
             int64_t before = diff_total(table->written);
 
-            if (table->suspects.count > 0 && table->refusal == NULL) {
+            if (table->candidates.count > 0 && table->refusal == NULL) {
                 ok = table_repair(diff, table, refused, &table->err) ||
                      diff_give_up(diff, table, err);
                 has_written |= diff_total(table->written) > before;
             }
         }
-        diff_file_close(diff->suspects);
-        diff->suspects = refused;
+        diff_file_close(diff->candidates);
+        diff->candidates = refused;
     }
     return ok;
 }

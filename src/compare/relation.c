@@ -15,15 +15,14 @@
     " (extract(epoch FROM clock_timestamp()) * 1000)::bigint, pg_last_wal_replay_lsn() - '0/0',"   \
     " ceil(extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000)::bigint"
 
-bool postgres_server_ask(struct postgres *postgres, struct postgres_server *server_out,
-                         struct err *err)
+bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out, struct err *err)
 {
     enum { DATABASE, IDENTITY, PROBE, IS_STANDBY, HAS_SLOT, NOW, REPLAY_LSN, REPLAY_MS };
 
     if (!postgres_run(postgres, mem_text(SERVER_SQL), err)) {
         return false;
     }
-    *server_out = (struct postgres_server){
+    *server_out = (struct server_facts){
         .is_standby = postgres_is_true(postgres, 0, IS_STANDBY),
         .has_active_slot = postgres_is_true(postgres, 0, HAS_SLOT),
         .now_ms = postgres_number(postgres, 0, NOW),
@@ -96,8 +95,8 @@ void relation_deinit(struct relation *relation)
     *relation = (struct relation){0};
 }
 
-bool postgres_relations_ask(struct postgres *postgres, char *const *names, size_t count,
-                            struct relation *relations_out, struct err *err)
+bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
+                   struct relation *relations_out, struct err *err)
 {
     enum { ID, FINGERPRINT, ENUMS, IS_TABLE, IS_PARTITIONED, TRIGGERS, DELETES, UPDATES, FILTER };
     struct buffer list = {0};
@@ -134,8 +133,8 @@ bool postgres_relations_ask(struct postgres *postgres, char *const *names, size_
     " AND NOT ARRAY[%s]::oid[] && CASE WHEN relispartition THEN ARRAY (" ANCESTORS_SQL ")"         \
     " ELSE ARRAY[c.oid] END ORDER BY nspname, relname"
 
-bool postgres_relations_list_others(struct postgres *postgres, const char *ids,
-                                    struct strlist *names, struct err *err)
+bool relations_list_others(struct postgres *postgres, const char *ids, struct strlist *names,
+                           struct err *err)
 {
     if (!postgres_run(postgres, mem_print("SET LOCAL jit = off; " OTHERS_SQL, ids), err)) {
         return false;

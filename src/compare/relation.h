@@ -1,14 +1,14 @@
 /* What compare and repair ask a server about itself and its tables. These calls read only the
  * catalog, and wait for no lock. Main thread. */
-#ifndef POSTGRES_RELATION_H
-#define POSTGRES_RELATION_H
+#ifndef RELATION_H
+#define RELATION_H
 
 #include "postgres/postgres.h"
 #include "compare/comparison.h"
 
 enum { SERVER_TEXT_SIZE = 256 };
 
-struct postgres_server {
+struct server_facts {
     char database[SERVER_TEXT_SIZE];
     char identity[SERVER_TEXT_SIZE]; /* the same only for the same database of the same server */
     char probe[SERVER_TEXT_SIZE];    /* the same for two servers that give texts the same hashes */
@@ -19,18 +19,18 @@ struct postgres_server {
     int64_t replay_lsn, replay_ms;
 };
 
-MUST_CHECK bool postgres_server_ask(struct postgres *postgres, struct postgres_server *server_out,
-                                    struct err *err);
+MUST_CHECK bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out,
+                                 struct err *err);
 
 void relation_deinit(struct relation *relation); /* accepts zero */
 
 /* Fills a zero relation for each name, with one query. `names`: as PostgreSQL reads them. */
-MUST_CHECK bool postgres_relations_ask(struct postgres *postgres, char *const *names, size_t count,
-                                       struct relation *relations_out, struct err *err);
+MUST_CHECK bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
+                              struct relation *relations_out, struct err *err);
 
 /* Adds each user's table as SCHEMA.TABLE, without quotes, unless it is among `ids`, or is a
  * partition of one that is. `ids`: a list with commas. */
-MUST_CHECK bool postgres_relations_list_others(struct postgres *postgres, const char *ids,
-                                               struct strlist *names, struct err *err);
+MUST_CHECK bool relations_list_others(struct postgres *postgres, const char *ids,
+                                      struct strlist *names, struct err *err);
 
 #endif

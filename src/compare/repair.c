@@ -10,10 +10,10 @@
     "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE; SET LOCAL lock_timeout = '100ms'; "                \
     "SET CONSTRAINTS ALL IMMEDIATE"
 
-bool postgres_repair_lock(const struct postgres_scan *copy, struct err *err)
+bool repair_lock(const struct side_scan *copy, struct err *err)
 {
-    char *table = postgres_scan_table(copy);
-    bool ok = postgres_scan_begin(copy->postgres, true, err) &&
+    char *table = side_scan_table(copy);
+    bool ok = side_scan_begin(copy->postgres, true, err) &&
               postgres_run(copy->postgres, mem_print(LOCK_SQL, table), err);
 
     free(table);
@@ -22,7 +22,7 @@ bool postgres_repair_lock(const struct postgres_scan *copy, struct err *err)
 
 /* ---- the statements ---- */
 
-static bool repair_writes(const struct postgres_scan *copy, enum repair_op op, size_t column)
+static bool repair_writes(const struct side_scan *copy, enum repair_op op, size_t column)
 {
     enum column_generation generation =
         copy->comparison->columns[column].columns[IN_COPY]->generation;
@@ -56,7 +56,7 @@ static char *repair_rows(const struct repair_row *rows, size_t count)
     strbuf_add(&sql, "(SELECT key::text[], v::text[], changed::text FROM (VALUES ");
     for (size_t i = 0; i < count; i++) {
         strbuf_add(&sql, "%s(", i == 0 ? "" : ", ");
-        repair_add_text(&sql, rows[i].place, ", ");
+        repair_add_text(&sql, rows[i].tid, ", ");
         repair_add_text(&sql, rows[i].values, ", ");
         repair_add_text(&sql, rows[i].changed, ")");
     }
@@ -64,7 +64,7 @@ static char *repair_rows(const struct repair_row *rows, size_t count)
     return strbuf_take(&sql);
 }
 
-static void repair_add_update(struct buffer *sql, const struct postgres_scan *copy,
+static void repair_add_update(struct buffer *sql, const struct side_scan *copy,
                               const struct repair_row *rows, size_t count)
 {
     const struct comparison *comparison = copy->comparison;
@@ -92,7 +92,7 @@ static void repair_add_update(struct buffer *sql, const struct postgres_scan *co
     buffer_deinit(&list);
 }
 
-static void repair_add_insert(struct buffer *sql, const struct postgres_scan *copy)
+static void repair_add_insert(struct buffer *sql, const struct side_scan *copy)
 {
     const struct comparison *comparison = copy->comparison;
     struct buffer names = {0};
@@ -117,11 +117,11 @@ static void repair_add_insert(struct buffer *sql, const struct postgres_scan *co
 }
 
 /* It answers with the number of rows, and the sum of the hashes of what they have now. */
-static char *repair_statement(const struct postgres_scan *copy, enum repair_op op,
+static char *repair_statement(const struct side_scan *copy, enum repair_op op,
                               const struct repair_row *rows, size_t count)
 {
     const struct column *deleted = copy->comparison->deleted;
-    char *table = postgres_scan_table(copy);
+    char *table = side_scan_table(copy);
     char *given = repair_rows(rows, count);
     struct buffer sql = {0};
 
@@ -139,10 +139,10 @@ static char *repair_statement(const struct postgres_scan *copy, enum repair_op o
     }
     strbuf_add(&sql, " %s %s WHERE %s RETURNING 0::bigint",
                op == REPAIR_DELETE && deleted == NULL ? "USING" : "FROM", given,
-               op == REPAIR_INSERT ? "true" : SCAN_AT_PLACE);
+               op == REPAIR_INSERT ? "true" : SCAN_AT_TID);
     for (size_t i = 0; i < copy->comparison->count; i++) {
         if (repair_writes(copy, op, i)) {
-            char *hash = postgres_scan_column_hash(copy, i);
+            char *hash = side_scan_column_hash(copy, i);
 
             strbuf_add(&sql, " # %s", hash);
             free(hash);
@@ -157,7 +157,7 @@ static char *repair_statement(const struct postgres_scan *copy, enum repair_op o
 /* ---- writing ---- */
 
 /* What repair_statement must answer if the copy has kept each value as it is. */
-static uint64_t repair_sum(const struct postgres_scan *copy, enum repair_op op,
+static uint64_t repair_sum(const struct side_scan *copy, enum repair_op op,
                            const struct repair_row *rows, size_t count)
 {
     uint64_t sum = 0;
@@ -167,7 +167,7 @@ static uint64_t repair_sum(const struct postgres_scan *copy, enum repair_op op,
         uint64_t all = 0;
 
         for (size_t i = 0; i < copy->comparison->count; i++) {
-            uint64_t hash = postgres_scan_number(hashes, &hashes);
+            uint64_t hash = side_scan_number(hashes, &hashes);
 
             all ^= repair_writes(copy, op, i) ? hash : 0;
         }
@@ -188,14 +188,14 @@ static void repair_hide_values(const struct postgres *postgres, struct err *err)
     }
 }
 
-bool postgres_repair_write(const struct postgres_scan *copy, enum repair_op op,
-                           const struct repair_row *rows, size_t count, struct err *err)
+bool repair_write(const struct side_scan *copy, enum repair_op op, const struct repair_row *rows,
+                  size_t count, struct err *err)
 {
     struct postgres *postgres = copy->postgres;
 
     if (postgres_run(postgres, repair_statement(copy, op, rows, count), err)) {
         if (postgres_number(postgres, 0, 0) == (int64_t)count &&
-            postgres_scan_number(postgres_text(postgres, 0, 1), NULL) ==
+            side_scan_number(postgres_text(postgres, 0, 1), NULL) ==
                 repair_sum(copy, op, rows, count)) {
             return postgres_run(postgres, mem_text("RELEASE repair"), err);
         }

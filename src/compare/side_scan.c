@@ -6,8 +6,8 @@
 #include <inttypes.h>
 
 enum {
-    PIECE_BYTES = 64 << 20, /* with the values that are stored out of line */
-    RANGES_VERSION = 140000 /* earlier servers would read all blocks for each range of them */
+    BLOCK_RANGE_BYTES = 64 << 20, /* with the values that are stored out of line */
+    RANGES_VERSION = 140000       /* earlier servers would read all blocks for each range of them */
 };
 
 /* - During a rewrite of the table, a snapshot that is older than the statement sees it empty.
@@ -22,16 +22,16 @@ enum {
     "SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0; "                         \
     "SET LOCAL work_mem = '32MB'; "
 
-#define PLACE_SQL "ARRAY[t.tableoid::text, t.ctid::text]"
+#define TID_SQL "ARRAY[t.tableoid::text, t.ctid::text]"
 
-bool postgres_scan_begin(struct postgres *postgres, bool writes, struct err *err)
+bool side_scan_begin(struct postgres *postgres, bool writes, struct err *err)
 {
     return postgres_run(postgres, mem_print(BEGIN_SQL, writes ? "" : "READ ONLY"), err);
 }
 
-/* ---- pieces of SQL ---- */
+/* ---- fragments of SQL ---- */
 
-char *postgres_scan_table(const struct postgres_scan *scan)
+char *side_scan_table(const struct side_scan *scan)
 {
     const struct comparison_facts *facts = &scan->comparison->facts;
 
@@ -41,8 +41,7 @@ char *postgres_scan_table(const struct postgres_scan *scan)
 
 /* The hash of the columns [from, until): each column's hash is the seed of the next. That is
  * cheaper than one text of the whole row, which would have to be quoted. */
-static char *scan_hash(const struct postgres_scan *scan, size_t from, size_t until,
-                       const char *seed)
+static char *scan_hash(const struct side_scan *scan, size_t from, size_t until, const char *seed)
 {
     char *hash = mem_text(seed);
 
@@ -65,7 +64,7 @@ static char *scan_hash(const struct postgres_scan *scan, size_t from, size_t unt
     return hash;
 }
 
-char *postgres_scan_column_hash(const struct postgres_scan *scan, size_t column)
+char *side_scan_column_hash(const struct side_scan *scan, size_t column)
 {
     char *seed = mem_print("%zu", 2 * column);
     char *hash = scan_hash(scan, column, column + 1, seed);
@@ -74,7 +73,7 @@ char *postgres_scan_column_hash(const struct postgres_scan *scan, size_t column)
     return hash;
 }
 
-static char *scan_is_deleted(const struct postgres_scan *scan)
+static char *scan_is_deleted(const struct side_scan *scan)
 {
     const struct column *deleted = scan->comparison->deleted;
 
@@ -83,23 +82,24 @@ static char *scan_is_deleted(const struct postgres_scan *scan)
                : mem_print("coalesce(t.%s::text IN ('true', '1'), false)", deleted->sql_name);
 }
 
-/* FROM and WHERE for the piece's rows. */
-static char *scan_piece(const struct postgres_scan *scan, int64_t piece)
+/* FROM and WHERE for the block range's rows. */
+static char *scan_block_range(const struct side_scan *scan, int64_t block_range)
 {
-    int64_t step = scan->blocks / scan->pieces + 1;
-    char *table = postgres_scan_table(scan);
+    int64_t step = scan->blocks / scan->block_ranges + 1;
+    char *table = side_scan_table(scan);
     char *is_deleted = scan_is_deleted(scan);
     struct buffer sql = {0};
 
     strbuf_add(&sql, "FROM %s t WHERE NOT %s", table, is_deleted);
-    if (scan->blocks == 0 && piece > 0) {
+    if (scan->blocks == 0 && block_range > 0) {
         strbuf_add(&sql, " AND false");
     }
-    if (scan->blocks > 0 && piece > 0) {
-        strbuf_add(&sql, " AND t.ctid >= '(%" PRId64 ",0)'", piece * step);
+    if (scan->blocks > 0 && block_range > 0) {
+        strbuf_add(&sql, " AND t.ctid >= '(%" PRId64 ",0)'", block_range * step);
     }
-    if (scan->blocks > 0 && piece + 1 < scan->pieces) { /* the last one takes what has been added */
-        strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'", (piece + 1) * step);
+    if (scan->blocks > 0 &&
+        block_range + 1 < scan->block_ranges) { /* the last one takes what has been added */
+        strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'", (block_range + 1) * step);
     }
     free(is_deleted);
     free(table);
@@ -107,7 +107,7 @@ static char *scan_piece(const struct postgres_scan *scan, int64_t piece)
 }
 
 /* The hash that names a row: of its key, or else of all columns. */
-static char *scan_id(const struct postgres_scan *scan)
+static char *scan_id(const struct side_scan *scan)
 {
     const struct comparison *comparison = scan->comparison;
 
@@ -122,7 +122,7 @@ static char *scan_id(const struct postgres_scan *scan)
     " sum(pg_table_size(id)), current_setting('server_version_num') FROM (SELECT %" PRId64 "::oid" \
     " UNION SELECT relid FROM pg_partition_tree(%" PRId64 "::oid)) family (id); COMMIT"
 
-bool postgres_scan_measure(struct postgres_scan *scan, struct err *err)
+bool side_scan_measure(struct side_scan *scan, struct err *err)
 {
     enum { BLOCKS, BYTES, VERSION };
     struct postgres *postgres = scan->postgres;
@@ -134,16 +134,17 @@ bool postgres_scan_measure(struct postgres_scan *scan, struct err *err)
     scan->blocks = postgres_number(postgres, 0, VERSION) < RANGES_VERSION
                        ? 0
                        : postgres_number(postgres, 0, BLOCKS);
-    scan->pieces = scan->blocks == 0 ? 1 : postgres_number(postgres, 0, BYTES) / PIECE_BYTES + 1;
+    scan->block_ranges =
+        scan->blocks == 0 ? 1 : postgres_number(postgres, 0, BYTES) / BLOCK_RANGE_BYTES + 1;
     return true;
 }
 
 /* The planner can't know how few buckets there are, and might sort the rows. */
-bool postgres_scan_ask_sums(const struct postgres_scan *scan, int64_t piece, struct err *err)
+bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_range, struct err *err)
 {
     char *id = scan_id(scan);
     char *hash = scan_hash(scan, 0, scan->comparison->count, "0");
-    char *rows = scan_piece(scan, piece);
+    char *rows = scan_block_range(scan, block_range);
     char *sql = mem_print(BEGIN_SQL "SET LOCAL enable_sort = off; "
                                     "SELECT %s & %d, count(*), sum(%s) %s GROUP BY 1; COMMIT",
                           "READ ONLY", id, SCAN_BUCKETS - 1, hash, rows);
@@ -154,23 +155,22 @@ bool postgres_scan_ask_sums(const struct postgres_scan *scan, int64_t piece, str
     return postgres_ask(scan->postgres, sql, err);
 }
 
-bool postgres_scan_open_rows(const struct postgres_scan *scan, int64_t piece,
-                             const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
+bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
+                         const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
 {
     const struct comparison *comparison = scan->comparison;
     char *id = scan_id(scan);
     char *hash = scan_hash(scan, 0, comparison->key_count > 0 ? comparison->count : 0, "0");
-    char *rows = scan_piece(scan, piece);
+    char *rows = scan_block_range(scan, block_range);
     struct buffer sql = {0};
 
-    strbuf_add(&sql, BEGIN_SQL "DECLARE piece NO SCROLL CURSOR FOR SELECT %s, %s, t.xmin, ",
+    strbuf_add(&sql, BEGIN_SQL "DECLARE block_range NO SCROLL CURSOR FOR SELECT %s, %s, t.xmin, ",
                "READ ONLY", id, hash);
     for (size_t i = 0; i < comparison->key_count; i++) {
         strbuf_add(&sql, "%s(%s) COLLATE \"C\"", i == 0 ? "ARRAY[" : ", ",
                    comparison->columns[i].forms[scan->side]);
     }
-    strbuf_add(&sql, "%s %s AND get_bit(decode('", comparison->key_count > 0 ? "]" : PLACE_SQL,
-               rows);
+    strbuf_add(&sql, "%s %s AND get_bit(decode('", comparison->key_count > 0 ? "]" : TID_SQL, rows);
     for (size_t i = 0; i < SCAN_BUCKETS / 8; i++) {
         strbuf_add(&sql, "%02x", buckets[i]);
     }
@@ -181,12 +181,12 @@ bool postgres_scan_open_rows(const struct postgres_scan *scan, int64_t piece,
     return postgres_run(scan->postgres, strbuf_take(&sql), err);
 }
 
-bool postgres_scan_ask_rows(const struct postgres_scan *scan, struct err *err)
+bool side_scan_ask_rows(const struct side_scan *scan, struct err *err)
 {
-    return postgres_ask(scan->postgres, mem_print("FETCH %d FROM piece", SCAN_ROWS_MAX), err);
+    return postgres_ask(scan->postgres, mem_print("FETCH %d FROM block_range", SCAN_ROWS_MAX), err);
 }
 
-uint64_t postgres_scan_number(const char *text, const char **end_out)
+uint64_t side_scan_number(const char *text, const char **end_out)
 {
     bool is_negative;
     uint64_t number = 0;
@@ -204,26 +204,25 @@ uint64_t postgres_scan_number(const char *text, const char **end_out)
 
 /* ---- some rows ---- */
 
-bool postgres_scan_look(const struct postgres_scan *scan, const char *const *keys, size_t count,
-                        size_t values_bytes, struct err *err)
+bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, size_t count,
+                      size_t values_bytes, struct err *err)
 {
     const struct comparison *comparison = scan->comparison;
-    char *table = postgres_scan_table(scan);
+    char *table = side_scan_table(scan);
     char *is_deleted = scan_is_deleted(scan);
     struct buffer sql = {0};
 
-    strbuf_add(&sql, "SELECT n - 1, version, is_deleted, hashes, place");
+    strbuf_add(&sql, "SELECT n - 1, version, is_deleted, hashes, tid");
     if (values_bytes > 0) {
         strbuf_add(&sql,
                    ", CASE WHEN sum(octet_length(v)) OVER (ORDER BY n) - octet_length(v) < %zu "
                    "THEN v END",
                    values_bytes);
     }
-    strbuf_add(&sql,
-               " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " PLACE_SQL " AS place",
+    strbuf_add(&sql, " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " TID_SQL " AS tid",
                is_deleted);
     for (size_t i = 0; i < comparison->count; i++) {
-        char *hash = postgres_scan_column_hash(scan, i);
+        char *hash = side_scan_column_hash(scan, i);
 
         strbuf_add(&sql, "%s%s", i == 0 ? ", array_to_string(ARRAY[" : ", ", hash);
         free(hash);
@@ -242,7 +241,7 @@ bool postgres_scan_look(const struct postgres_scan *scan, const char *const *key
     }
     strbuf_add(&sql,
                "]::text[]) WITH ORDINALITY u (key, n) OFFSET 0) k JOIN %s t ON %s OFFSET 0) found",
-               table, comparison->key_count > 0 ? comparison->matches[scan->side] : SCAN_AT_PLACE);
+               table, comparison->key_count > 0 ? comparison->matches[scan->side] : SCAN_AT_TID);
     free(is_deleted);
     free(table);
     return postgres_run(scan->postgres, strbuf_take(&sql), err);

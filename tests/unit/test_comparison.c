@@ -3,6 +3,7 @@
 #include "compare/comparison.h"
 
 #include "base/strbuf.h"
+#include "config/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,14 +11,14 @@
 
 #include <cmocka.h>
 
-#define NOTE(members, fields)                                                                      \
+#define JSON(members, fields)                                                                      \
     "{\"table\":\"t\",\"has_schema\":true,\"key\":[\"id\"]," members "\"fields\":[" fields "]}"
 #define FIELD(name, type) "{\"name\":\"" name "\",\"type\":\"" type "\"}"
 #define ID_AND_V          FIELD("id", "int32") "," FIELD("v", "string")
 
 struct scene {
     struct config config;
-    struct source_table note;
+    struct source_table source_table;
     struct table_def *defs[TABLE_SIDES];
     struct relation relations[TABLE_SIDES];
     struct comparison comparison;
@@ -54,8 +55,8 @@ static struct table_def *def_of(const char *columns)
     return def;
 }
 
-/* `note` and `excluded` may be NULL. */
-static struct scene *scene_new(const char *source, const char *copy, const char *note,
+/* `json` and `excluded` may be NULL. */
+static struct scene *scene_new(const char *source, const char *copy, const char *json,
                                char *excluded)
 {
     struct scene *scene = mem_zero(sizeof(*scene));
@@ -63,9 +64,9 @@ static struct scene *scene_new(const char *source, const char *copy, const char 
 
     scene->config.table.key = TABLE_KEY_KEY;
     scene->config.source_excluded = excluded;
-    if (note != NULL) {
-        assert_true(source_table_read(note, &scene->note));
-        facts.note = &scene->note;
+    if (json != NULL) {
+        assert_true(source_table_read(json, &scene->source_table));
+        facts.source_table = &scene->source_table;
     }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         facts.defs[side] = scene->defs[side] = def_of(side == IN_COPY ? copy : source);
@@ -81,7 +82,7 @@ static void scene_free(struct scene *scene)
     comparison_deinit(&scene->comparison);
     table_def_free(scene->defs[IN_COPY]);
     table_def_free(scene->defs[IN_SOURCE]);
-    source_table_deinit(&scene->note);
+    source_table_deinit(&scene->source_table);
     free(scene);
 }
 
@@ -121,8 +122,8 @@ static void two_types_are_compared_only_if_the_job_keeps_the_meaning(void **stat
     for (size_t i = 0; i < sizeof(PAIRS) / sizeof(PAIRS[0]); i++) {
         char *source = mem_print("v %s", PAIRS[i].source);
         char *copy = mem_print("v %s", PAIRS[i].copy);
-        char *note = mem_print(NOTE("", FIELD("v", "%s")), PAIRS[i].field);
-        struct scene *scene = scene_new(source, copy, note, NULL);
+        char *json = mem_print(JSON("", FIELD("v", "%s")), PAIRS[i].field);
+        struct scene *scene = scene_new(source, copy, json, NULL);
 
         if ((scene->comparison.count == 1) != PAIRS[i].is_compared) {
             fail_msg("%s in the source, %s in the copy", source, copy);
@@ -130,7 +131,7 @@ static void two_types_are_compared_only_if_the_job_keeps_the_meaning(void **stat
         scene_free(scene);
         free(source);
         free(copy);
-        free(note);
+        free(json);
     }
 }
 
@@ -140,7 +141,7 @@ static void each_column_that_is_left_out_has_its_reason(void **state)
     static const char SOURCE[] = "*id integer;v text;m text;x text;n text;kafka_key text;w date";
     struct scene *scene = scene_new(
         SOURCE, COPY,
-        NOTE("", ID_AND_V ",{\"name\":\"m\",\"masked\":true}," FIELD("x", "string") "," FIELD(
+        JSON("", ID_AND_V ",{\"name\":\"m\",\"masked\":true}," FIELD("x", "string") "," FIELD(
                      "kafka_key", "string") "," FIELD("w", "int32")),
         "public.u.v , public.T.x");
 
@@ -152,7 +153,7 @@ static void each_column_that_is_left_out_has_its_reason(void **state)
     assert_string_equal(scene->comparison.advice.at, "ALTER TABLE t ADD \"w\" date;\n");
     scene_free(scene);
 
-    /* Without a note, nobody knows whether the connector leaves `w` out on purpose. */
+    /* Without a source_table, nobody knows whether the connector leaves `w` out on purpose. */
     scene = scene_new(SOURCE, COPY, NULL, NULL);
     assert_int_equal(scene->comparison.count, 5);
     assert_int_equal(scene->comparison.advice.size, 0);
@@ -198,27 +199,27 @@ static void assert_refusal(const struct scene *scene, bool deletes, const char *
     }
 }
 
-static void repair_refuses_by_what_the_note_says(void **state)
+static void repair_refuses_by_what_the_source_table_says(void **state)
 {
     static const char PLAIN[] = "*id integer;v text";
     static const struct {
-        const char *source, *note;
+        const char *source, *json;
         char *excluded;
         const char *words;
     } CASES[] = {
-        {PLAIN, NOTE("", ID_AND_V), NULL, NULL},
+        {PLAIN, JSON("", ID_AND_V), NULL, NULL},
         {PLAIN, NULL, NULL, "oncesink_source"},
         {PLAIN, "{\"fields\":[" ID_AND_V "]}", "", "don't name their source"},
         {PLAIN, "{\"table\":\"t\",\"fields\":[" ID_AND_V "]}", NULL, "no schema"},
         {PLAIN, "{\"table\":\"t\",\"fields\":[" ID_AND_V "]}", "", NULL},
-        {PLAIN, NOTE("\"old_forms\":true,", ID_AND_V), NULL, "earlier release"},
-        {PLAIN, NOTE("", ID_AND_V), "public.t.id", "masked or excluded"},
-        {"id integer;v text", NOTE("", ID_AND_V), NULL, "key that can't be compared"},
+        {PLAIN, JSON("\"old_forms\":true,", ID_AND_V), NULL, "earlier release"},
+        {PLAIN, JSON("", ID_AND_V), "public.t.id", "masked or excluded"},
+        {"id integer;v text", JSON("", ID_AND_V), NULL, "key that can't be compared"},
     };
 
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
-        struct scene *scene = scene_new(CASES[i].source, PLAIN, CASES[i].note, CASES[i].excluded);
+        struct scene *scene = scene_new(CASES[i].source, PLAIN, CASES[i].json, CASES[i].excluded);
 
         assert_refusal(scene, true, CASES[i].words);
         scene_free(scene);
@@ -227,9 +228,9 @@ static void repair_refuses_by_what_the_note_says(void **state)
 
 static void a_cascade_is_refused_only_if_it_would_fire(void **state)
 {
-    struct scene *hard = scene_new("*id integer", "*id integer", NOTE("", ID_AND_V), NULL);
+    struct scene *hard = scene_new("*id integer", "*id integer", JSON("", ID_AND_V), NULL);
     struct scene *soft =
-        scene_new("*id integer", "*id integer;kafka_deleted boolean", NOTE("", ID_AND_V), NULL);
+        scene_new("*id integer", "*id integer;kafka_deleted boolean", JSON("", ID_AND_V), NULL);
 
     (void)state;
     hard->relations[IN_COPY].cascades_deletes = soft->relations[IN_COPY].cascades_deletes = true;
@@ -248,7 +249,7 @@ int main(void)
         cmocka_unit_test(two_types_are_compared_only_if_the_job_keeps_the_meaning),
         cmocka_unit_test(each_column_that_is_left_out_has_its_reason),
         cmocka_unit_test(the_key_has_the_columns_of_both_tables_keys),
-        cmocka_unit_test(repair_refuses_by_what_the_note_says),
+        cmocka_unit_test(repair_refuses_by_what_the_source_table_says),
         cmocka_unit_test(a_cascade_is_refused_only_if_it_would_fire),
     };
 

@@ -5,7 +5,7 @@
  *                                                     ├─ wrote rows ────► due at the next poll
  *                                                     └─ failed ────────► due after a growing pause
  *
- * A repair may be killed at any moment: each piece is one transaction, and its files have no
+ * A repair may be killed at any moment: it writes in transactions, and its files have no
  * names. */
 #include "recover/compare.h"
 
@@ -27,10 +27,10 @@ static bool watch_choose(struct compare *compare)
 
     for (size_t i = 0; i < compare->diff->count; i++) {
         struct diff_table *table = &compare->diff->tables[i];
-        const struct compare_memory *memory = compare_memory_of(compare, table->topic);
+        const struct watch_state *state = watch_state_of(compare, table->topic);
 
-        table->is_chosen &= memory->signature == NULL || clock_monotonic_ms() >= memory->due_ms ||
-                            strcmp(memory->signature, table->signature) != 0;
+        table->is_chosen &= state->signature == NULL || clock_monotonic_ms() >= state->due_ms ||
+                            strcmp(state->signature, table->signature) != 0;
         is_any |= table->is_chosen;
     }
     return is_any;
@@ -40,28 +40,28 @@ static void watch_schedule(struct compare *compare, bool has_failed)
 {
     for (size_t i = 0; i < compare->diff->count; i++) {
         const struct diff_table *table = &compare->diff->tables[i];
-        struct compare_memory *memory = compare_memory_of(compare, table->topic);
+        struct watch_state *state = watch_state_of(compare, table->topic);
         bool is_first;
 
         if (!table->is_chosen) {
             continue;
         }
-        is_first = memory->signature == NULL || memory->failures > 0 ||
-                   strcmp(memory->signature, table->signature) != 0;
-        free(memory->signature);
-        memory->signature = mem_text(table->signature);
-        memory->due_ms = clock_monotonic_ms();
+        is_first = state->signature == NULL || state->failures > 0 ||
+                   strcmp(state->signature, table->signature) != 0;
+        free(state->signature);
+        state->signature = mem_text(table->signature);
+        state->due_ms = clock_monotonic_ms();
         if (has_failed || table->err.kind != ERR_NONE) {
-            memory->due_ms += (int64_t)POLL_S * 1000 * ((1 << memory->failures) - 1);
-            memory->failures += memory->failures < FAILURES_MAX ? 1 : 0;
+            state->due_ms += (int64_t)POLL_S * 1000 * ((1 << state->failures) - 1);
+            state->failures += state->failures < FAILURES_MAX ? 1 : 0;
         } else {
             /* An event from before the migration may have changed a row that is still wrong. That
              * earns only one more run, since some rows always keep changing. */
-            bool is_done = diff_total(table->written) + table->overtaken == 0 &&
+            bool is_done = diff_total(table->written) + table->changed_meanwhile == 0 &&
                            !(is_first && table->changing > 0);
 
-            memory->due_ms += is_done ? DAY_MS : 0;
-            memory->failures = 0;
+            state->due_ms += is_done ? DAY_MS : 0;
+            state->failures = 0;
         }
     }
 }
@@ -69,7 +69,7 @@ static void watch_schedule(struct compare *compare, bool has_failed)
 static bool watch_run(struct compare *compare, struct err *err)
 {
     bool is_judged = compare_ask_topics(compare, err) && compare_judge(compare, err);
-    bool ok = is_judged && (!compare->survey->line.yes || database_diff_repair(compare->diff, err));
+    bool ok = is_judged && (!compare->survey->line.yes || diff_repair(compare->diff, err));
 
     if (is_judged) {
         compare->survey->code = compare_report(compare);

@@ -44,7 +44,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
 
     *compare =
         (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = clock_monotonic_ms()};
-    compare->diff = database_diff_new(config, &options);
+    compare->diff = diff_new(config, &options);
     survey->is_told = true;
     if (config->output_table == NULL || config->database == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
@@ -64,30 +64,30 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
 
 void compare_deinit(struct compare *compare)
 {
-    for (size_t i = 0; i < compare->memory_count; i++) {
-        free(compare->memories[i].topic);
-        free(compare->memories[i].signature);
+    for (size_t i = 0; i < compare->state_count; i++) {
+        free(compare->states[i].topic);
+        free(compare->states[i].signature);
     }
-    free(compare->memories);
+    free(compare->states);
     strlist_deinit(&compare->others);
     serde_close(compare->serde);
     ledger_close(compare->scratch);
-    database_diff_free(compare->diff);
+    diff_free(compare->diff);
 }
 
-struct compare_memory *compare_memory_of(struct compare *compare, const char *topic)
+struct watch_state *watch_state_of(struct compare *compare, const char *topic)
 {
     size_t at = 0;
 
-    while (at < compare->memory_count && strcmp(compare->memories[at].topic, topic) != 0) {
+    while (at < compare->state_count && strcmp(compare->states[at].topic, topic) != 0) {
         at++;
     }
-    if (at == compare->memory_count) {
-        compare->memories =
-            mem_grow(compare->memories, ++compare->memory_count, sizeof(*compare->memories));
-        compare->memories[at] = (struct compare_memory){.topic = mem_text(topic)};
+    if (at == compare->state_count) {
+        compare->states =
+            mem_grow(compare->states, ++compare->state_count, sizeof(*compare->states));
+        compare->states[at] = (struct watch_state){.topic = mem_text(topic)};
     }
-    return &compare->memories[at];
+    return &compare->states[at];
 }
 
 bool compare_ask_topics(struct compare *compare, struct err *err)
@@ -112,9 +112,9 @@ static bool table_is_called(const struct diff_table *table, const char *name)
 bool compare_list(struct compare *compare, struct err *err)
 {
     const struct command_line *line = &compare->survey->line;
-    struct database_diff *diff = compare->diff;
+    struct diff *diff = compare->diff;
 
-    if (!database_diff_list(diff, err)) {
+    if (!diff_list(diff, err)) {
         return false;
     }
     for (size_t i = 0; i < diff->count; i++) {
@@ -140,9 +140,9 @@ bool compare_list(struct compare *compare, struct err *err)
 /* A standby doesn't have the primary's slots. */
 static bool compare_check_slot(struct compare *compare, struct err *err)
 {
-    const struct postgres_server *source = &compare->diff->source;
+    const struct server_facts *source = &compare->diff->source;
 
-    return database_diff_ask_source(compare->diff, err) &&
+    return diff_ask_source(compare->diff, err) &&
            (source->has_active_slot || source->is_standby ||
             err_set(err, ERR_TEMPORARY, 0,
                     "no logical replication slot of the database %s is active, so changes don't "
@@ -152,17 +152,18 @@ static bool compare_check_slot(struct compare *compare, struct err *err)
 
 bool compare_judge(struct compare *compare, struct err *err)
 {
-    bool has_suspects = false;
+    bool has_candidates = false;
 
     compare->told_ms = clock_monotonic_ms();
     if (!compare_check_slot(compare, err) ||
-        !database_diff_first_look(compare->diff, &has_suspects, err)) {
+        !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }
-    return !has_suspects || (compare_check_slot(compare, err) &&
-                             compare_await_debezium(compare, compare->diff->source.now_ms, err) &&
-                             compare_check_slot(compare, err) && compare_await_job(compare, err) &&
-                             database_diff_second_look(compare->diff, err));
+    return !has_candidates ||
+           (compare_check_slot(compare, err) &&
+            compare_await_debezium(compare, compare->diff->source.now_ms, err) &&
+            compare_check_slot(compare, err) && compare_await_job(compare, err) &&
+            diff_second_look(compare->diff, err));
 }
 
 bool compare_run(struct survey *survey, bool is_repair, struct err *err)
@@ -173,12 +174,11 @@ bool compare_run(struct survey *survey, bool is_repair, struct err *err)
     bool is_judged;
 
     /* The databases come first: they answer at once, where a broker that is away takes a minute. */
-    ok = ok && database_diff_ask_source(compare.diff, err) && compare_ask_topics(&compare, err) &&
+    ok = ok && diff_ask_source(compare.diff, err) && compare_ask_topics(&compare, err) &&
          compare_list(&compare, err) &&
-         (survey->line.table_count > 0 ||
-          database_diff_list_others(compare.diff, &compare.others, err));
+         (survey->line.table_count > 0 || diff_list_others(compare.diff, &compare.others, err));
     is_judged = ok && compare_judge(&compare, err);
-    ok = is_judged && (!survey->line.yes || database_diff_repair(compare.diff, err));
+    ok = is_judged && (!survey->line.yes || diff_repair(compare.diff, err));
     if (is_judged) { /* also after an error: some rows may have been written */
         survey->code = compare_report(&compare);
     }

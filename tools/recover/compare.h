@@ -1,7 +1,6 @@
 /* What `compare` and `repair` share. A run goes so:
  *
- *     compare_list ─► the command chooses tables ─► compare_judge ─► (database_diff_repair)
- *                                                                          ─► compare_report
+ *     compare_list ─► the command chooses ─► compare_judge ─► (diff_repair) ─► compare_report
  *
  * compare.c has the run, compare_wait.c its waits, and compare_report.c its answer. The work in the
  * two databases is behind compare/diff.h. Main thread. */
@@ -12,7 +11,7 @@
 #include "recover/survey.h"
 
 /* What the last run with a table has found. It outlasts the run, for --watch and its metrics. */
-struct compare_memory {
+struct watch_state {
     char *topic;
     bool is_compared;
     int64_t rows, unjudged;
@@ -26,11 +25,11 @@ struct compare_memory {
 
 struct compare {
     struct survey *survey;
-    struct database_diff *diff;
+    struct diff *diff;
     bool is_repair;
     struct strlist others; /* the source's tables that the job doesn't fill */
-    struct compare_memory *memories;
-    size_t memory_count;
+    struct watch_state *states;
+    size_t state_count;
     int64_t told_ms; /* when progress was last shown */
 
     /* compare_wait.c */
@@ -60,7 +59,7 @@ MUST_CHECK bool compare_judge(struct compare *compare, struct err *err);
 MUST_CHECK bool compare_run(struct survey *survey, bool is_repair, struct err *err);
 
 /* The topic's, which is added if it is new. Valid until the next call. */
-struct compare_memory *compare_memory_of(struct compare *compare, const char *topic);
+struct watch_state *watch_state_of(struct compare *compare, const char *topic);
 
 /* Shows the line on stderr, unless progress was shown a few seconds ago. */
 void compare_tell(struct compare *compare, const char *format, ...)

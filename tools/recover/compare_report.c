@@ -29,7 +29,7 @@ static bool table_is_refused(const struct compare *compare, const struct diff_ta
 /* The rows that are known to differ now. */
 static int64_t table_left(const struct diff_table *table)
 {
-    return diff_total(table->counts) - diff_total(table->written) - table->overtaken;
+    return diff_total(table->counts) - diff_total(table->written) - table->changed_meanwhile;
 }
 
 /* ---- for people ---- */
@@ -135,7 +135,7 @@ static void report_repair(const struct compare *compare, const struct diff_table
         strbuf_add(&line, "%s", diff_total(counts) == 0 ? "no row written" : "");
         result_add_counts(&line, counts, command->yes ? WRITTEN_WORDS : PLANNED_WORDS);
         result_add_rows(&line, kept, "kept, which only --delete deletes");
-        result_add_rows(&line, table->overtaken, "changed meanwhile");
+        result_add_rows(&line, table->changed_meanwhile, "changed meanwhile");
         result_add_rows(&line, table->refused, "refused, as ");
         strbuf_add(&line, "%s", table->refused > 0 ? table->refused_why : "");
     }
@@ -188,7 +188,7 @@ static void report_others(const struct compare *compare)
 
 static void report_text(const struct compare *compare)
 {
-    const struct database_diff *diff = compare->diff;
+    const struct diff *diff = compare->diff;
     char number[NUMBER_SIZE];
     int width = (int)strlen("table  rows");
     int64_t planned = 0;
@@ -216,7 +216,7 @@ static void report_text(const struct compare *compare)
     for (size_t i = 0; i < diff->count; i++) {
         if (diff->tables[i].is_chosen) {
             report_details(compare, &diff->tables[i]);
-            planned += diff->tables[i].refusal == NULL ? diff->tables[i].suspects.count : 0;
+            planned += diff->tables[i].refusal == NULL ? diff->tables[i].candidates.count : 0;
         }
     }
     report_others(compare);
@@ -289,8 +289,8 @@ static void json_table(const struct compare *compare, const struct diff_table *t
         }
     }
     if (compare->is_repair) {
-        printf(",\"changed_meanwhile\":%" PRId64 ",\"refused_rows\":%" PRId64, table->overtaken,
-               table->refused);
+        printf(",\"changed_meanwhile\":%" PRId64 ",\"refused_rows\":%" PRId64,
+               table->changed_meanwhile, table->refused);
         json_member("refused_rows_why", table->refused_why);
         json_member("refusal", table_is_refused(compare, table) ? table->refusal : NULL);
     }
@@ -299,7 +299,7 @@ static void json_table(const struct compare *compare, const struct diff_table *t
 
 static void report_json(const struct compare *compare, int code)
 {
-    const struct database_diff *diff = compare->diff;
+    const struct diff *diff = compare->diff;
     const char *between = "";
 
     printf("{\"exit_code\":%d,\"tables\":[", code);
@@ -319,14 +319,14 @@ static void report_json(const struct compare *compare, int code)
 
 static void report_remember(struct compare *compare, const struct diff_table *table)
 {
-    struct compare_memory *memory = compare_memory_of(compare, table->topic);
+    struct watch_state *state = watch_state_of(compare, table->topic);
 
-    memory->is_compared = table_is_judged(table);
-    memory->rows = table->rows;
-    memory->unjudged = table->changing + table->filtered;
-    memory->repaired += diff_total(table->written);
+    state->is_compared = table_is_judged(table);
+    state->rows = table->rows;
+    state->unjudged = table->changing + table->filtered;
+    state->repaired += diff_total(table->written);
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
-        memory->left[kind] = table->counts[kind] - table->written[kind];
+        state->left[kind] = table->counts[kind] - table->written[kind];
     }
 }
 
@@ -334,7 +334,7 @@ static void report_remember(struct compare *compare, const struct diff_table *ta
  * a refusal come first, since a plan that was only shown is a success. */
 int compare_report(struct compare *compare)
 {
-    const struct database_diff *diff = compare->diff;
+    const struct diff *diff = compare->diff;
     bool differs = false;
     int code = 0;
 
@@ -406,12 +406,12 @@ static void metric_add(struct buffer *text, const char *job, const struct diff_t
 static void metrics_add_table(struct buffer *text, struct compare *compare,
                               const struct diff_table *table, enum table_metric metric)
 {
-    const struct compare_memory *memory = compare_memory_of(compare, table->topic);
+    const struct watch_state *state = watch_state_of(compare, table->topic);
     const char *job = compare->survey->config->job_name;
-    const int64_t values[METRICS] = {memory->is_compared ? 1 : 0, memory->rows, memory->unjudged, 0,
-                                     memory->repaired};
+    const int64_t values[METRICS] = {state->is_compared ? 1 : 0, state->rows, state->unjudged, 0,
+                                     state->repaired};
 
-    if (metric != METRIC_COMPARED && !memory->is_compared) {
+    if (metric != METRIC_COMPARED && !state->is_compared) {
         return;
     }
     if (metric != METRIC_DIFFERING) {
@@ -419,7 +419,7 @@ static void metrics_add_table(struct buffer *text, struct compare *compare,
         return;
     }
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
-        metric_add(text, job, table, metric, KIND_WORDS[kind], memory->left[kind]);
+        metric_add(text, job, table, metric, KIND_WORDS[kind], state->left[kind]);
     }
 }
 

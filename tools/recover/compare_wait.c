@@ -170,7 +170,7 @@ static bool compare_ask_lag(struct compare *compare, int64_t *lag_out,
 {
     const struct survey_side *inputs = &compare->survey->partitions[SIDE_INPUTS];
     struct shared_offsets written = {0};
-    bool ok = database_diff_ask_offsets(compare->diff, &written, err);
+    bool ok = diff_ask_offsets(compare->diff, &written, err);
 
     *lag_out = 0;
     *behind_out = NULL;
@@ -270,7 +270,7 @@ static bool compare_read_newest(struct compare *compare, struct err *err)
 bool compare_await_replay(void *arg, struct err *err)
 {
     struct compare *compare = arg;
-    const struct postgres_server *source = &compare->diff->source;
+    const struct server_facts *source = &compare->diff->source;
     int64_t begun_ms = clock_monotonic_ms();
 
     if (!source->is_standby) {
@@ -279,7 +279,7 @@ bool compare_await_replay(void *arg, struct err *err)
     if (!compare_read_newest(compare, err)) {
         return false;
     }
-    while (database_diff_ask_source(compare->diff, err)) {
+    while (diff_ask_source(compare->diff, err)) {
         if (!source->is_standby ||
             (source->replay_lsn >= compare->newest.lsn &&
              (source->replay_ms == 0 || source->replay_ms >= compare->newest.ms))) {
