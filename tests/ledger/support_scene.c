@@ -14,25 +14,6 @@
 
 enum { LOG_SIZE = 8192 };
 
-struct ledger *scene_ledger;
-
-int scene_setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    scene_ledger = must_open(&place);
-    must_start(scene_ledger, "0000000a");
-    return 0;
-}
-
-int scene_teardown(void **state)
-{
-    (void)state;
-    ledger_close(scene_ledger);
-    place_remove(&place);
-    return 0;
-}
-
 static char *replace_all(char *text, char from, char to)
 {
     for (char *at = text; (at = strchr(at, from)) != NULL;) {
@@ -60,8 +41,8 @@ static void scene_make_table(const struct scene *scene)
     tell(&place, "DROP TABLE IF EXISTS t; "
                  "DELETE FROM oncesink_state WHERE kind IN ('source', 'deletes')");
     if (scene->schema != 0) {
-        ledger_close(scene_ledger);
-        scene_ledger = NULL;
+        ledger_close(ledger);
+        ledger = NULL;
         place_remove(&place);
         place_make(&place);
         ledger_close(must_open(&place));
@@ -74,8 +55,8 @@ static void scene_make_table(const struct scene *scene)
         tell(&place, scene->before);
     }
     if (scene->schema != 0) {
-        scene_ledger = must_open(&place);
-        must_start(scene_ledger, "0000000a");
+        ledger = must_open(&place);
+        must_start(ledger, "0000000a");
     }
     if (scene->upgraded != NULL) {
         tell(&place, scene->upgraded);
@@ -133,7 +114,7 @@ static const char *scene_run(const struct scene *scene, bool is_one_by_one, char
         inputs[count].after_ms = scene->is_one_millisecond ? -(int64_t)count : 0;
     }
     dup2(file, STDERR_FILENO);
-    answer = run_table_job(scene_ledger, &job, inputs, count);
+    answer = run_table_job(ledger, &job, inputs, count);
     dup2(true_stderr, STDERR_FILENO);
     assert_true(pread(file, log, LOG_SIZE - 1, 0) >= 0);
     close(true_stderr);

@@ -6,6 +6,7 @@
 #ifndef SUPPORT_SCENE_H
 #define SUPPORT_SCENE_H
 
+#include "support_started.h"
 #include "support_user_sql.h"
 
 enum { SCENE_RECORDS_MAX = 8, SCENE_WARNINGS_MAX = 3 };
@@ -48,10 +49,5 @@ struct scene {
 /* Plays the scene with this table and these other members. A failure names the line. */
 #define PLAY(...) scene_play(&(struct scene){.table = __VA_ARGS__}, __FILE__, __LINE__)
 void scene_play(const struct scene *scene, const char *file, int line);
-
-/* For a group of tests, which share a ledger. */
-extern struct ledger *scene_ledger;
-int scene_setup(void **state);
-int scene_teardown(void **state);
 
 #endif

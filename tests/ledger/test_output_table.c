@@ -1,5 +1,6 @@
 /* What output.table does to a table of the ledger. */
 #include "support_ledger.h"
+#include "support_started.h"
 #include "support_user_sql.h"
 
 #include <setjmp.h>
@@ -10,25 +11,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct ledger *ledger;
-
-static int setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    ledger = must_open(&place);
-    must_start(ledger, "0000000a");
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    ledger_close(ledger);
-    place_remove(&place);
-    return 0;
-}
 
 #define ORDER(k, v)                                                                                \
     {                                                                                              \
@@ -293,21 +275,30 @@ static void mistakes_are_named(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_new_table_takes_any_record, setup, teardown),
-        cmocka_unit_test_setup_teardown(without_a_primary_key_each_record_is_a_row, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_record_without_a_value_has_no_field, setup, teardown),
-        cmocka_unit_test_setup_teardown(with_the_offset_in_its_key_too, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_last_record_of_a_key_counts, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_unique_value_may_move_to_another_key, setup, teardown),
-        cmocka_unit_test_setup_teardown(several_columns_are_json_fields_of_the_key, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_table_may_mirror_a_compacted_topic, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_doesnt_fit_is_set_aside_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_missing_field_gets_the_default, setup, teardown),
-        cmocka_unit_test_setup_teardown(each_topic_may_have_a_table, setup, teardown),
-        cmocka_unit_test_setup_teardown(triggers_go_along, setup, teardown),
-        cmocka_unit_test_setup_teardown(mistakes_are_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_table_takes_any_record, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(without_a_primary_key_each_record_is_a_row, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_record_without_a_value_has_no_field, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(with_the_offset_in_its_key_too, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(the_last_record_of_a_key_counts, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_unique_value_may_move_to_another_key, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(several_columns_are_json_fields_of_the_key, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_table_may_mirror_a_compacted_topic, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(what_doesnt_fit_is_set_aside_at_once, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_missing_field_gets_the_default, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(each_topic_may_have_a_table, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(triggers_go_along, started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(mistakes_are_named, started_setup, started_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* What output.table makes of records: in which order rows change, and which row a record has. */
 #include "support_ledger.h"
+#include "support_started.h"
 #include "support_user_sql.h"
 
 #include <setjmp.h>
@@ -10,25 +11,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct ledger *ledger;
-
-static int setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    ledger = must_open(&place);
-    must_start(ledger, "0000000a");
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    ledger_close(ledger);
-    place_remove(&place);
-    return 0;
-}
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
@@ -233,20 +215,27 @@ static void a_table_of_an_earlier_release_keeps_its_whole_keys(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(rows_change_in_the_records_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(rows_change_in_the_records_order, started_setup,
+                                        started_teardown),
         cmocka_unit_test_setup_teardown(
-            the_newest_record_of_a_key_wins_in_whichever_partition_it_is, setup, teardown),
-        cmocka_unit_test_setup_teardown(within_a_partition_only_the_offset_counts, setup, teardown),
+            the_newest_record_of_a_key_wins_in_whichever_partition_it_is, started_setup,
+            started_teardown),
+        cmocka_unit_test_setup_teardown(within_a_partition_only_the_offset_counts, started_setup,
+                                        started_teardown),
         cmocka_unit_test_setup_teardown(an_older_batch_of_another_partition_changes_no_newer_row,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(change_records_become_rows, setup, teardown),
-        cmocka_unit_test_setup_teardown(columns_may_be_those_of_the_envelope, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_row_may_have_fields_named_like_the_envelopes, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(text_columns_have_what_the_json_has, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_text_key_may_be_an_object, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_table_of_an_earlier_release_keeps_its_whole_keys, setup,
-                                        teardown),
+                                        started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(change_records_become_rows, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(columns_may_be_those_of_the_envelope, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_row_may_have_fields_named_like_the_envelopes,
+                                        started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(text_columns_have_what_the_json_has, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_text_key_may_be_an_object, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_table_of_an_earlier_release_keeps_its_whole_keys,
+                                        started_setup, started_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

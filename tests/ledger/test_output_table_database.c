@@ -1,5 +1,6 @@
 /* The rows that output.table makes for a database. */
 #include "support_ledger.h"
+#include "support_started.h"
 #include "support_user_sql.h"
 
 #include "base/strbuf.h"
@@ -14,25 +15,6 @@
 #include <cmocka.h>
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
-
-static struct ledger *ledger;
-
-static int setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    ledger = must_open(&place);
-    must_start(ledger, "0000000a");
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    ledger_close(ledger);
-    place_remove(&place);
-    return 0;
-}
 
 /* A catalog's answer about a table whose columns, with blanks between them, are of the type text.
  * Those that begin with a * are its primary key, and a : begins another type. It holds until the
@@ -262,7 +244,7 @@ static void rows_that_were_made_ahead_are_made_again_for_a_changed_table(void **
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, started_setup, started_teardown)
     const struct CMUnitTest tests[] = {
         TEST(each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger),
         TEST(one_odd_string_costs_no_other_field),

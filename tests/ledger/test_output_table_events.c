@@ -385,5 +385,5 @@ int main(void)
         cmocka_unit_test(a_retried_change_of_a_key_spares_a_row_that_was_deleted_later),
     };
 
-    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
 }

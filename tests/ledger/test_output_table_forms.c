@@ -79,5 +79,5 @@ int main(void)
         cmocka_unit_test(a_record_that_only_resembles_the_first_one_is_looked_at_anew),
     };
 
-    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
 }

@@ -155,5 +155,5 @@ int main(void)
         cmocka_unit_test(the_corrections_hold_for_a_table_of_0_2_too),
     };
 
-    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
 }

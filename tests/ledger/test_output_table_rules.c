@@ -386,5 +386,5 @@ int main(void)
         cmocka_unit_test(a_flattened_event_is_known_by_its_headers),
     };
 
-    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
 }

@@ -101,7 +101,7 @@ static void sql_gets_typed_keys_and_values(void **state)
                 "typed_value || ' ' || (value ->> 'd') FROM batch_changes"};
 
     (void)state;
-    assert_string_equal(run_sql(scene_ledger, &TEXT, INPUTS, 3),
+    assert_string_equal(run_sql(ledger, &TEXT, INPUTS, 3),
                         "out {\"d\":\"1970-01-02\"}={\"d\":\"2026-12-24\"} 20811\n"
                         "out plain*={\"d\":20811} 20811\nout gone*=NULL\n");
 }
@@ -187,8 +187,8 @@ static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(v
     const struct sql_input input = {.value = "{\"a\":1,\"b\":2}"};
 
     (void)state;
-    assert_string_equal(run_table_job(scene_ledger, &job, &input, 1), "");
-    assert_string_equal(run_table_job(scene_ledger, &job, &input, 1), "");
+    assert_string_equal(run_table_job(ledger, &job, &input, 1), "");
+    assert_string_equal(run_table_job(ledger, &job, &input, 1), "");
     assert_int_equal(ask_integer(&place, "SELECT sum(b) FROM own"), 4);
 }
 
@@ -228,5 +228,5 @@ int main(void)
         cmocka_unit_test(an_empty_column_is_named_once_however_small_the_batches_are),
     };
 
-    return cmocka_run_group_tests(tests, scene_setup, scene_teardown);
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
 }

@@ -1,5 +1,6 @@
 /* The SQL that --check prints for output.table. */
 #include "support_ledger.h"
+#include "support_started.h"
 #include "support_user_sql.h"
 
 #include <setjmp.h>
@@ -10,25 +11,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct ledger *ledger;
-
-static int setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    ledger = must_open(&place);
-    must_start(ledger, "0000000a");
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    ledger_close(ledger);
-    place_remove(&place);
-    return 0;
-}
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
@@ -203,7 +185,7 @@ static void it_fills_a_table_as_the_job_does(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, started_setup, started_teardown)
     const struct CMUnitTest tests[] = {
         TEST(the_text_is_for_people),
         TEST(the_text_has_the_definition_that_the_file_has),

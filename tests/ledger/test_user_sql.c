@@ -2,6 +2,7 @@
  * text and what comes of it, as text. */
 #include "ledger/ledger_edit.h"
 #include "support_ledger.h"
+#include "support_started.h"
 #include "support_user_sql.h"
 
 #include "protocol/packed_headers.h"
@@ -15,25 +16,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-static struct ledger *ledger;
-
-static int setup(void **state)
-{
-    (void)state;
-    place_make(&place);
-    ledger = must_open(&place);
-    must_start(ledger, "0000000a");
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    ledger_close(ledger);
-    place_remove(&place);
-    return 0;
-}
 
 /* Runs the text over the values, which go by turns into the two partitions, with keys k0, k1, … */
 static const char *try_it(const char *sql, const char *const *values)
@@ -534,34 +516,47 @@ static void nothing_stays_of_a_mistake(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(checks_outputs_and_a_table_agree, setup, teardown),
-        cmocka_unit_test_setup_teardown(rows_name_topic_partition_headers_and_time, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(output_takes_what_batch_gives, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_index_that_another_version_made_is_named, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(headers_are_set_added_and_removed, setup, teardown),
-        cmocka_unit_test_setup_teardown(lists_are_taken_apart, setup, teardown),
-        cmocka_unit_test_setup_teardown(large_numbers_keep_their_digits, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_record_leaves_after_the_statement, setup, teardown),
-        cmocka_unit_test_setup_teardown(views_and_triggers_are_made_anew, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_table_grows_with_its_definition, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_short_view_gives_way, setup, teardown),
-        cmocka_unit_test_setup_teardown(mistakes_are_named, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_statement_is_shown_up_to_a_whole_letter, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_statement_that_takes_too_much_memory_is_ended, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(an_index_of_a_large_table_can_be_stopped, setup, teardown),
-        cmocka_unit_test_setup_teardown(another_definition_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(checks_outputs_and_a_table_agree, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(rows_name_topic_partition_headers_and_time, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(output_takes_what_batch_gives, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(an_index_that_another_version_made_is_named, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(headers_are_set_added_and_removed, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(lists_are_taken_apart, started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(large_numbers_keep_their_digits, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_record_leaves_after_the_statement, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(views_and_triggers_are_made_anew, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_table_grows_with_its_definition, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_short_view_gives_way, started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(mistakes_are_named, started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(a_statement_is_shown_up_to_a_whole_letter, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_statement_that_takes_too_much_memory_is_ended,
+                                        started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(an_index_of_a_large_table_can_be_stopped, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(another_definition_is_refused, started_setup,
+                                        started_teardown),
         cmocka_unit_test_setup_teardown(a_trigger_with_the_name_of_a_table_is_not_taken_for_it,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_table_may_have_more_columns_than_the_text, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_new_table_says_what_it_lacks, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_column_that_sqlite_wouldnt_fill_is_refused, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_unique_index_is_another_one, setup, teardown),
-        cmocka_unit_test_setup_teardown(nothing_stays_of_a_mistake, setup, teardown),
+                                        started_setup, started_teardown),
+        cmocka_unit_test_setup_teardown(a_table_may_have_more_columns_than_the_text, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_new_table_says_what_it_lacks, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_column_that_sqlite_wouldnt_fill_is_refused, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(a_unique_index_is_another_one, started_setup,
+                                        started_teardown),
+        cmocka_unit_test_setup_teardown(nothing_stays_of_a_mistake, started_setup,
+                                        started_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
