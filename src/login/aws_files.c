@@ -105,7 +105,7 @@ static char *value_in(const char *line, size_t size, const char *name)
     return begin < end ? mem_print("%.*s", (int)(end - begin), begin) : NULL;
 }
 
-/* Of a setting that is there twice the last one counts. name NULL: "" if the section is there. */
+/* Of a setting that is there twice the last one counts. */
 static char *find(const struct aws_file *file, const char *profile, const char *name)
 {
     bool is_ours = false;
@@ -116,10 +116,7 @@ static char *find(const struct aws_file *file, const char *profile, const char *
         size = strcspn(line, "\n");
         if (*line == '[') {
             is_ours = is_section(line, size, profile);
-            if (is_ours && name == NULL) {
-                return mem_text("");
-            }
-        } else if (is_ours && name != NULL && strchr("#; \t", *line) == NULL) {
+        } else if (is_ours && strchr("#; \t", *line) == NULL) {
             char *value = value_in(line, size, name);
 
             if (value != NULL) {
@@ -137,12 +134,4 @@ char *aws_files_value(const struct aws_files *files, const char *profile, const 
     char *value = find(&files->credentials, profile, name);
 
     return value != NULL ? value : find(&files->config, profile, name);
-}
-
-bool aws_files_has(const struct aws_files *files, const char *profile)
-{
-    char *found = aws_files_value(files, profile, NULL);
-
-    free(found);
-    return found != NULL;
 }

@@ -29,7 +29,4 @@ void aws_files_deinit(struct aws_files *files);
  * empty. The caller frees it. */
 char *aws_files_value(const struct aws_files *files, const char *profile, const char *name);
 
-/* One of the files has this profile. */
-bool aws_files_has(const struct aws_files *files, const char *profile);
-
 #endif

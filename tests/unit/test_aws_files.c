@@ -62,15 +62,26 @@ static void a_value_is_that_of_its_profile(void **state)
     }
 }
 
+static bool has_login(const struct aws_files *files, const char *profile)
+{
+    char *key = aws_files_value(files, profile, "aws_access_key_id");
+    char *command = aws_files_value(files, profile, "credential_process");
+    bool has = key != NULL || command != NULL;
+
+    free(key);
+    free(command);
+    return has;
+}
+
 static void a_profile_may_be_in_either_file(void **state)
 {
     const struct aws_files files = {.credentials.text = credentials, .config.text = config};
 
     (void)state;
-    assert_true(aws_files_has(&files, "copy"));
-    assert_true(aws_files_has(&files, "two words"));
-    assert_false(aws_files_has(&files, "nobody"));
-    assert_false(aws_files_has(&(struct aws_files){0}, "default"));
+    assert_true(has_login(&files, "copy"));
+    assert_true(has_login(&files, "two words"));
+    assert_false(has_login(&files, "nobody"));
+    assert_false(has_login(&(struct aws_files){0}, "default"));
 }
 
 int main(void)
