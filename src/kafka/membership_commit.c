@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* The group has changed, and will tell. */
+/* These errors mean a rebalance, or a lost membership. */
 static bool is_of_group(rd_kafka_resp_err_t code)
 {
     return code == RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION ||
