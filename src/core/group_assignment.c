@@ -2,6 +2,7 @@
 #include "core/group_assignment.h"
 
 #include "base/mem.h"
+#include "base/search.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,25 +21,20 @@ void group_assignment_deinit(struct group_assignment *assignment)
 static size_t find(const struct group_assignment *assignment, const char *topic, int32_t partition,
                    bool *is_there)
 {
-    size_t from = 0;
-    size_t until = assignment->count;
+    struct search search = {.until = assignment->count};
 
     *is_there = false;
-    while (from < until && !*is_there) {
-        size_t middle = from + (until - from) / 2;
-        const struct assigned_partition *item = &assignment->items[middle];
+    while (search_next(&search)) {
+        const struct assigned_partition *item = &assignment->items[search.at];
         int order = strcmp(item->topic, topic);
 
         if (order == 0 && item->partition == partition) {
             *is_there = true;
-            from = middle;
-        } else if (order < 0 || (order == 0 && item->partition < partition)) {
-            from = middle + 1;
-        } else {
-            until = middle;
+            break;
         }
+        search_narrow(&search, order < 0 || (order == 0 && item->partition < partition));
     }
-    return from;
+    return search.at;
 }
 
 enum assignment_state group_assignment_state(const struct group_assignment *assignment,

@@ -36,11 +36,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum {
-    LOOK_STEP_MS = 40,
-    SETTLE_MS = 1000,
-    SETTLE_REPLICATED_MS = 3000,
-};
+enum { LOOK_STEP_MS = 40 };
 
 /* ---- the settle wait with the read-back in it ---- */
 

@@ -7,6 +7,9 @@
 
 #include "core/recovery.h"
 
+/* The defaults of recovery.settle.ms, for outputs with one replica and with more. */
+enum { SETTLE_MS = 1000, SETTLE_REPLICATED_MS = 3000 };
+
 /* At start, the outputs being arranged and the ledger's rows known: looks through the tail of every
  * output that this process hasn't looked at (transactional: learns its end only, the mark tells the
  * rest). With an unsettled batch it waits (R3, the settle wait) and reads the batch back: phase

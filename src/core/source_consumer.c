@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "kafka/client_reaper.h"
 
 #include <assert.h>
@@ -131,19 +132,12 @@ static int compare(const struct source_partition *left, const char *topic, int32
 /* Where it is, or belongs. */
 static size_t place_of(const struct source *source, const char *topic, int32_t partition)
 {
-    size_t low = 0;
-    size_t high = source->partition_count;
+    struct search search = {.until = source->partition_count};
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (compare(source->partitions[middle], topic, partition) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    while (search_next(&search)) {
+        search_narrow(&search, compare(source->partitions[search.at], topic, partition) < 0);
     }
-    return high;
+    return search.at;
 }
 
 struct source_partition *source_find(const struct source *source, const char *topic,

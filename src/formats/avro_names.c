@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/search.h"
 
 static const char *const KIND_NAMES[] = {
     [AVRO_NULL] = "null",
@@ -63,21 +64,15 @@ static int compare_parts(const void *a, const void *b)
 const struct avro_part *avro_part_named(const struct avro_type *type, yyjson_val *name)
 {
     const char *text = yyjson_get_str(name);
-    uint32_t low = 0;
-    uint32_t high = text == NULL ? 0 : type->count;
+    struct search search = {.until = text == NULL ? 0 : type->count};
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        int order = compare_name(text, yyjson_get_len(name), type->by_name[middle]);
+    while (search_next(&search)) {
+        int order = compare_name(text, yyjson_get_len(name), type->by_name[search.at]);
 
         if (order == 0) {
-            return type->by_name[middle];
+            return type->by_name[search.at];
         }
-        if (order < 0) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
+        search_narrow(&search, order > 0);
     }
     return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/search.h"
 #include "base/strbuf.h"
 
 #include <assert.h>
@@ -290,18 +291,12 @@ static void table_warn_of_unsafe(struct postgres_table *table, const struct post
 /* The index of the table with that name, or else where it would be. */
 static size_t tables_search(const struct postgres_tables *tables, const char *name)
 {
-    size_t low = 0;
+    struct search search = {.until = tables->count};
 
-    for (size_t high = tables->count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-
-        if (strcmp(tables->items[middle]->asked, name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    while (search_next(&search)) {
+        search_narrow(&search, strcmp(tables->items[search.at]->asked, name) < 0);
     }
-    return low;
+    return search.at;
 }
 
 /* Adds the table if it is new. */

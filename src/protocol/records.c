@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/search.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -236,20 +237,15 @@ void records_prefetch(const struct records *records, size_t index)
 /* How many records stand before that place. */
 static size_t records_before(const struct records *records, size_t range, int64_t offset)
 {
-    size_t low = 0;
-    size_t high = records->count;
+    struct search search = {.until = records->count};
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const struct input_record *record = &records->items[middle];
+    while (search_next(&search)) {
+        const struct input_record *record = &records->items[search.at];
 
-        if (record->range < range || (record->range == range && record->offset < offset)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+        search_narrow(&search,
+                      record->range < range || (record->range == range && record->offset < offset));
     }
-    return low;
+    return search.at;
 }
 
 int64_t records_find(const struct records *records, size_t range, int64_t offset)

@@ -1,5 +1,7 @@
 #include "protocol/shared_offsets.h"
 
+#include "base/search.h"
+
 #include <stdlib.h>
 
 void shared_offsets_deinit(struct shared_offsets *offsets)
@@ -15,19 +17,15 @@ void shared_offsets_deinit(struct shared_offsets *offsets)
 static size_t offsets_place(const struct shared_offsets *offsets, const char *topic,
                             int32_t partition)
 {
-    size_t low = 0;
+    struct search search = {.until = offsets->count};
 
-    for (size_t high = offsets->count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(offsets->items[middle].topic, topic);
+    while (search_next(&search)) {
+        int order = strcmp(offsets->items[search.at].topic, topic);
 
-        if (order < 0 || (order == 0 && offsets->items[middle].partition < partition)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+        search_narrow(&search,
+                      order < 0 || (order == 0 && offsets->items[search.at].partition < partition));
     }
-    return low;
+    return search.at;
 }
 
 struct shared_offset *shared_offsets_find(const struct shared_offsets *offsets, const char *topic,

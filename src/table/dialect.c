@@ -1,11 +1,10 @@
 #include "table/dialect.h"
 
+#include "base/count.h"
 #include "protocol/rows.h"
 #include "table/ddl.h"
 
 #include <strings.h>
-
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 /* ---- the types of existing columns ---- */
 

@@ -1,12 +1,11 @@
 #include "table/table_def.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
 
 #include <ctype.h>
 #include <strings.h>
 #include <yyjson.h>
-
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 /* ---- reading ---- */
 

@@ -1,6 +1,7 @@
 #include "table/target.h"
 
 #include "base/log.h"
+#include "base/search.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "protocol/rows.h"
@@ -139,30 +140,25 @@ void targets_free(struct targets *targets)
 struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
 {
     struct target *target;
-    size_t low = 0;
+    struct search search = {.until = targets->topic_count};
 
-    for (size_t high = targets->topic_count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(targets->topics[middle]->topic, topic);
+    while (search_next(&search)) {
+        int order = strcmp(targets->topics[search.at]->topic, topic);
 
         if (order == 0) {
-            return targets->topics[middle];
+            return targets->topics[search.at];
         }
-        if (order < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+        search_narrow(&search, order < 0);
     }
     target = targets_add(targets, topic);
     strlist_add(&target->topics, mem_text(topic));
     targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
-    memmove(&targets->topics[low + 1], &targets->topics[low],
-            (targets->topic_count++ - low) * sizeof(*targets->topics));
-    targets->topics[low] = mem_zero(sizeof(**targets->topics));
-    targets->topics[low]->topic = target->topics.items[target->topics.count - 1];
-    targets->topics[low]->target = target;
-    return targets->topics[low];
+    memmove(&targets->topics[search.at + 1], &targets->topics[search.at],
+            (targets->topic_count++ - search.at) * sizeof(*targets->topics));
+    targets->topics[search.at] = mem_zero(sizeof(**targets->topics));
+    targets->topics[search.at]->topic = target->topics.items[target->topics.count - 1];
+    targets->topics[search.at]->target = target;
+    return targets->topics[search.at];
 }
 
 struct target *targets_find(struct targets *targets, const char *topic)

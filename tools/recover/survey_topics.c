@@ -3,8 +3,9 @@
 
 #include "base/mem.h"
 #include "config/config_inputs.h"
-#include "config/config_tools.h"
 #include "config/config_list.h"
+#include "config/config_tools.h"
+#include "core/keeper_ledger.h"
 #include "core/topics.h"
 #include "kafka/client_cluster.h"
 #include "kafka/route.h"
@@ -17,11 +18,7 @@
 #include <string.h>
 #include <time.h>
 
-enum {
-    ANSWER_MS = 10000,
-    SETTLE_MS = 1000,
-    SETTLE_REPLICATED_MS = 3000,
-};
+enum { ANSWER_MS = 10000 };
 
 /* ---- topics ---- */
 

@@ -4,6 +4,7 @@
  * What can go wrong is only the writing: no permission, no room. */
 #include "parts/status/metrics.h"
 
+#include "base/count.h"
 #include "base/mem.h"
 
 #include <errno.h>
@@ -100,8 +101,6 @@ static const struct {
     {"gap", LEDGER_FIGURE_GAP},           {"topic", LEDGER_FIGURE_TOPIC},
     {"mark", LEDGER_FIGURE_MARK},         {"failure", LEDGER_FIGURE_FAILURE},
 };
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static void print_family(FILE *out, const char *name, enum metric_type type, const char *help)
 {
