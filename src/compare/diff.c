@@ -146,21 +146,11 @@ bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets, struct 
 
 /* ---- the list of tables ---- */
 
-static const struct source_table *diff_find_note(const struct diff *diff, const char *topic)
-{
-    for (size_t i = 0; i < diff->source_topics.count; i++) {
-        if (strcmp(diff->source_topics.items[i].topic, topic) == 0) {
-            return &diff->source_topics.items[i].source;
-        }
-    }
-    return NULL;
-}
-
 /* Without a row in oncesink_source, the topic's name tells the table: PREFIX.SCHEMA.TABLE. */
 static void diff_table_init(struct diff_table *table, const struct diff *diff, const char *topic,
                             const struct target *target)
 {
-    const struct source_table *source_table = diff_find_note(diff, topic);
+    const struct source_table *source_table = source_topics_find(&diff->source_topics, topic);
     bool is_named = source_table != NULL && source_table->table[0] != '\0';
     char *schema = is_named ? mem_text(source_table->schema) : config_table_name("{schema}", topic);
     char *name = is_named ? mem_text(source_table->table) : config_table_name("{table}", topic);

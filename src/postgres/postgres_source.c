@@ -17,6 +17,16 @@ void source_topics_deinit(struct source_topics *topics)
     *topics = (struct source_topics){0};
 }
 
+struct source_table *source_topics_find(const struct source_topics *topics, const char *topic)
+{
+    for (size_t i = 0; i < topics->count; i++) {
+        if (strcmp(topics->items[i].topic, topic) == 0) {
+            return &topics->items[i].source;
+        }
+    }
+    return NULL;
+}
+
 static bool postgres_source_find_table(struct postgres *postgres, bool *is_there_out,
                                        struct err *err)
 {

@@ -20,6 +20,9 @@ struct source_topics {
 
 void source_topics_deinit(struct source_topics *topics);
 
+/* NULL = the topic has no row. */
+struct source_table *source_topics_find(const struct source_topics *topics, const char *topic);
+
 /* Begins a transaction in which no other member changes the job's rows. Creates the table if it is
  * missing. */
 MUST_CHECK bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err);

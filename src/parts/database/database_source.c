@@ -5,16 +5,6 @@
 
 #include "postgres/postgres_source.h"
 
-static struct source_table *source_topics_find(struct source_topics *topics, const char *topic)
-{
-    for (size_t i = 0; i < topics->count; i++) {
-        if (strcmp(topics->items[i].topic, topic) == 0) {
-            return &topics->items[i].source;
-        }
-    }
-    return NULL;
-}
-
 static bool source_publish_topic(struct database *database, struct topic_target *topic,
                                  struct source_topics *found, struct err *err)
 {
