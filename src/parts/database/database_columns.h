@@ -20,11 +20,17 @@ struct database_columns {
 MUST_CHECK bool database_columns_load(const struct database_columns *columns,
                                       const struct batch *batch, struct err *err);
 
+/* The same for one target of output.table. */
+MUST_CHECK bool database_columns_load_target(const struct database_columns *columns,
+                                             struct target *target, struct err *err);
+
 /* Calls `warn` for each of the job's tables that has a foreign key to another one of them. Only one
  * process can write a parent before its child. */
 MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns *columns,
                                                    void (*warn)(void *arg, const char *text),
                                                    void *arg, struct err *err);
+
+/* ---- database_columns_ddl.c ---- */
 
 /* After output_table_needs_ddl: creates or alters the tables and columns, and commits that.
  * ERR_SETTINGS: a table is missing, and output.create.tables isn't set. */
@@ -46,6 +52,8 @@ MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct tar
 /* ERR_SETTINGS for a target whose table is missing, with the statement that would create it. */
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err);
+
+/* ---- database_columns_try.c ---- */
 
 /* For --try, on a connection of its own: asks for the tables of output.table, if the ledger doesn't
  * know all of them. */
