@@ -4,6 +4,11 @@
 #include "base/log.h"
 #include "base/search.h"
 #include "base/strbuf.h"
+#include "postgres/postgres_query.h"
+
+#include "table_definitions_sql.h"
+#include "table_fingerprints_sql.h"
+#include "table_versions_sql.h"
 
 #include <assert.h>
 
@@ -13,223 +18,18 @@ struct postgres_table {
     char *asked;           /* the name that it is found by */
     struct table_def *def; /* NULL = there is none */
     int64_t asked_ms;      /* when the catalog was read; 0 = it must be read again */
-    char *version;         /* of SUMMARY_SQL, as it was then */
-    char *fingerprint;     /* FINGERPRINT_SQL, likewise; "" = it has none */
+    char *version;         /* of table_versions.sql, as it was then */
+    char *fingerprint;     /* of table_fingerprints.sql, likewise; "" = it has none */
     bool is_listed;        /* it is among those of the query that is being made */
     bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
 };
-
-/* Members of table_def.h's JSON, for concat(). One that is null or false is left out, which
- * saves half of what PostgreSQL writes, the job parses and the ledger stores. */
-#define MEMBER(name, value)   ", ',\"" name "\":' || to_json(" value ")"
-#define FLAG(name, condition) ", CASE WHEN " condition " THEN ',\"" name "\":true' END"
-
-/* OFFSET 0 makes the planner look each type up. A join, or an EXISTS without it, may read a whole
- * catalog: then each table would cost as much as all of them. */
-#define TYPED_COLUMNS_SQL                                                                          \
-    "pg_attribute, LATERAL (SELECT * FROM pg_type WHERE oid = atttypid OFFSET 0) t"
-
-/* What one look at the columns of the table c.oid tells. `version` changes with each change of a
- * column: that rewrites its row in the catalog. The others spare most tables further looks. */
-#define SUMMARY_SQL                                                                                \
-    "LATERAL (SELECT sum(xmin::text::bigint) AS version, max(atttypid) AS newest_type,"            \
-    " count(*) FILTER (WHERE attisdropped) AS dropped, bool_or(" MAY_CHECK_SQL ") AS may_check"    \
-    " FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0) summary"
-
-/* False: the column surely has no check that only writing a row can test. Types with oids below
- * 10000 are built in, and are neither domains nor enums. */
-#define MAY_CHECK_SQL                                                                              \
-    "attgenerated <> '' OR atttypid >= 10000 OR atttypmod >= 0 OR"                                 \
-    " atttypid IN ('bit'::regtype, 'varbit'::regtype)"
-
-/* What COLUMNS_SQL keeps of a type, so that it looks each one up once. `next`: the type that a
- * domain or an array is made of; else 0. */
-#define STEP_NAMES "next, next_typmod, is_domain, its_default, its_notnull, category"
-#define STEP_SQL                                                                                   \
-    "CASE WHEN typtype = 'd' THEN typbasetype WHEN typinput = 'array_in'::regproc THEN typelem"    \
-    " ELSE 0 END, typtypmod, typtype = 'd', typdefault, typnotnull, typcategory"
-
-/* clang-format off */
-
-/* Follows each column's type through domains and arrays, down to its base type.
- *
- * `cast` is the first type on that way that is no domain. A cast to varchar(5) or bit(5) would cut
- * a value off where an assignment refuses it, so these go without their length.
- * Collation 100 is the default one, which is always deterministic. */
-#define COLUMNS_SQL                                                                                \
-    "WITH RECURSIVE way (attnum, attname, hasdef, made, collid, type, typmod, list, list_typmod,"  \
-    " fallback, required, " STEP_NAMES ") AS ("                                                    \
-    " SELECT attnum, attname, atthasdef, CASE WHEN attgenerated <> '' THEN 'generated'"            \
-    " WHEN attidentity = 'a' THEN 'always' WHEN attidentity = 'd' THEN 'by default' END,"          \
-    " attcollation, atttypid, atttypmod, 0::oid, -1, NULL::text COLLATE \"C\", "                   \
-    "attnotnull, " STEP_SQL " FROM " TYPED_COLUMNS_SQL                                             \
-    " WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped UNION ALL"                        \
-    " SELECT attnum, attname, hasdef, made, collid, next, greatest(typmod, next_typmod),"          \
-    " CASE WHEN list = 0 AND NOT is_domain THEN type ELSE list END,"                               \
-    " CASE WHEN list = 0 AND NOT is_domain THEN typmod ELSE list_typmod END,"                      \
-    " coalesce(fallback, CASE WHEN list = 0 THEN its_default END),"                                \
-    " required OR (list = 0 AND its_notnull), " STEP_SQL                                           \
-    " FROM way, LATERAL (SELECT * FROM pg_type WHERE oid = next OFFSET 0) t WHERE next <> 0) "     \
-    "SELECT string_agg(concat('{\"name\":', to_json(attname)"                                      \
-    MEMBER("type", "format_type(type, typmod) || CASE WHEN list <> 0 THEN '[]' ELSE '' END")       \
-    MEMBER("cast", "CASE WHEN category IN ('S', 'V') AND (list <> 0 OR typmod <> -1) THEN"         \
-                   " format_type(coalesce(nullif(list, 0), type), -1)"                             \
-                   " WHEN list <> 0 THEN format_type(list, list_typmod) END")                      \
-    MEMBER("default", "coalesce(CASE WHEN hasdef THEN (SELECT pg_get_expr(adbin, adrelid) FROM"    \
-                      " pg_attrdef WHERE adrelid = c.oid AND adnum = attnum) END, fallback)")      \
-    MEMBER("made", "made")                                                                         \
-    FLAG("required", "required")                                                                   \
-    FLAG("checked", "c.relchecks > 0 AND EXISTS (SELECT FROM pg_constraint WHERE"                  \
-                    " conrelid = c.oid AND contype = 'c' AND attnum = ANY (conkey))")              \
-    FLAG("literal", "type IN ('text'::regtype, 'varchar'::regtype) AND (collid = 100 OR"           \
-                    " (SELECT collisdeterministic FROM pg_collation WHERE oid = collid))")         \
-    ", '}'), ',' ORDER BY attnum) FROM way WHERE next = 0"
-
-/* What one look at the table's indexes tells. Expression indexes and partial indexes don't count as
- * keys. `has_others`: some other index can refuse a row. */
-#define IS_KEY_SQL "indisunique AND indisvalid AND indexprs IS NULL AND indpred IS NULL"
-#define INDEXES_SQL                                                                                \
-    "LATERAL (SELECT string_agg(concat('{\"columns\":', to_json(ARRAY (SELECT attname FROM"        \
-    " pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey[0:indnkeyatts - 1])"            \
-    " ORDER BY attnum))"                                                                           \
-    FLAG("primary", "indisprimary")                                                                \
-    FLAG("deferrable", "NOT indimmediate")                                                         \
-    ", '}'), ',' ORDER BY NOT indisprimary, indexrelid) FILTER (WHERE " IS_KEY_SQL ") AS keys,"    \
-    " count(*) > 1 AS has_several, bool_or(indisexclusion OR NOT (" IS_KEY_SQL ")) AS has_others"  \
-    " FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) indexes"
-
-/* `family`: the table and its partitions, which may have triggers and indexes of their own. As a
- * replica, the session neither checks foreign keys nor runs ordinary triggers. */
-#define FIRES_SQL "IN ('A', CASE WHEN is_replica THEN 'R' ELSE 'O' END::\"char\")"
-#define FAMILY_SQL                                                                                 \
-    "LATERAL (SELECT current_setting('session_replication_role') = 'replica' AS is_replica) r, "   \
-    "LATERAL (SELECT CASE WHEN relkind = 'p' THEN ARRAY (" POSTGRES_FAMILY_SQL ")"                 \
-    "  ELSE ARRAY[c.oid] END AS family,"                                                           \
-    " ARRAY (SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND"     \
-    "  NOT is_replica ORDER BY 1) AS parents OFFSET 0) f, "                                        \
-    "LATERAL (SELECT CASE WHEN relhastriggers OR relkind = 'p' THEN (SELECT"                       \
-    "  CASE WHEN bool_or(tgtype & 1 = 1) THEN 'single' WHEN count(*) > 0 THEN 'kept' END"          \
-    "  FROM pg_trigger WHERE tgrelid = ANY (family) AND NOT tgisinternal AND"                      \
-    "  tgenabled " FIRES_SQL ") END"                                                               \
-    " AS trigger_order OFFSET 0) triggers"
-
-/* COPY passes a table's rule for INSERT by, and a statement with many rows may run it only once. */
-#define HAS_RULE_SQL                                                                               \
-    "relhasrules AND relkind <> 'v' AND EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND" \
-    " ev_type = '3' AND ev_enabled " FIRES_SQL ")"
-
-/* For table_def.order and is_ordered_by_keys, and the tables that its rows depend on. */
-#define ORDER_SQL                                                                                  \
-    MEMBER("order", "coalesce(CASE WHEN " HAS_RULE_SQL " THEN 'single' END, trigger_order,"        \
-                    " CASE WHEN c.oid = ANY (parents) OR relhasrules OR"                           \
-                    " has_several OR relkind = 'p' AND EXISTS (SELECT FROM pg_index WHERE"         \
-                    " indrelid = ANY (family) AND (indisunique OR indisexclusion)"                 \
-                    " GROUP BY indrelid HAVING count(*) > 1) THEN 'kept' END)")                    \
-    FLAG("key_order", "relkind = 'r' AND NOT relhasrules AND c.oid <> ALL (parents) AND"           \
-                      " trigger_order IS NULL AND has_others IS NOT TRUE")                         \
-    MEMBER("parents", "nullif(parents, '{}')::bigint[]")                                           \
-    MEMBER("cascades", "CASE WHEN parents <> '{}' THEN ARRAY (SELECT confrelid::bigint FROM"       \
-                       " pg_constraint WHERE conrelid = c.oid AND confrelid = ANY (parents) AND"   \
-                       " confdeltype IN ('c', 'n', 'd') ORDER BY 1) END")                          \
-    MEMBER("bases", "CASE WHEN relispartition OR relkind = 'p' THEN ARRAY (SELECT"                 \
-                    " relid::bigint FROM pg_partition_ancestors(c.oid) ORDER BY 1)"                \
-                    " ELSE nullif(ARRAY (SELECT inhparent::bigint FROM pg_inherits"                \
-                    " WHERE inhrelid = c.oid ORDER BY 1), '{}') END")                              \
-    FLAG("heirs", "relkind = 'r' AND relhassubclass")
-
-/* What writing a row meets. `judges` is table_def.has_row_checks. `limited`: the commands that row
- * security doesn't allow the role for every row. */
-#define WRITING_SQL                                                                                \
-    FLAG("copy", "relkind IN ('r', 'p') AND NOT relrowsecurity")                                   \
-    FLAG("xmin", "relkind IN ('r', 'p') AND has_table_privilege(c.oid, 'SELECT')")                 \
-    FLAG("utc", "extract(timezone FROM timestamptz '2000-01-01') = 0 AND"                          \
-                " extract(timezone FROM timestamptz '2000-07-01') = 0")                            \
-    FLAG("judges", "relchecks > 0 OR relkind = 'p' OR relispartition OR relrowsecurity OR"         \
-                   " may_check AND EXISTS (SELECT FROM " TYPED_COLUMNS_SQL " WHERE"                \
-                   " attrelid = c.oid AND attnum > 0 AND (" MAY_CHECK_SQL ") AND"                  \
-                   " (attgenerated <> '' OR typtype = 'd' OR typcategory = 'V' OR"                 \
-                   " (typcategory = 'A' AND atttypmod >= 0) OR"                                    \
-                   " (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem)) OFFSET 0)")        \
-    MEMBER("limited", "CASE WHEN relrowsecurity AND row_security_active(c.oid) THEN (SELECT"       \
-                      " string_agg(cmd, '' ORDER BY cmd) FROM unnest('{r,w,d}'::text[]) cmd WHERE" \
-                      " (SELECT bool_or(polpermissive AND is_all) AND"                             \
-                      " bool_and(polpermissive OR is_all) FROM pg_policy,"                         \
-                      " LATERAL (SELECT pg_get_expr(polqual, polrelid) = 'true' AS is_all) q"      \
-                      " WHERE polrelid = c.oid AND polcmd::text IN (cmd, '*') AND EXISTS (SELECT"  \
-                      " FROM unnest(polroles) r WHERE r = 0 OR pg_has_role(r, 'USAGE')))"          \
-                      " IS NOT TRUE) END")
-
-/* For table/alter.h: the primary key's name, the columns of domains, the labels of enums, and the
- * columns that the table is partitioned by. */
-#define ALTER_SQL                                                                                  \
-    MEMBER("primary", "(SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND"              \
-                      " contype = 'p')")                                                           \
-    MEMBER("domains", "CASE WHEN newest_type >= 10000 THEN (SELECT json_object_agg(attname, true"  \
-                      " ORDER BY attnum) FROM " TYPED_COLUMNS_SQL " WHERE attrelid = c.oid AND"    \
-                      " atttypid >= 10000 AND (typtype = 'd' OR"                                   \
-                      " (SELECT typtype = 'd' FROM pg_type WHERE oid = t.typelem))) END")          \
-    MEMBER("labels", "CASE WHEN newest_type >= 10000 THEN (SELECT json_object_agg(attname, ARRAY"  \
-                     " (SELECT enumlabel FROM pg_enum WHERE enumtypid = e.oid"                     \
-                     " ORDER BY enumsortorder) ORDER BY attnum) FROM " TYPED_COLUMNS_SQL           \
-                     " JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'e' THEN t.oid"             \
-                     " WHEN t.typtype = 'd' THEN t.typbasetype ELSE t.typelem END"                 \
-                     " WHERE attrelid = c.oid AND atttypid >= 10000 AND e.typtype = 'e') END")     \
-    MEMBER("partitioned_by", "CASE WHEN relkind = 'p' THEN (SELECT json_object_agg(attname, true"  \
-                             " ORDER BY attname) FROM pg_partitioned_table JOIN pg_attribute ON"   \
-                             " attrelid = partrelid AND attnum = ANY (partattrs)"                  \
-                             " WHERE partrelid = ANY (family)) END")                               \
-    MEMBER("dropped", "nullif(dropped, 0)")
-
-/* clang-format on */
-
-/* The table or a partition of it, if it is UNLOGGED or foreign: after a crash its rows may not
- * agree with oncesink_job. */
-#define UNSAFE_SQL                                                                                 \
-    "LEFT JOIN LATERAL (SELECT oid::regclass AS part, relkind = 'f' AS is_foreign FROM pg_class"   \
-    " WHERE (c.relkind <> 'r' OR c.relpersistence = 'u') AND oid = ANY (family) AND"               \
-    " (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')) LIMIT 1) unsafe ON true"
-
-/* Changes with anything that TABLES_SQL tells of the table c, at a small part of its cost. It is
- * null where that depends on more than the table's own rows in the catalog: on partitions, on
- * policies or rules, or on types that users have made, whose oids begin at 16384. */
-#define FINGERPRINT_SQL                                                                            \
-    "CASE WHEN relkind = 'r' AND NOT relispartition AND NOT relrowsecurity AND NOT relhasrules "   \
-    "AND"                                                                                          \
-    " newest_type < 16384 THEN (version, c.oid, c.oid::regclass, c.xmin, relhassubclass,"          \
-    " has_table_privilege(c.oid, 'SELECT'), current_setting('TimeZone'),"                          \
-    " current_setting('session_replication_role'),"                                                \
-    " ARRAY (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = c.oid),"           \
-    " ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),"                     \
-    " ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),"                              \
-    " CASE WHEN relhastriggers THEN"                                                               \
-    "  ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid) END,"                             \
-    " ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid))::text END"
-
-/* A row for each name of the array, with its table c if there is one. */
-#define ASKED_SQL                                                                                  \
-    "FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place) "                               \
-    "LEFT JOIN pg_class c ON c.oid = to_regclass(name), " SUMMARY_SQL
 
 /* This statement is only parsed. LOCK TABLE would refuse a foreign table, and a role that has its
  * permissions by column. */
 #define LOCK_SQL "INSERT INTO %s DEFAULT VALUES"
 
-#define VERSIONS_SQL                                                                               \
-    "SELECT version FROM (SELECT place,"                                                           \
-    " to_regclass(name) AS oid FROM unnest(ARRAY[%s]) WITH ORDINALITY AS asked (name, place)"      \
-    " OFFSET 0) c, " SUMMARY_SQL " ORDER BY place"
-
-#define CONFIRM_SQL "SET LOCAL jit = off; SELECT " FINGERPRINT_SQL " " ASKED_SQL " ORDER BY place"
-
+/* The columns of table_definitions.sql. */
 enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION, TABLES_FINGERPRINT };
-
-/* A row for each name of the array, in its order. Some parts are put in later: a C compiler needn't
- * accept so long a string. */
-#define TABLES_SQL                                                                                 \
-    "SELECT CASE WHEN c.oid IS NOT NULL THEN concat('{\"name\":', to_json(c.oid::regclass),"       \
-    " ',\"database\":true,\"id\":', c.oid, ',\"columns\":[', (%s), '],\"keys\":[', keys, ']'"      \
-    " %s %s, '}') END, part, is_foreign, version, " FINGERPRINT_SQL " " ASKED_SQL ", " INDEXES_SQL \
-    ", " FAMILY_SQL " " UNSAFE_SQL " ORDER BY place"
 
 void postgres_tables_deinit(struct postgres_tables *tables)
 {
@@ -345,6 +145,12 @@ static struct table_list table_list_make(struct postgres_tables *tables, const c
     return list;
 }
 
+static char *table_list_query(const struct table_list *list, const char *file)
+{
+    assert(list->count > 0);
+    return postgres_query(file, ":names", list->names.at);
+}
+
 static void table_list_deinit(struct table_list *list)
 {
     free((void *)list->items);
@@ -380,7 +186,8 @@ static bool table_needs_describing(const struct postgres_table *table)
  * list. */
 static bool tables_confirm(struct postgres *postgres, struct table_list list, struct err *err)
 {
-    bool ok = list.count == 0 || postgres_run(postgres, mem_print(CONFIRM_SQL, list.names.at), err);
+    bool ok = list.count == 0 ||
+              postgres_run(postgres, table_list_query(&list, TABLE_FINGERPRINTS_SQL), err);
 
     for (int row = 0; ok && row < (int)list.count; row++) {
         bool is_same = strcmp(postgres_text(postgres, row, 0), list.items[row]->fingerprint) == 0;
@@ -391,18 +198,12 @@ static bool tables_confirm(struct postgres *postgres, struct table_list list, st
     return ok;
 }
 
-/* One query describes all tables, since planning it costs more than running it. JIT is off: the
- * query reads few rows, whatever the planner estimates. Takes the list. */
+/* One query describes all tables, since planning it costs more than running it. Takes the list. */
 static bool tables_describe(struct postgres *postgres, struct table_list list, struct err *err)
 {
-    bool ok = true;
+    bool ok = list.count == 0 ||
+              postgres_run(postgres, table_list_query(&list, TABLE_DEFINITIONS_SQL), err);
 
-    if (list.count > 0) {
-        ok = postgres_run(postgres,
-                          mem_print("SET LOCAL jit = off; " TABLES_SQL, COLUMNS_SQL,
-                                    ORDER_SQL WRITING_SQL, ALTER_SQL, list.names.at),
-                          err);
-    }
     for (int row = 0; ok && row < (int)list.count; row++) {
         struct postgres_table *table = list.items[row];
 
@@ -493,7 +294,7 @@ bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postg
     }
     /* This statement sees what was committed during the wait for the locks. */
     if (ok && locking.list.count > 0) {
-        char *sql = mem_print(VERSIONS_SQL, locking.list.names.at);
+        char *sql = table_list_query(&locking.list, TABLE_VERSIONS_SQL);
 
         ok = postgres_send(postgres, sql, err) &&
              postgres_finish_rows(postgres, locking_take_versions, &locking, err);
