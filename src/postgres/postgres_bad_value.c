@@ -15,12 +15,12 @@ static bool writer_name_column(struct postgres_writer *writer, struct bytes line
 
     (void)rows_take_value(&line);
     for (size_t i = 0; i <= culprit; i++) {
-        value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
+        value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flag);
     }
     shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
                       value.size < 0 ? "" : value.at);
     snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-             " (column %s: \"%.*s\")", writer->slots[culprit].column->name,
+             " (column %s: \"%.*s\")", writer->maps[culprit].column->name,
              err_fit(shown, VALUE_SHOWN), shown);
     text_clean(err->text, sizeof(err->text));
     err->kind = ERR_CONTENT;
@@ -40,13 +40,13 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
 
     (void)rows_take_value(&rest);
     for (size_t i = 0; ok && i < writer->width; i++) {
-        const struct slot *slot = &writer->slots[i];
-        bool is_there = slot->column != NULL;
-        char *statement = is_there ? statement_try_column(slot->column) : mem_text("");
+        const struct column_map *map = &writer->maps[i];
+        bool is_there = map->column != NULL;
+        char *statement = is_there ? statement_try_column(map->column) : mem_text("");
         char flag;
 
         array_begin(&array);
-        array_add(&array, postgres_writer_take_value(writer, slot, &rest, &flag));
+        array_add(&array, postgres_writer_take_value(writer, map, &rest, &flag));
         array_end(&array, 1);
         ok = postgres_send_with(writer->postgres, statement, POSTGRES_TEXT_ARRAY, &array,
                                 is_there ? 1 : 0, &why);
@@ -74,9 +74,9 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
     }
     (void)rows_take_value(&line);
     for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+        const struct column *column = writer->maps[i].column;
         char flag;
-        struct bytes value = postgres_writer_take_value(writer, &writer->slots[i], &line, &flag);
+        struct bytes value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flag);
 
         if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
             memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {

@@ -1,5 +1,6 @@
 #include "postgres/postgres_job.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "config/config_inputs.h"
@@ -335,4 +336,32 @@ bool postgres_job_delete(struct postgres *postgres, const char *job, struct err 
     return postgres_job_read(postgres, job, false, &found, err) &&
            (!found.has_table ||
             postgres_job_run(postgres, "DELETE FROM oncesink_job", job, "", err));
+}
+
+/* Terminates the role's sessions that are changing oncesink_job, and that match a condition. */
+#define TERMINATE_OLD_SQL                                                                          \
+    "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "                     \
+    "WHERE datname = current_database() AND usename = session_user AND %s = %s AND pid IN "        \
+    "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
+    "mode = 'RowExclusiveLock') OFFSET 0) old"
+
+/* A transaction of an earlier process is found by the job's name (application_name). Once this
+ * process has begun a transaction, only that one's start time is used. Otherwise two copies of a
+ * job could terminate each other's sessions for ever. */
+bool postgres_job_terminate_old(struct postgres *postgres, const char *job,
+                                const struct postgres_xact_start *begun, struct err *err)
+{
+    bool is_own = begun->text[0] != '\0';
+    char *value = postgres_quote_text(is_own ? begun->text : job);
+    bool ok = postgres_run(
+        postgres, mem_print(TERMINATE_OLD_SQL, is_own ? "xact_start" : "application_name", value),
+        err);
+
+    free(value);
+    if (ok && postgres_row_count(postgres) > 0) {
+        log_notice("the job has ended the transaction that its last connection left open in the "
+                   "database");
+    }
+    /* Without the permission for this, the job waits for the lock, and says so. */
+    return ok || err->kind == ERR_DECISION;
 }

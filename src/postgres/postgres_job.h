@@ -73,6 +73,13 @@ MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *e
 /* Changes nothing, but needs the permissions of the two calls below. */
 MUST_CHECK bool postgres_job_try(struct postgres *postgres, struct err *err);
 
+/* Terminates the session of the job's earlier connection: a proxy may keep its transaction open for
+ * ever, with its locks. `begun`: of the last transaction for a batch; zero = this process had none.
+ * It needs the table oncesink_job. */
+MUST_CHECK bool postgres_job_terminate_old(struct postgres *postgres, const char *job,
+                                           const struct postgres_xact_start *begun,
+                                           struct err *err);
+
 /* Begins a transaction: locks the row, and then reads it. So it waits for an earlier transaction,
  * even if that one's process is gone.
  *

@@ -46,7 +46,7 @@ static size_t writer_count_key(const struct postgres_writer *writer, const struc
     size_t count = 0;
 
     for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+        const struct column *column = writer->maps[i].column;
 
         count += column != NULL && table_key_has(key, (size_t)(column - writer->def->columns));
     }
@@ -56,7 +56,7 @@ static size_t writer_count_key(const struct postgres_writer *writer, const struc
 static bool writer_writes(const struct postgres_writer *writer, const struct column *column)
 {
     for (size_t i = 0; i < writer->width; i++) {
-        if (writer->slots[i].column == column) {
+        if (writer->maps[i].column == column) {
             return true;
         }
     }
@@ -72,15 +72,14 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
     bool has_index = false;
 
     for (size_t i = 0; i < writer->width; i++) {
-        columns += writer->slots[i].is_key || writer->slots[i].widens_key ? 1 : 0;
+        columns += writer->maps[i].is_key || writer->maps[i].widens_key ? 1 : 0;
     }
     for (size_t k = 0; k < def->key_count; k++) {
         bool is_ours = def->keys[k].count == columns;
 
         for (size_t i = 0; is_ours && i < writer->width; i++) {
-            is_ours =
-                !(writer->slots[i].is_key || writer->slots[i].widens_key) ||
-                table_key_has(&def->keys[k], (size_t)(writer->slots[i].column - def->columns));
+            is_ours = !(writer->maps[i].is_key || writer->maps[i].widens_key) ||
+                      table_key_has(&def->keys[k], (size_t)(writer->maps[i].column - def->columns));
         }
         if (is_ours && def->keys[k].is_deferrable) {
             return false;
@@ -98,7 +97,7 @@ static bool writer_can_upsert(const struct postgres_writer *writer)
     return has_index;
 }
 
-/* Marks the slots that widen the key. In a table that isn't free, or has row security, an upsert
+/* Marks the columns that widen the key. Without ORDER_FREE, or with row security, an upsert
  * may have other effects than a merge. An upsert also needs SELECT on each column that it writes:
  * shows_xmin tells that the role has that. */
 static bool writer_find_wider_key(struct postgres_writer *writer)
@@ -108,8 +107,8 @@ static bool writer_find_wider_key(struct postgres_writer *writer)
     if (def->order != ORDER_FREE || !def->takes_copy || !def->shows_xmin) {
         return false;
     }
-    for (struct slot *slot = writer->slots; slot < writer->slots + writer->width; slot++) {
-        slot->widens_key = !slot->is_key && slot->column != NULL && slot->column->is_partition_key;
+    for (struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
+        map->widens_key = !map->is_key && map->column != NULL && map->column->is_partition_key;
     }
     return writer_can_upsert(writer);
 }
@@ -123,11 +122,27 @@ static int64_t column_size_max(const struct column *column)
     return size == NULL ? INT64_MAX : strtoll(size + 1, NULL, 10);
 }
 
+static enum write_method writer_choose_for_key(struct postgres_writer *writer)
+{
+    if (!writer_can_upsert(writer)) {
+        return writer_find_wider_key(writer) ? WRITE_PARTITIONED : WRITE_MERGE;
+    }
+    /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
+     * error in the server's log, so one such error is enough. */
+    if (writer->from->rows->are_inserts && writer->def->order == ORDER_FREE &&
+        !writer->from->has_failed && !postgres_has_met_duplicate(writer->postgres)) {
+        return WRITE_INSERT;
+    }
+    return WRITE_UPSERT;
+}
+
+/* Sets `maps`, the guard's columns and the method. */
 static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
 {
     const struct rows_table *rows = writer->from->rows;
     const struct table_key *primary = table_def_primary(writer->def);
     bool has_column = false;
+    bool has_key = false;
 
     for (size_t i = 0; i < writer->width; i++) {
         const char *name = rows->columns[i];
@@ -139,10 +154,10 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writer->def->name, name);
         }
-        writer->slots[i] =
-            (struct slot){.column = column, .size_max = column_size_max(column), .is_key = is_key};
-        writer->slots[i].skips_coercion = column == NULL || !coerce_applies_to(column);
-        writer->is_keyed |= is_key;
+        writer->maps[i] = (struct column_map){
+            .column = column, .size_max = column_size_max(column), .is_key = is_key};
+        writer->maps[i].skips_coercion = column == NULL || !coerce_applies_to(column);
+        has_key |= is_key;
         has_column |= column != NULL;
         if (column != NULL && column->source != FROM_FIELD && rows_have_op_column(rows) &&
             (rows->roles == NULL || rows->roles[i] != ROWS_FIELD)) {
@@ -154,20 +169,22 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
     }
     if (rows->roles == NULL) {
         writer->guard.parts[FROM_DELETED] = NULL; /* there it is a column like any other */
-        writer->is_keyed = primary != NULL && writer_count_key(writer, primary) == primary->count;
+        has_key = primary != NULL && writer_count_key(writer, primary) == primary->count;
     }
-    for (size_t i = 0; rows->roles == NULL && writer->is_keyed && i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+    for (size_t i = 0; rows->roles == NULL && has_key && i < writer->width; i++) {
+        const struct column *column = writer->maps[i].column;
 
-        writer->slots[i].is_key =
+        writer->maps[i].is_key =
             column != NULL && table_key_has(primary, (size_t)(column - writer->def->columns));
     }
+    writer->method = has_key ? writer_choose_for_key(writer) : WRITE_APPEND;
     return has_column ||
            err_set(err, ERR_SETTINGS, 0, "the table %s has none of the rows' columns, such as %s",
                    writer->def->name, rows->columns[0]);
 }
 
-/* Marks the slots that make a row's `unique`. A generated column may change with any other one. */
+/* Marks the columns that make a row's `unique`. A generated column may change with any other
+ * one. */
 static void writer_find_unique(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
@@ -179,7 +196,7 @@ static void writer_find_unique(struct postgres_writer *writer)
 
             writer->knows_unique &= column->generation != GENERATED_STORED;
             for (size_t at = 0; at < writer->width; at++) {
-                writer->slots[at].is_unique |= writer->slots[at].column == column;
+                writer->maps[at].is_unique |= writer->maps[at].column == column;
             }
         }
     }
@@ -187,8 +204,8 @@ static void writer_find_unique(struct postgres_writer *writer)
 
 /* ---- the rows ---- */
 
-/* Removes the flag from a value of the slot, and returns the flag's letter for PostgreSQL. */
-static char writer_take_flag(const struct postgres_writer *writer, const struct slot *slot,
+/* Removes the flag from a value of the column, and returns the flag's letter for PostgreSQL. */
+static char writer_take_flag(const struct postgres_writer *writer, const struct column_map *map,
                              struct bytes *value, bool *is_text_out)
 {
     enum rows_flag flag = rows_take_flag(value);
@@ -202,17 +219,17 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
     case ROWS_KEPT:
         return FLAG_KEPT;
     case ROWS_UNAVAILABLE:
-        return FLAG_NEEDED;
+        return FLAG_UNAVAILABLE;
     case ROWS_OBSOLETE:
         return FLAG_OBSOLETE;
     case ROWS_DOUBTFUL:
-        return writer->asks_old ? FLAG_DOUBTFUL : FLAG_VALUE;
+        return writer->arrays.purpose == ARRAYS_FOR_OLD_VALUES ? FLAG_MAYBE_TOAST : FLAG_VALUE;
     case ROWS_NO_FLAG:
     case ROWS_TEXT:
         break;
     }
-    if (value->size < 0 && writer->nulls_are_defaults && !slot->is_key && slot->column != NULL &&
-        slot->column->default_expr != NULL) {
+    if (value->size < 0 && writer->nulls_are_defaults && !map->is_key && map->column != NULL &&
+        map->column->default_expr != NULL) {
         return FLAG_DEFAULT;
     }
     return FLAG_VALUE;
@@ -244,52 +261,52 @@ static void round_row_set_rank(const struct postgres_writer *writer, struct roun
     }
 }
 
-static bool slot_may_refuse(const struct slot *slot, struct bytes value, char flag)
+static bool column_map_may_refuse(const struct column_map *map, struct bytes value, char flag)
 {
     if (value.size >= 0) {
-        return value.size > slot->size_max;
+        return value.size > map->size_max;
     }
-    return slot->column->is_required && (flag == FLAG_VALUE || slot->column->default_expr == NULL);
+    return map->column->is_required && (flag == FLAG_VALUE || map->column->default_expr == NULL);
 }
 
 static void round_row_add_value(struct postgres_writer *writer, struct round_row *planned,
                                 size_t at, struct bytes value)
 {
-    struct slot *slot = &writer->slots[at];
+    struct column_map *map = &writer->maps[at];
     bool may_be_unchanged_toast =
         rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_DOUBTFUL;
     bool is_text;
-    char flag = writer_take_flag(writer, slot, &value, &is_text);
-    bool is_kept = flag == FLAG_KEPT || flag == FLAG_NEEDED || flag == FLAG_OBSOLETE;
+    char flag = writer_take_flag(writer, map, &value, &is_text);
+    bool is_kept = flag == FLAG_KEPT || flag == FLAG_UNAVAILABLE || flag == FLAG_OBSOLETE;
 
-    if (slot->column == NULL) {
+    if (map->column == NULL) {
         return;
     }
     writer->may_be_unchanged_toast |=
-        may_be_unchanged_toast && !was_warned(slot->column->warned, WARN_OF_NULL);
-    planned->is_needed |= !is_kept && slot_may_refuse(slot, value, flag);
+        may_be_unchanged_toast && !was_warned(map->column->warned, WARN_OF_NULL);
+    planned->is_needed |= !is_kept && column_map_may_refuse(map, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
-        slot->is_kept |= is_kept;
-        slot->has_defaults |= !is_kept;
+        map->is_kept |= is_kept;
+        map->has_defaults |= !is_kept;
         if (is_kept) {
             planned->kept = (planned->kept + (at << 8) + (uint8_t)flag) * UINT64_C(1099511628211);
         }
     }
     /* A default may be another value each time. */
-    if (slot->is_unique && flag != FLAG_VALUE && !is_kept && slot->column->default_expr != NULL) {
+    if (map->is_unique && flag != FLAG_VALUE && !is_kept && map->column->default_expr != NULL) {
         planned->unique = 0;
-    } else if (slot->is_unique && planned->unique != 0) {
+    } else if (map->is_unique && planned->unique != 0) {
         planned->unique =
             bytes_fnv(planned->unique * 31 + 2 * (uint64_t)value.size + is_text, value);
     }
-    if (slot->is_key) {
-        planned->key_is_exact &= column_tells_apart(slot->column, value);
+    if (map->is_key) {
+        planned->key_is_exact &= column_tells_apart(map->column, value);
         buffer_put(&writer->unescaped, value.at, value.size < 0 ? 0 : (size_t)value.size);
         buffer_put(&writer->unescaped, is_text ? "\t" : "\n", planned->key_is_exact ? 0 : 1);
         buffer_put(&writer->unescaped, "\t", 1);
     }
-    round_row_set_rank(writer, planned, slot->column, value, is_text);
+    round_row_set_rank(writer, planned, map->column, value, is_text);
 }
 
 /* False: round_row_add_value would find nothing that counts. A row without a key overwrites no
@@ -298,7 +315,7 @@ static bool writer_needs_values(const struct postgres_writer *writer, struct byt
 {
     const char *end = line.at + line.size;
 
-    if (writer->is_keyed || writer->knows_unique || writer->nulls_are_defaults) {
+    if (writer_has_key(writer) || writer->knows_unique || writer->nulls_are_defaults) {
         return true;
     }
     for (const char *at = line.at; at < end && (at = memchr(at, '\\', (size_t)(end - at))) != NULL;
@@ -314,13 +331,13 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
 {
     struct bytes rest = writer->lines[row];
     enum rows_op op = rows_op(writer->from->rows, rest);
-    bool is_plain_delete = op == ROWS_DELETE && writer->is_keyed;
+    bool is_plain_delete = op == ROWS_DELETE && writer_has_key(writer);
 
     *planned =
         (struct round_row){.row = (uint32_t)row,
                            .writes = op == ROWS_WRITE,
                            .is_needed = writer->def->has_row_checks,
-                           .key_is_exact = writer->is_keyed,
+                           .key_is_exact = writer_has_key(writer),
                            .key.size = -1,
                            .unique = writer->knows_unique && op == ROWS_WRITE ? BYTES_FNV_FIRST : 0,
                            .is_guarded = writer->is_guarded,
@@ -332,7 +349,7 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
             round_row_add_value(writer, planned, i, rows_take_value(&rest));
         }
     }
-    if (writer->is_keyed) {
+    if (writer_has_key(writer)) {
         planned->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
         planned->key.size = (int64_t)writer->unescaped.size;
     }
@@ -342,7 +359,7 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     planned->statement = STATEMENT_WRITE;
     if (op == ROWS_DELETE) {
         planned->statement = STATEMENT_DELETE;
-    } else if (writer->is_keyed && (writer->needs_merge || planned->kept != 0)) {
+    } else if (writer_has_key(writer) && (writer_needs_merge(writer) || planned->kept != 0)) {
         planned->statement = STATEMENT_MERGE;
     }
     /* An overwritten row that may be refused can still be left out, if STATEMENT_TRY can check it.
@@ -367,8 +384,9 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     const struct rows_table *rows = writer->from->rows;
     char *guard;
 
+    assert(writer->def != NULL && writer->maps == NULL);
     writer->width = rows->column_count - (rows_have_op_column(rows) ? 1 : 0);
-    writer->slots = mem_array(writer->width, sizeof(*writer->slots));
+    writer->maps = mem_array(writer->width, sizeof(*writer->maps));
     writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
     writer->nulls_are_defaults = rows->roles == NULL && rows_have_op_column(rows);
     writer->guard.is_retry = rows->is_retry;
@@ -379,13 +397,6 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     if (!writer_find_columns(writer, err)) {
         return false;
     }
-    writer->needs_merge = writer->is_keyed && !writer_can_upsert(writer);
-    writer->has_wider_key = writer->needs_merge && writer_find_wider_key(writer);
-    /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
-     * error in the server's log, so one such error is enough. */
-    writer->omits_conflict = writer->is_keyed && rows->are_inserts && !writer->needs_merge &&
-                             writer->def->order == ORDER_FREE && !writer->from->has_failed &&
-                             !postgres_has_met_duplicate(writer->postgres);
     writer_find_unique(writer);
     guard = version_guard_for_write(&writer->guard, "s");
     writer->is_guarded = guard != NULL;
@@ -397,12 +408,13 @@ void postgres_writer_read_rows(struct postgres_writer *writer)
 {
     const struct rows_table *rows = writer->from->rows;
 
+    assert(writer->rows == NULL);
     writer->count = 0;
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {
         /* Release 0.3 has staged deletes that can find no row. */
-        bool is_void = rows->roles == NULL && !writer->is_keyed &&
+        bool is_void = rows->roles == NULL && !writer_has_key(writer) &&
                        rows_op(rows, writer->lines[row]) == ROWS_DELETE;
 
         if (!is_void && (writer->from->left_out == NULL || !writer->from->left_out[row])) {
@@ -420,7 +432,7 @@ void postgres_writer_deinit(struct postgres_writer *writer)
         free(writer->statements[i]);
     }
     free(writer->arrays.items);
-    free(writer->slots);
+    free(writer->maps);
     free(writer->lines);
     free(writer->rows);
     arena_free(&writer->keys);
@@ -431,22 +443,23 @@ void postgres_writer_deinit(struct postgres_writer *writer)
 
 /* ---- their values ---- */
 
-struct bytes postgres_writer_take_value(struct postgres_writer *writer, const struct slot *slot,
-                                        struct bytes *rest, char *flag_out)
+struct bytes postgres_writer_take_value(struct postgres_writer *writer,
+                                        const struct column_map *map, struct bytes *rest,
+                                        char *flag_out)
 {
     struct bytes value = rows_take_value(rest);
     bool is_text;
 
-    *flag_out = writer_take_flag(writer, slot, &value, &is_text);
+    *flag_out = writer_take_flag(writer, map, &value, &is_text);
     if (value.size > 0 && memchr(value.at, '\\', (size_t)value.size) != NULL) {
         writer->unescaped.size = 0;
         rows_unescape(&writer->unescaped, value);
         value = (struct bytes){.at = writer->unescaped.at, .size = (int64_t)writer->unescaped.size};
     }
-    if (value.size < 0 || slot->skips_coercion) {
+    if (value.size < 0 || map->skips_coercion) {
         return value;
     }
-    return coerce_value(writer->def, slot->column, value, is_text, &writer->converted);
+    return coerce_value(writer->def, map->column, value, is_text, &writer->converted);
 }
 
 size_t postgres_writer_array_count(const struct postgres_writer *writer)
@@ -454,7 +467,7 @@ size_t postgres_writer_array_count(const struct postgres_writer *writer)
     size_t count = 1;
 
     for (size_t i = 0; i < writer->width; i++) {
-        count += writer->slots[i].column != NULL ? 1 : 0;
+        count += writer->maps[i].column != NULL ? 1 : 0;
     }
     return count;
 }
@@ -467,8 +480,10 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
     struct buffer *first = arrays->items + (is_second ? count : 0);
     struct buffer *array = first + 1;
     char *flags = buffer_room(&writer->flags, writer->width + 1);
-    int64_t flag_count = writer->has_flags || writer->asks_old ? (int64_t)writer->width : -1;
+    bool sends_flags = writer->has_flags || arrays->purpose == ARRAYS_FOR_OLD_VALUES;
+    int64_t flag_count = sends_flags ? (int64_t)writer->width : -1;
 
+    assert(!is_second || arrays->rows > 0);
     for (size_t i = 0; (arrays->rows == 0 || is_second) && i < count; i++) {
         array_begin(&first[i]);
     }
@@ -476,22 +491,22 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
     arrays->size += (size_t)line.size + writer->width * sizeof(uint32_t);
     (void)rows_take_value(&line);
     for (size_t i = 0; i < writer->width; i++) {
-        struct bytes value =
-            postgres_writer_take_value(writer, &writer->slots[i], &line, &flags[i]);
+        struct bytes value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flags[i]);
 
-        if (writer->asks_place && !writer->slots[i].is_key && !writer->slots[i].widens_key) {
+        if (arrays->purpose == ARRAYS_FOR_PARTITIONS && !writer->maps[i].is_key &&
+            !writer->maps[i].widens_key) {
             value.size = -1;
         }
-        if (writer->slots[i].column != NULL) {
+        if (writer->maps[i].column != NULL) {
             array_add(array++, value);
         } else {
             flags[i] = FLAG_VALUE;
         }
     }
-    if (writer->adds_update) {
+    if (arrays->adds_update) {
         flags[writer->width] = FLAG_UPDATE;
         flag_count = (int64_t)writer->width + 1;
-        writer->adds_update = false;
+        arrays->adds_update = false;
     }
     array_add(first, (struct bytes){.at = flags, .size = flag_count});
 }
@@ -501,6 +516,7 @@ bool postgres_writer_send(struct postgres_writer *writer, enum statement stateme
     struct arrays *arrays = &writer->arrays;
     size_t count = postgres_writer_array_count(writer) * (statement == STATEMENT_MOVE ? 2 : 1);
 
+    assert(statement < STATEMENTS);
     if (writer->statements[statement] == NULL) {
         writer->statements[statement] = statement_text(writer, statement);
     }
@@ -516,20 +532,20 @@ bool postgres_writer_send(struct postgres_writer *writer, enum statement stateme
 }
 
 /* True: PostgreSQL gets the staged value as it is. */
-static bool slot_keeps(const struct slot *slot, struct bytes staged)
+static bool column_map_keeps(const struct column_map *map, struct bytes staged)
 {
     if (staged.size > 0 && staged.at[0] == '\\') { /* perhaps a flag */
         return false;
     }
-    return slot->skips_coercion || coerce_keeps(slot->column, staged);
+    return map->skips_coercion || coerce_keeps(map->column, staged);
 }
 
 /* Puts a value, and a tab. `staged`: the value with its flag and its escapes. */
-static void writer_put_for_copy(struct postgres_writer *writer, const struct slot *slot,
+static void writer_put_for_copy(struct postgres_writer *writer, const struct column_map *map,
                                 struct bytes staged, struct buffer *text)
 {
     char flag;
-    struct bytes value = postgres_writer_take_value(writer, slot, &staged, &flag);
+    struct bytes value = postgres_writer_take_value(writer, map, &staged, &flag);
 
     if (value.size < 0) {
         buffer_put(text, "\\N", 2);
@@ -548,15 +564,15 @@ void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes li
     const char *until = from;
 
     for (size_t i = 0; i < writer->width; i++) {
-        const struct slot *slot = &writer->slots[i];
+        const struct column_map *map = &writer->maps[i];
         struct bytes staged = rows_take_raw(&line);
 
         until = staged.at + staged.size + 1;
-        if (slot->column == NULL || !slot_keeps(slot, staged)) {
+        if (map->column == NULL || !column_map_keeps(map, staged)) {
             buffer_put(text, from, (size_t)(staged.at - from));
             from = until;
-            if (slot->column != NULL) {
-                writer_put_for_copy(writer, slot, staged, text);
+            if (map->column != NULL) {
+                writer_put_for_copy(writer, map, staged, text);
             }
         }
     }

@@ -14,7 +14,7 @@
 enum { QUESTION_ROWS_MAX = 20000 };
 
 /* The indexes of the rows that may need the merge, in ascending order. */
-struct suspects {
+struct merges {
     struct postgres_writer *writer;
     size_t *items;
     size_t count;
@@ -22,44 +22,44 @@ struct suspects {
     size_t kept; /* so many items have been answered with yes */
 };
 
-static void suspects_take_answer(void *arg, size_t statement)
+static void merges_take_answer(void *arg, size_t statement)
 {
-    struct suspects *suspects = arg;
-    const struct postgres *postgres = suspects->writer->postgres;
+    struct merges *merges = arg;
+    const struct postgres *postgres = merges->writer->postgres;
 
     (void)statement;
     for (int row = 0; row < postgres_row_count(postgres); row++) {
-        size_t at = suspects->from + (size_t)postgres_number(postgres, row, 0) - 1;
+        size_t at = merges->from + (size_t)postgres_number(postgres, row, 0) - 1;
 
-        assert(at < suspects->count);
-        suspects->items[suspects->kept++] = suspects->items[at];
+        assert(at < merges->count);
+        merges->items[merges->kept++] = merges->items[at];
     }
 }
 
 /* Leaves only the rows that the statement returns. */
-static bool suspects_ask(struct suspects *suspects, enum statement statement, struct err *err)
+static bool merges_ask(struct merges *merges, enum statement statement, struct err *err)
 {
-    struct postgres_writer *writer = suspects->writer;
+    struct postgres_writer *writer = merges->writer;
     struct postgres *postgres = writer->postgres;
     bool ok = true;
 
-    suspects->from = suspects->kept = 0;
-    writer->asks_place = true;
-    for (size_t i = 0; ok && i < suspects->count; i++) {
-        postgres_writer_add_to_arrays(writer, writer->lines[writer->rows[suspects->items[i]].row],
+    merges->from = merges->kept = 0;
+    writer->arrays.purpose = ARRAYS_FOR_PARTITIONS;
+    for (size_t i = 0; ok && i < merges->count; i++) {
+        postgres_writer_add_to_arrays(writer, writer->lines[writer->rows[merges->items[i]].row],
                                       false);
-        if (i + 1 == suspects->count || writer->arrays.rows == QUESTION_ROWS_MAX ||
+        if (i + 1 == merges->count || writer->arrays.rows == QUESTION_ROWS_MAX ||
             writer->arrays.rows == writer->from->rows_max) {
             ok = postgres_send(postgres, "RELEASE chunk", err) &&
                  postgres_send(postgres, "SAVEPOINT chunk", err) &&
                  postgres_writer_send(writer, statement, err) &&
                  postgres_send(postgres, "ROLLBACK TO chunk", err) &&
-                 postgres_finish_rows(postgres, suspects_take_answer, suspects, err);
-            suspects->from = i + 1;
+                 postgres_finish_rows(postgres, merges_take_answer, merges, err);
+            merges->from = i + 1;
         }
     }
-    writer->asks_place = false;
-    suspects->count = suspects->kept;
+    writer->arrays.purpose = ARRAYS_FOR_WRITING;
+    merges->count = merges->kept;
     return ok;
 }
 
@@ -77,7 +77,7 @@ static bool round_row_may_upsert(const struct postgres_writer *writer,
         struct bytes value = rows_take_value(&line);
         struct bytes old = rows_take_value(&earlier);
 
-        if (writer->slots[i].widens_key &&
+        if (writer->maps[i].widens_key &&
             (rows_take_flag(&value) != rows_take_flag(&old) || value.size < 0 ||
              value.size != old.size || memcmp(value.at, old.at, (size_t)value.size) != 0)) {
             return false;
@@ -88,24 +88,24 @@ static bool round_row_may_upsert(const struct postgres_writer *writer,
 
 bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct err *err)
 {
-    struct suspects suspects = {.writer = writer,
-                                .items = mem_array(writer->count, sizeof(size_t))};
+    struct merges merges = {.writer = writer, .items = mem_array(writer->count, sizeof(size_t))};
     struct round_row *rows = writer->rows;
     size_t end = 0;
     size_t upserts = 0;
     bool ok;
 
+    assert(writer->method == WRITE_PARTITIONED && rows != NULL);
     free(rounds_plan(rows, writer->count, ORDER_FREE)); /* for each row's `earlier` */
     /* A row with a round of its own may change the row of any key, which outdates the answers. */
     for (; end < writer->count && !rows[end].has_own_round; end++) {
         if (rows[end].earlier == NULL && round_row_may_upsert(writer, &rows[end])) {
-            suspects.items[suspects.count++] = end;
+            merges.items[merges.count++] = end;
         }
     }
-    ok = suspects_ask(&suspects, STATEMENT_NOT_IN_PLACE, err) &&
-         suspects_ask(&suspects, STATEMENT_ELSEWHERE, err);
+    ok = merges_ask(&merges, STATEMENT_NOT_IN_PLACE, err) &&
+         merges_ask(&merges, STATEMENT_ELSEWHERE, err);
     for (size_t i = 0, next = 0; ok && i < end; i++) {
-        if (next < suspects.count && suspects.items[next] == i) {
+        if (next < merges.count && merges.items[next] == i) {
             next++;
         } else if ((rows[i].earlier == NULL || rows[i].earlier->statement == STATEMENT_WRITE) &&
                    round_row_may_upsert(writer, &rows[i])) {
@@ -115,8 +115,8 @@ bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct e
             upserts++;
         }
     }
-    writer->needs_merge = upserts < writer->count;
-    free(suspects.items);
+    writer->method = upserts < writer->count ? WRITE_MERGE : WRITE_UPSERT;
+    free(merges.items);
     /* If PostgreSQL can't read some key, all rows stay merges, and that one is refused later. */
     return ok || postgres_write_roll_back(writer->postgres, err);
 }

@@ -1,6 +1,7 @@
-/* A row erases an old value if its field is missing, or has a doubtful null. The log warns of that
- * once for each column. Only the table knows whether there was a value, so it is asked before the
- * rows are written. That an update has found no row needs no question: its statement tells. */
+/* A row erases an old value if its field is missing, or has a null that stands for unchanged TOAST.
+ * The log warns of that once for each column. Only the table knows whether there was a value, so it
+ * is asked before the rows are written. That an update has found no row needs no question: its
+ * statement tells. */
 #include "postgres/postgres_writer.h"
 
 #include "table/row.h"
@@ -12,7 +13,7 @@ static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
 {
     (void)rows_take_value(&line);
     for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+        const struct column *column = writer->maps[i].column;
         struct bytes value = rows_take_value(&line);
 
         if (rows_take_flag(&value) == ROWS_MISSING && column != NULL &&
@@ -30,9 +31,9 @@ static bool value_is_null(struct bytes value)
     return value.size < 0 && (flag == ROWS_NO_FLAG || flag == ROWS_DOUBTFUL);
 }
 
-/* True: a doubtful null of the row may erase a value of the table. Warns if the batch itself brings
- * the value that it erases. */
-static bool writer_check_doubts(struct postgres_writer *writer, const struct round_row *planned)
+/* True: a null of the row may be unchanged TOAST, and erase a value of the table. Warns if the
+ * batch itself brings the value that it erases. */
+static bool writer_check_toast(struct postgres_writer *writer, const struct round_row *planned)
 {
     struct bytes line = writer->lines[planned->row];
     struct bytes earlier = planned->earlier != NULL ? writer->lines[planned->earlier->row] : line;
@@ -44,12 +45,12 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
         struct bytes value = rows_take_value(&line);
         struct bytes old = rows_take_value(&earlier);
 
-        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->slots[i].column == NULL) {
+        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->maps[i].column == NULL) {
             continue;
         }
         may_be_unchanged_toast |= planned->earlier == NULL || !value_is_null(old);
         if (old.size >= ROW_LARGE_BYTES) {
-            row_warn_of_null(writer->def, writer->slots[i].column);
+            row_warn_of_null(writer->def, writer->maps[i].column);
         }
     }
     return may_be_unchanged_toast;
@@ -57,22 +58,23 @@ static bool writer_check_doubts(struct postgres_writer *writer, const struct rou
 
 bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until)
 {
+    assert(from <= until && until <= writer->count);
     if (!writer->may_be_unchanged_toast && !writer->has_flags) {
         return false;
     }
     if (writer->may_be_unchanged_toast && from == 0) { /* for each row's `earlier` */
         free(rounds_plan(writer->rows, writer->count, ORDER_FREE));
     }
-    writer->asks_old = true;
+    writer->arrays.purpose = ARRAYS_FOR_OLD_VALUES;
     for (size_t i = from; i < until; i++) {
         struct bytes line = writer->lines[writer->rows[i].row];
 
-        if ((writer->may_be_unchanged_toast && writer_check_doubts(writer, &writer->rows[i])) ||
+        if ((writer->may_be_unchanged_toast && writer_check_toast(writer, &writer->rows[i])) ||
             (writer->has_flags && i < RESET_CHECKS_MAX && writer_may_reset(writer, line))) {
             postgres_writer_add_to_arrays(writer, line, false);
         }
     }
-    writer->asks_old = false;
+    writer->arrays.purpose = ARRAYS_FOR_WRITING;
     return writer->arrays.rows > 0;
 }
 
@@ -103,7 +105,7 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
 
             if (flags[i] == FLAG_MISSING && old[i] != '0') {
                 row_warn_of_reset(table->def, table_def_column(table->def, name, strlen(name), i));
-            } else if (flags[i] == FLAG_DOUBTFUL && old[i] == '2') {
+            } else if (flags[i] == FLAG_MAYBE_TOAST && old[i] == '2') {
                 row_warn_of_null(table->def, table_def_column(table->def, name, strlen(name), i));
             }
         }

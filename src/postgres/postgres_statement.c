@@ -20,7 +20,7 @@
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
     struct buffer excluded, updates, equal, deleted, filled, copied, from_copy;
-    struct buffer same_wider_key; /* same_key, and the slots that widen it */
+    struct buffer same_wider_key; /* same_key, and the columns that widen it */
     bool overrides;               /* an identity gets values */
 };
 
@@ -45,7 +45,7 @@ static void add_source(struct buffer *text, const struct postgres_writer *writer
     strbuf_add(&arrays, "unnest($%zu) AS m", parameter++);
     strbuf_add(text, "(SELECT m AS " FLAGS);
     for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+        const struct column *column = writer->maps[i].column;
 
         if (column != NULL) {
             strbuf_add(&arrays, ", unnest($%zu) AS c%zu", parameter++, i + 1);
@@ -70,14 +70,14 @@ static void lists_add_equal(struct lists *lists, const struct column *column, si
                 FLAG_KEPT, column->sql_name, cast, column->sql_name, cast);
 }
 
-/* `at`: the position of the slot's flag, from 1 on. */
-static void lists_add_value(struct lists *lists, const struct slot *slot, size_t at)
+/* `at`: the position of the column's flag, from 1 on. */
+static void lists_add_value(struct lists *lists, const struct column_map *map, size_t at)
 {
-    const struct column *column = slot->column;
+    const struct column *column = map->column;
     const char *name = column->sql_name;
     char *value;
 
-    if ((slot->has_defaults || slot->is_kept) && column->default_expr != NULL) {
+    if ((map->has_defaults || map->is_kept) && column->default_expr != NULL) {
         value = mem_print("CASE WHEN substr(" FLAGS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
                           at, FLAG_VALUE, name, column->default_expr, column->cast);
     } else {
@@ -87,11 +87,11 @@ static void lists_add_value(struct lists *lists, const struct slot *slot, size_t
     if (column->generation != GENERATED_ALWAYS) { /* it can't be updated */
         strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         strbuf_list(&lists->from_copy, ", ", "%s = s.%s", name, name);
-        if (slot->is_kept) {
+        if (map->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
                         ", %zu, 1) IN ('%c', '%c', '%c') THEN t.%s ELSE %s END",
-                        name, at, FLAG_KEPT, FLAG_NEEDED, FLAG_OBSOLETE, name, value);
+                        name, at, FLAG_KEPT, FLAG_UNAVAILABLE, FLAG_OBSOLETE, name, value);
         } else {
             strbuf_list(&lists->updates, ", ", "%s = %s", name, value);
         }
@@ -108,8 +108,8 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
 {
     *lists = (struct lists){0};
     for (size_t i = 0; i < writer->width; i++) {
-        const struct slot *slot = &writer->slots[i];
-        const char *name = slot->column == NULL ? NULL : slot->column->sql_name;
+        const struct column_map *map = &writer->maps[i];
+        const char *name = map->column == NULL ? NULL : map->column->sql_name;
 
         if (name == NULL) {
             strbuf_list(&lists->filled, ", ", "'0'");
@@ -120,20 +120,20 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
                     "coalesce(1 + (pg_column_size(t.%s) >= %d OR octet_length(t.%s::text) >= %d)"
                     "::int, 0)::text",
                     name, ROW_LARGE_BYTES, name, ROW_LARGE_BYTES);
-        if (slot->is_key ||
-            (slot->column->source != FROM_FIELD && slot->column->source != FROM_VALUE)) {
+        if (map->is_key ||
+            (map->column->source != FROM_FIELD && map->column->source != FROM_VALUE)) {
             strbuf_list(&lists->copied, ", ", "n.%s", name);
         } else {
             strbuf_list(&lists->copied, ", ", "t.%s", name);
         }
         strbuf_list(&lists->names, ", ", "%s", name);
-        lists->overrides |= slot->column->generation == GENERATED_ALWAYS;
-        if (slot->is_key || slot->widens_key) {
+        lists->overrides |= map->column->generation == GENERATED_ALWAYS;
+        if (map->is_key || map->widens_key) {
             strbuf_list(&lists->keys, ", ", "%s", name);
             strbuf_list(&lists->same_wider_key, " AND ", "t.%s = s.%s", name, name);
         }
-        if (!slot->is_key) {
-            lists_add_value(lists, slot, i + 1);
+        if (!map->is_key) {
+            lists_add_value(lists, map, i + 1);
             continue;
         }
         strbuf_list(&lists->values, ", ", "s.%s", name);
@@ -189,7 +189,7 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
     bool needs_source = writer->has_flags;
 
     for (size_t i = 0; i < writer->width; i++) {
-        const struct column *column = writer->slots[i].column;
+        const struct column *column = writer->maps[i].column;
 
         if (column != NULL) {
             needs_source |= column->kind == COLUMN_INTERVAL;
@@ -247,7 +247,7 @@ static void add_write(struct buffer *text, const struct postgres_writer *writer,
 
 /* ON CONFLICT checks the new row before it searches for an old one, and doesn't work with a
  * deferrable key. This statement fails if a new row needs a value that only an old row could
- * have (FLAG_NEEDED). */
+ * have (FLAG_UNAVAILABLE). */
 static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists)
 {
@@ -257,6 +257,7 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
     /* Row security may keep a row from the UPDATE. Then its INSERT is refused. */
     bool asks_update = !def->takes_copy && guard == NULL && lists->updates.size > 0;
 
+    assert(writer_has_key(writer));
     strbuf_add(text, "WITH oncesink_rows AS ");
     add_source(text, writer, 1);
     if (lists->updates.size > 0) {
@@ -278,7 +279,7 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                "strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
                "SELECT " RAISE("strpos(" FLAGS ", '%c')") " FROM oncesink_new WHERE strpos(" FLAGS
                                                           ", '%c') > 0",
-               FLAG_NEEDED, FLAG_OBSOLETE, FLAG_NEEDED, FLAG_NEEDED);
+               FLAG_UNAVAILABLE, FLAG_OBSOLETE, FLAG_UNAVAILABLE, FLAG_UNAVAILABLE);
     if (writer->has_updates) {
         strbuf_add(text, " UNION SELECT NULL FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0",
                    FLAG_UPDATE);
@@ -401,8 +402,8 @@ static void add_old_values(struct buffer *text, const struct postgres_writer *wr
     strbuf_add(
         text, " s, LATERAL (SELECT array_to_string(ARRAY[%s], '') FROM %s t WHERE %s%s) o (filled)",
         lists->filled.at, writer->def->name,
-        writer->needs_merge ? lists->same_key.at : lists->same_wider_key.at,
-        writer->needs_merge ? "" : " OFFSET 0");
+        writer_needs_merge(writer) ? lists->same_key.at : lists->same_wider_key.at,
+        writer_needs_merge(writer) ? "" : " OFFSET 0");
 }
 
 static void add_numbered_source(struct buffer *text, const struct postgres_writer *writer)
@@ -426,9 +427,9 @@ static void add_not_in_place(struct buffer *text, const struct postgres_writer *
     add_numbered_source(text, writer);
     strbuf_add(text, " WHERE CASE WHEN EXISTS (SELECT FROM %s t WHERE %s OFFSET 0) THEN false",
                table, lists->same_wider_key.at);
-    for (const struct slot *slot = writer->slots; slot < writer->slots + writer->width; slot++) {
-        if (slot->is_key) {
-            key = slot->column->sql_name;
+    for (const struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
+        if (map->is_key) {
+            key = map->column->sql_name;
             key_count++;
         }
     }
@@ -457,7 +458,7 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         strbuf_add(&text, " s ON CONFLICT (%s) DO NOTHING", lists.keys.at);
         break;
     case STATEMENT_DELETE:
-        if (writer->is_keyed) {
+        if (writer_has_key(writer)) {
             add_deletion_or_refusal(&text, writer, &lists, ROWS_DELETE);
         } else {
             add_deletion_of_equal(&text, writer, &lists);
@@ -465,7 +466,7 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         break;
     case STATEMENT_WRITE:
     case STATEMENT_INSERT:
-        add_write(&text, writer, &lists, writer->is_keyed && statement == STATEMENT_WRITE);
+        add_write(&text, writer, &lists, writer_has_key(writer) && statement == STATEMENT_WRITE);
         break;
     case STATEMENT_MERGE:
         add_merge(&text, writer, &lists);
@@ -502,6 +503,7 @@ char *statement_copy(const struct postgres_writer *writer)
     struct lists lists;
     char *text;
 
+    assert(writer->method == WRITE_APPEND || writer->method == WRITE_INSERT);
     lists_init(&lists, writer);
     text = mem_print("COPY %s (%s) FROM STDIN", writer->def->name, lists.names.at);
     lists_deinit(&lists);

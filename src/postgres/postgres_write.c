@@ -15,7 +15,6 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
-#include "base/log.h"
 #include "table/row.h"
 
 enum {
@@ -33,34 +32,6 @@ struct chunk {
     size_t named;      /* index of the row that seems to be the cause; SIZE_MAX = unknown */
     bool may_be_value; /* postgres_may_be_value */
 };
-
-/* Terminates the role's sessions that are changing oncesink_job, and that match a condition. */
-#define TERMINATE_OLD_SQL                                                                          \
-    "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "                     \
-    "WHERE datname = current_database() AND usename = session_user AND %s = %s AND pid IN "        \
-    "(SELECT pid FROM pg_locks WHERE relation = 'oncesink_job'::regclass AND "                     \
-    "mode = 'RowExclusiveLock') OFFSET 0) old"
-
-/* A transaction of an earlier process is found by the job's name (application_name). Once this
- * process has begun a transaction, only that one's start time is used. Otherwise two copies of a
- * job could terminate each other's sessions for ever. */
-bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
-                                  const struct postgres_xact_start *begun, struct err *err)
-{
-    bool is_own = begun->text[0] != '\0';
-    char *value = postgres_quote_text(is_own ? begun->text : job);
-    bool ok = postgres_run(
-        postgres, mem_print(TERMINATE_OLD_SQL, is_own ? "xact_start" : "application_name", value),
-        err);
-
-    free(value);
-    if (ok && postgres_row_count(postgres) > 0) {
-        log_notice("the job has ended the transaction that its last connection left open in the "
-                   "database");
-    }
-    /* Without the permission for this, the job waits for the lock, and says so. */
-    return ok || err->kind == ERR_DECISION;
-}
 
 bool postgres_write_anew(struct postgres *postgres, struct err *err)
 {
@@ -95,6 +66,7 @@ static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct er
     bool ok =
         postgres_run(writer->postgres, mem_print("RELEASE chunk; SAVEPOINT chunk; %s", copy), err);
 
+    assert(writer->rows != NULL || from == 0);
     for (size_t at = from; ok && at < until; at++) {
         postgres_writer_add_to_copy(writer,
                                     writer->rows == NULL ? rows_take_line(&unread)
@@ -140,9 +112,11 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
     struct postgres_writer *writer = chunk->writer;
 
     chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
-    return postgres_writer_send(
-        writer,
-        statement == STATEMENT_WRITE && writer->omits_conflict ? STATEMENT_INSERT : statement, err);
+    return postgres_writer_send(writer,
+                                statement == STATEMENT_WRITE && writer->method == WRITE_INSERT
+                                    ? STATEMENT_INSERT
+                                    : statement,
+                                err);
 }
 
 /* For the first statements after the chunk's savepoint. The rollback also frees their locks: a
@@ -219,7 +193,8 @@ static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, st
             ok = chunk_send_special(chunk, planned, op, err);
             continue;
         }
-        writer->adds_update = op == ROWS_WRITE && postgres_resets_expects_row(writer, planned);
+        writer->arrays.adds_update =
+            op == ROWS_WRITE && postgres_resets_expects_row(writer, planned);
         postgres_writer_add_to_arrays(writer, writer->lines[planned->row], false);
         if (is_last || is_full) {
             ok = planned->round == ROUND_LEFT_OUT
@@ -289,8 +264,8 @@ static bool writer_copies(const struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    if (writer->is_keyed &&
-        (!writer->omits_conflict || writer->from->rows->count < COPY_ROWS_MIN)) {
+    if (writer->method != WRITE_APPEND &&
+        (writer->method != WRITE_INSERT || writer->from->rows->count < COPY_ROWS_MIN)) {
         return false;
     }
     if (!writer->only_writes || writer->has_flags || !def->takes_copy) {
@@ -302,6 +277,8 @@ static bool writer_copies(const struct postgres_writer *writer)
 
 static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
+    assert(from < until && until <= chunk->writer->count);
+    assert(chunk->writer->method != WRITE_PARTITIONED);
     chunk->named = SIZE_MAX;
     chunk->may_be_value = false; /* COPY names the column itself */
     return writer_copies(chunk->writer) ? chunk_copy(chunk, from, until, err)
@@ -371,8 +348,8 @@ static bool writer_search(struct chunk *chunk, struct err *err)
         if (writer->rows == NULL) {
             postgres_writer_read_rows(writer);
         }
-        if (writer->omits_conflict) {
-            writer->omits_conflict = false;
+        if (writer->method == WRITE_INSERT) {
+            writer->method = WRITE_UPSERT;
             continue;
         }
         if (until - search.at > 1) {
@@ -382,7 +359,7 @@ static bool writer_search(struct chunk *chunk, struct err *err)
         }
         /* Another transaction may have inserted the row's key at the same moment. It has committed
          * by now, so a second try finds that row, and updates it. */
-        if (writer->is_keyed && postgres_is_duplicate(writer->postgres) &&
+        if (writer_has_key(writer) && postgres_is_duplicate(writer->postgres) &&
             search.retried != until) {
             search.fails = search.retried = until;
             continue;
@@ -419,10 +396,10 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
 static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
-    bool deletes = writer->is_keyed && rows_have_op_column(writer->from->rows);
+    bool deletes = writer_has_key(writer) && rows_have_op_column(writer->from->rows);
 
-    return postgres_writer_send(writer, writer->needs_merge ? STATEMENT_MERGE : STATEMENT_WRITE,
-                                err) &&
+    return postgres_writer_send(
+               writer, writer_needs_merge(writer) ? STATEMENT_MERGE : STATEMENT_WRITE, err) &&
            (!deletes || postgres_writer_send(writer, STATEMENT_DELETE, err)) &&
            postgres_finish(writer->postgres, err);
 }
@@ -451,7 +428,8 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
     if (ok && rows->rows->count == 0) {
         ok = writer_try_statements(&writer, err);
     } else if (ok) {
-        ok = (!writer.has_wider_key || postgres_partitions_choose_upserts(&writer, err)) &&
+        ok = (writer.method != WRITE_PARTITIONED ||
+              postgres_partitions_choose_upserts(&writer, err)) &&
              writer_warn_of_resets(&chunk, err) && writer_search(&chunk, err);
     }
     postgres_writer_deinit(&writer);
@@ -461,13 +439,13 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
 
 /* ---- many tables in one round trip ---- */
 
-struct ahead {
+struct pipelined {
     struct postgres *postgres;
     const struct postgres_rows *tables;
     struct chunk chunk; /* counts the statements of all tables */
     /* For each table that is sent: the number of its last statement before the rows, and of its
      * last one of all. */
-    struct ahead_span {
+    struct pipelined_span {
         size_t head, end;
     } * spans;
     size_t count;
@@ -477,11 +455,11 @@ struct ahead {
 
 /* False: the rows are left to postgres_write. Before they are read, writer_copies tells whether
  * they may go by COPY. Many such rows aren't read here: PostgreSQL would idle for two readings. */
-static bool writer_goes_ahead(struct postgres_writer *writer)
+static bool writer_init_pipelined(struct postgres_writer *writer)
 {
     struct err ignored; /* postgres_write reports it */
 
-    if (!postgres_writer_init(writer, &ignored) || writer->has_wider_key ||
+    if (!postgres_writer_init(writer, &ignored) || writer->method == WRITE_PARTITIONED ||
         (writer_copies(writer) && !writer->from->is_small)) {
         return false;
     }
@@ -490,20 +468,21 @@ static bool writer_goes_ahead(struct postgres_writer *writer)
 }
 
 /* Sends the next table's rows, unless they need postgres_write. */
-static bool ahead_send(struct ahead *ahead, struct err *err)
+static bool pipelined_send(struct pipelined *pipelined, struct err *err)
 {
-    const struct postgres_rows *table = &ahead->tables[ahead->count];
-    struct postgres_writer writer = {.postgres = ahead->postgres, .def = table->def, .from = table};
-    struct chunk *chunk = &ahead->chunk;
+    const struct postgres_rows *table = &pipelined->tables[pipelined->count];
+    struct postgres_writer writer = {
+        .postgres = pipelined->postgres, .def = table->def, .from = table};
+    struct chunk *chunk = &pipelined->chunk;
     bool ok = true;
 
-    ahead->rows += table->rows->count;
-    if (table->def == NULL || chunk_limit_end(table, 0, ahead->rows) < ahead->rows) {
+    pipelined->rows += table->rows->count;
+    if (table->def == NULL || chunk_limit_end(table, 0, pipelined->rows) < pipelined->rows) {
         return true;
     }
     chunk->writer = &writer;
-    if (writer_goes_ahead(&writer)) {
-        struct ahead_span *span = &ahead->spans[ahead->count++];
+    if (writer_init_pipelined(&writer)) {
+        struct pipelined_span *span = &pipelined->spans[pipelined->count++];
 
         ok = chunk_send_savepoint(chunk, err);
         if (ok && postgres_resets_collect(&writer, 0, writer.count)) {
@@ -519,46 +498,47 @@ static bool ahead_send(struct ahead *ahead, struct err *err)
 }
 
 /* The index of the statement's table; `count` if the statement came after all tables. */
-static size_t ahead_find(struct ahead *ahead, size_t statement)
+static size_t pipelined_find(struct pipelined *pipelined, size_t statement)
 {
-    while (ahead->at < ahead->count && ahead->spans[ahead->at].end < statement) {
-        ahead->at++;
+    while (pipelined->at < pipelined->count && pipelined->spans[pipelined->at].end < statement) {
+        pipelined->at++;
     }
-    return ahead->at;
+    return pipelined->at;
 }
 
-static void ahead_take_old_values(void *arg, size_t statement)
+static void pipelined_take_old_values(void *arg, size_t statement)
 {
-    struct ahead *ahead = arg;
+    struct pipelined *pipelined = arg;
 
-    postgres_resets_warn(ahead->postgres, &ahead->tables[ahead_find(ahead, statement)]);
+    postgres_resets_warn(pipelined->postgres,
+                         &pipelined->tables[pipelined_find(pipelined, statement)]);
 }
 
 bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *tables, size_t count,
                               bool is_last, size_t *written_out, struct err *err)
 {
-    struct ahead ahead = {.postgres = postgres, .tables = tables};
+    struct pipelined pipelined = {.postgres = postgres, .tables = tables};
     bool ok = true;
 
-    ahead.spans = mem_array(count + 1, sizeof(*ahead.spans));
-    for (size_t i = 0; ok && i < count && ahead.count == i; i++) {
-        ok = ahead_send(&ahead, err);
+    pipelined.spans = mem_array(count + 1, sizeof(*pipelined.spans));
+    for (size_t i = 0; ok && i < count && pipelined.count == i; i++) {
+        ok = pipelined_send(&pipelined, err);
     }
-    is_last &= ahead.count == count;
+    is_last &= pipelined.count == count;
     ok = ok && (!is_last || postgres_send(postgres, "SET CONSTRAINTS ALL IMMEDIATE", err));
-    *written_out = ahead.count;
-    if (ok && (ahead.count > 0 || is_last) &&
-        !postgres_finish_rows(postgres, ahead_take_old_values, &ahead, err)) {
+    *written_out = pipelined.count;
+    if (ok && (pipelined.count > 0 || is_last) &&
+        !postgres_finish_rows(postgres, pipelined_take_old_values, &pipelined, err)) {
         size_t statement = postgres_refused_line(postgres);
-        size_t failed = *written_out = ahead_find(&ahead, statement);
+        size_t failed = *written_out = pipelined_find(&pipelined, statement);
 
-        ok = statement > 0 && failed < ahead.count && postgres_write_roll_back(postgres, err);
+        ok = statement > 0 && failed < pipelined.count && postgres_write_roll_back(postgres, err);
         if (ok) {
-            tables[failed].has_failed = statement > ahead.spans[failed].head;
-            tables[failed].named = ahead.chunk.sent[statement - 1];
+            tables[failed].has_failed = statement > pipelined.spans[failed].head;
+            tables[failed].named = pipelined.chunk.sent[statement - 1];
         }
     }
-    free(ahead.spans);
-    free(ahead.chunk.sent);
+    free(pipelined.spans);
+    free(pipelined.chunk.sent);
     return ok;
 }

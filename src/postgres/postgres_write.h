@@ -32,13 +32,6 @@ struct postgres_rows {
     size_t named;    /* … and this one seems to be the cause */
 };
 
-/* Terminates the session of the job's earlier connection: a proxy may keep its transaction open for
- * ever, with its locks. `begun`: of the last transaction for a batch; zero = this process had none.
- * It needs the table oncesink_job. */
-MUST_CHECK bool postgres_write_terminate_old(struct postgres *postgres, const char *job,
-                                             const struct postgres_xact_start *begun,
-                                             struct err *err);
-
 /* Writes the tables in their order, all in one round trip. Stops before a table that needs
  * postgres_write: it is missing, its partitions must be searched, its rows go by COPY or would
  * exceed `rows_max`, or some row is refused. *written_out: the number of tables before it.

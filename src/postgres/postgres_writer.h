@@ -15,6 +15,25 @@
 #include "table/rounds.h"
 #include "table/version_guard.h"
 
+#include <assert.h>
+
+/* How a table's rows are written. postgres_writer_init chooses, and the method changes at most
+ * once.
+ *
+ *   method       when                                      statement             may become
+ *   -----------  ----------------------------------------  --------------------  ---------------
+ *   APPEND       the rows have no key                      COPY or INSERT
+ *   INSERT       their keys should be new                  COPY or INSERT        UPSERT, after an
+ *                                                                                error
+ *   UPSERT       ON CONFLICT works with their key          INSERT … ON CONFLICT
+ *   PARTITIONED  it works only with the partition columns  postgres_partitions.c UPSERT or MERGE
+ *                added to their key                        chooses for each row
+ *   MERGE        it doesn't work, for some row or for all  UPDATE, else INSERT
+ *
+ * COPY is for many rows without flags or deletes: writer_copies tells. A row with a key that keeps
+ * an old value is merged under any method. */
+enum write_method { WRITE_APPEND, WRITE_INSERT, WRITE_UPSERT, WRITE_PARTITIONED, WRITE_MERGE };
+
 enum statement {
     STATEMENT_READ,   /* only casts the values to their columns' types */
     STATEMENT_TRY,    /* inserts the rows to check them; the caller rolls that back */
@@ -31,21 +50,21 @@ enum statement {
     STATEMENTS,
 };
 
-/* A row is sent with a text of flags, one letter for each value. They are those of enum rows_flag;
- * FLAG_NEEDED is ROWS_UNAVAILABLE. */
+/* A row is sent with a text of flags, one letter for each value. They are those of enum
+ * rows_flag. */
 enum {
     FLAG_VALUE = 'v',
     FLAG_DEFAULT = 'd',
     FLAG_MISSING = 'm',
     FLAG_KEPT = 'k',
-    FLAG_NEEDED = 'u',
+    FLAG_UNAVAILABLE = 'u',
     FLAG_OBSOLETE = 'o',
-    FLAG_DOUBTFUL = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
-    FLAG_UPDATE = 'x',   /* after the flags of all values: the row should be in the table */
+    FLAG_MAYBE_TOAST = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
+    FLAG_UPDATE = 'x',      /* after the flags of all values: the row should be in the table */
 };
 
 /* A statement that can't do what a row asks for fails with this text in its error. One of these
- * letters follows, or the position of a FLAG_NEEDED in a new row, from 1 on. */
+ * letters follows, or the position of a FLAG_UNAVAILABLE in a new row, from 1 on. */
 #define REFUSAL "oncesink refuses a row: "
 enum {
     REFUSAL_NO_EQUAL = 'e',
@@ -55,7 +74,7 @@ enum {
 };
 
 /* One column of the staged rows, and the table's column that it goes to. */
-struct slot {
+struct column_map {
     struct column *column; /* NULL = the table doesn't have it any more */
     int64_t size_max;      /* a longer text may be refused */
     bool is_key;
@@ -66,11 +85,19 @@ struct slot {
     bool is_kept;        /* … or stays as it is */
 };
 
-/* Values on their way to PostgreSQL: an array of texts for the flags, and one for each slot. */
+enum arrays_purpose {
+    ARRAYS_FOR_WRITING,
+    ARRAYS_FOR_OLD_VALUES, /* each row has its flags */
+    ARRAYS_FOR_PARTITIONS, /* only the columns of the table's key have values */
+};
+
+/* Values on their way to PostgreSQL: an array of texts for the flags, and one for each column. */
 struct arrays {
     struct buffer *items;
     size_t rows;
     size_t size; /* bytes of all */
+    enum arrays_purpose purpose;
+    bool adds_update; /* the next row gets FLAG_UPDATE */
 };
 
 struct postgres_writer {
@@ -78,23 +105,11 @@ struct postgres_writer {
     struct table_def *def;
     const struct postgres_rows *from;
 
-    struct slot *slots;
+    struct column_map *maps;
     size_t width;
-    bool is_keyed;
-    bool needs_merge;        /* INSERT … ON CONFLICT can't be used for any row, */
-    bool has_wider_key;      /* … but only because some slot widens_key */
-    bool omits_conflict;     /* the keys should be new, so this attempt does without it */
+    enum write_method method;
     bool nulls_are_defaults; /* rows_table.roles tells when */
-    bool has_flags;
-    /* Some null is doubtful, in a column that the log hasn't warned of. */
-    bool may_be_unchanged_toast;
-    bool asks_old;    /* the arrays are for STATEMENT_OLD_VALUES */
-    bool asks_place;  /* … or need only the columns of the table's key */
-    bool has_updates; /* rows_is_update of some row, and WARN_OF_NO_ROW is still to come */
-    bool adds_update; /* the next row of the arrays gets FLAG_UPDATE */
-    bool only_writes;
-    bool knows_unique; /* rows get their round_row.unique */
-    bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
+    bool knows_unique;       /* rows get their round_row.unique */
     struct version_guard guard;
     bool is_guarded; /* that has a condition for writes */
 
@@ -103,10 +118,27 @@ struct postgres_writer {
     size_t count;
     struct arena keys; /* holds the rows' keys */
 
+    /* What postgres_writer_read_rows has found in them. */
+    bool only_writes;
+    bool has_flags;
+    bool may_be_unchanged_toast; /* some null, in a column that the log hasn't warned of */
+    bool has_updates;  /* rows_is_update of some row, and WARN_OF_NO_ROW is still to come */
+    bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
+
     char *statements[STATEMENTS]; /* each is made at its first use */
     struct arrays arrays;
     struct buffer unescaped, converted, flags;
 };
+
+static inline bool writer_has_key(const struct postgres_writer *writer)
+{
+    return writer->method != WRITE_APPEND;
+}
+
+static inline bool writer_needs_merge(const struct postgres_writer *writer)
+{
+    return writer->method == WRITE_PARTITIONED || writer->method == WRITE_MERGE;
+}
 
 /* ---- postgres_write.c ---- */
 
@@ -130,12 +162,13 @@ void postgres_writer_deinit(struct postgres_writer *writer);
 /* After that: fills `rows`, and all that depends on their values. */
 void postgres_writer_read_rows(struct postgres_writer *writer);
 
-/* Removes the slot's value from the rest of a line, and returns it as PostgreSQL gets it. It is
+/* Removes the column's value from the rest of a line, and returns it as PostgreSQL gets it. It is
  * valid until the next call. */
-struct bytes postgres_writer_take_value(struct postgres_writer *writer, const struct slot *slot,
-                                        struct bytes *rest, char *flag_out);
+struct bytes postgres_writer_take_value(struct postgres_writer *writer,
+                                        const struct column_map *map, struct bytes *rest,
+                                        char *flag_out);
 
-/* How many arrays a set has: one for the flags, and one for each slot that has a column. */
+/* How many arrays a set has: one for the flags, and one for each column that the table has. */
 size_t postgres_writer_array_count(const struct postgres_writer *writer);
 
 /* Adds the line's values to the arrays, or to the second set of them, which STATEMENT_MOVE
@@ -153,8 +186,8 @@ MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statem
 
 /* ---- postgres_partitions.c ---- */
 
-/* With has_wider_key, once the rows are read: turns merges into upserts where the result is the
- * same. If all rows are upserts then, needs_merge ends. That takes one round trip or two. */
+/* For WRITE_PARTITIONED, once the rows are read: turns merges into upserts where the result is the
+ * same. Then it sets the method. That takes one round trip or two. */
 MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct err *err);
 
 /* ---- postgres_resets.c ---- */

@@ -148,7 +148,7 @@ static bool database_on_connect(struct database *database, struct err *err)
         return false;
     }
     return database->is_shared ? postgres_offset_make_tables(postgres, err)
-                               : postgres_write_terminate_old(postgres, job, &database->begun, err);
+                               : postgres_job_terminate_old(postgres, job, &database->begun, err);
 }
 
 static bool database_connect(struct database *database, struct err *err)

@@ -163,7 +163,7 @@ static bool sharing_start_read(struct database *database, struct sharing_start *
 
     /* A process that hangs may hold the row. */
     if (start->attempts++ > 0 &&
-        !postgres_write_terminate_old(postgres, job, &(struct postgres_xact_start){0}, err)) {
+        !postgres_job_terminate_old(postgres, job, &(struct postgres_xact_start){0}, err)) {
         return false;
     }
     if (!postgres_job_begin(postgres, job, NULL, &start->job, err)) {
