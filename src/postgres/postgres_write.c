@@ -112,11 +112,10 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
     struct postgres_writer *writer = chunk->writer;
 
     chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
-    return postgres_writer_send(writer,
-                                statement == STATEMENT_WRITE && writer->method == WRITE_INSERT
-                                    ? STATEMENT_INSERT
-                                    : statement,
-                                err);
+    if (statement == STATEMENT_WRITE && writer->method == WRITE_INSERT) {
+        statement = STATEMENT_INSERT;
+    }
+    return postgres_writer_send(writer, statement, err);
 }
 
 /* For the first statements after the chunk's savepoint. The rollback also frees their locks: a

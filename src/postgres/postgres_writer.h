@@ -17,8 +17,7 @@
 
 #include <assert.h>
 
-/* How a table's rows are written. postgres_writer_init chooses, and the method changes at most
- * once.
+/* How a table's rows are written. postgres_writer_init chooses the method.
  *
  *   method       when                                      statement             may become
  *   -----------  ----------------------------------------  --------------------  ---------------
@@ -168,7 +167,7 @@ struct bytes postgres_writer_take_value(struct postgres_writer *writer,
                                         const struct column_map *map, struct bytes *rest,
                                         char *flag_out);
 
-/* How many arrays a set has: one for the flags, and one for each column that the table has. */
+/* How many arrays a set has: one for the flags, and one for each column_map that has a column. */
 size_t postgres_writer_array_count(const struct postgres_writer *writer);
 
 /* Adds the line's values to the arrays, or to the second set of them, which STATEMENT_MOVE

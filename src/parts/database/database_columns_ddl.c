@@ -5,6 +5,8 @@
 #include "postgres/postgres_job.h"
 #include "table/target.h"
 
+#include <assert.h>
+
 /* ---- missing tables and columns ---- */
 
 #define EXTENSION_TYPE_SQL                                                                         \
@@ -136,6 +138,7 @@ bool database_columns_create(const struct database_columns *columns, struct err 
 {
     const struct targets *targets = output_table_targets(columns->pipeline->table);
 
+    assert(targets != NULL);
     for (size_t i = 0; i < targets->count; i++) {
         struct target *target = targets->items[i];
 

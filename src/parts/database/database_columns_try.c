@@ -4,6 +4,8 @@
 #include "base/log.h"
 #include "table/target.h"
 
+#include <assert.h>
+
 enum { ANSWER_MS = 10000 };
 
 /* `err` tells why the database can't be asked, and stays if the ledger can't stand in for it. */
@@ -78,6 +80,7 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
     const struct targets *targets = output_table_targets(pipeline->table);
     bool ok = true;
 
+    assert(targets != NULL);
     for (size_t i = 0; ok && i < targets->count; i++) {
         struct target *target = targets->items[i];
         char *text;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -161,6 +162,7 @@ static bool database_write_tables(struct database *database, struct database_ref
 
         ok = postgres_write_pipelined(database->postgres, tables.items + at, count, is_last,
                                       &written, err);
+        assert(written <= count);
         at += written;
         if (!ok || (is_last && written == count)) {
             break;
