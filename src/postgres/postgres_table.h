@@ -6,11 +6,6 @@
 #include "protocol/rows.h"
 #include "table/table_def.h"
 
-/* The table c of pg_class, and its partitions. pg_partition_tree would lock them all. */
-#define POSTGRES_FAMILY_SQL                                                                        \
-    "WITH RECURSIVE part (id) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits, part"       \
-    " WHERE inhparent = id AND c.relkind = 'p') SELECT id FROM part"
-
 /* A cache of the definitions of the tables that were asked for. Zero at first. */
 struct postgres_tables {
     struct postgres_table **items; /* sorted by name */
