@@ -320,6 +320,7 @@ static void change_open_event(struct change *change, char op)
 
     change->event = change->row.json;
     change->is_debezium = true;
+    change->is_snapshot_read = op == 'r';
     change->before = part_inside(change, yyjson_obj_get(change->event, "before"),
                                  field_type_member(type, "before"));
     change->row = NULL_PART;
@@ -428,7 +429,8 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     struct bytes header;
     char op;
 
-    memset(change, 0, offsetof(struct change, docs));
+    assert(index < records->count);
+    memset(change, 0, offsetof(struct change, source));
     change->op = CHANGE_WRITE;
     change->before = change->new_key = NULL_PART;
     change->record = record;
@@ -478,43 +480,4 @@ yyjson_val *change_envelope_member(struct change *change, const char *name)
         change->whole = part_of_text(change, change_value(change)).json;
     }
     return yyjson_obj_get(change->whole, name);
-}
-
-int64_t change_source_ms(const struct change *change)
-{
-    yyjson_val *time = change->event != NULL
-                           ? yyjson_obj_get(yyjson_obj_get(change->event, "source"), "ts_ms")
-                           : yyjson_obj_get(change->row.json, "__source_ts_ms");
-    /* Protobuf's JSON has an int64 as a string. */
-    const char *digits = yyjson_is_str(time) ? yyjson_get_str(time) : yyjson_get_raw(time);
-    char *end = NULL;
-    int64_t source_ms = digits == NULL ? 0 : strtoll(digits, &end, 10);
-
-    return source_ms > 0 && source_ms < INT64_MAX && *end == '\0' ? source_ms : 0;
-}
-
-/* A flattened event (ExtractNewRecordState) names its connector only in a header. */
-struct bytes change_connector_name(const struct change *change)
-{
-    yyjson_val *member = yyjson_obj_get(yyjson_obj_get(change->event, "source"), "connector");
-    struct bytes name = {.at = yyjson_get_str(member), .size = (int64_t)yyjson_get_len(member)};
-
-    if (name.at == NULL && !find_header(change->record->headers, "context.connectorName", &name)) {
-        return (struct bytes){.size = -1};
-    }
-    return name;
-}
-
-enum change_connector change_connector(const struct change *change)
-{
-    struct bytes name = change_connector_name(change);
-
-    if (name.size == (int64_t)strlen("mysql") && memcmp(name.at, "mysql", strlen("mysql")) == 0) {
-        return CONNECTOR_MYSQL;
-    }
-    if (name.size == (int64_t)strlen("mariadb") &&
-        memcmp(name.at, "mariadb", strlen("mariadb")) == 0) {
-        return CONNECTOR_MARIADB;
-    }
-    return CONNECTOR_OTHER;
 }

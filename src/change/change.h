@@ -9,6 +9,7 @@
 #ifndef CHANGE_H
 #define CHANGE_H
 
+#include "change/change_source.h"
 #include "protocol/records.h"
 
 struct yyjson_doc;
@@ -46,6 +47,7 @@ struct change {
     struct yyjson_val *event;   /* NULL = the value is no change event */
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
+    bool is_snapshot_read;      /* the event's `op` is "r" */
 
     /* Records with the same number have the same schema; 0 = there is none. */
     uintptr_t key_schema, value_schema;
@@ -54,12 +56,14 @@ struct change {
     const char *topic;
     int32_t partition;
 
-    /* Private to change.c. */
+    /* Private to this folder. */
+    bool has_read_source;
     size_t doc_count, room_used;
     const struct records *records;
     struct bytes value;       /* put together on demand, if the record has only a part of it */
     struct yyjson_val *whole; /* the value with its envelopes; parsed on demand */
-    /* These two come last, and aren't cleared for each record. */
+    /* These come last, and aren't cleared for each record. */
+    struct change_source source;
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
     _Alignas(max_align_t) char room[CHANGE_ROOM_BYTES]; /* for the documents of a small record */
 };
@@ -83,6 +87,11 @@ void change_deinit(struct change *change); /* accepts zero */
 /* The record's whole value, which record->value may not be. Valid until change_deinit. */
 struct bytes change_value(struct change *change);
 
+static inline bool change_writes_row(const struct change *change)
+{
+    return change->op == CHANGE_WRITE || change->op == CHANGE_UPDATE;
+}
+
 static inline bool change_part_is_null(const struct change_part *part)
 {
     return part->json == NULL && part->text.size < 0;
@@ -92,6 +101,12 @@ static inline bool change_part_is_null(const struct change_part *part)
 struct yyjson_val *change_envelope_member(struct change *change, const char *name);
 bool change_is_envelope_name(const char *name, size_t size);
 
+/* Never NULL. The first call reads it, so a record costs nothing if nobody asks. */
+const struct change_source *change_source(const struct change *change);
+
+/* False: the record doesn't tell its position in the source's log, or is a snapshot's row. */
+bool change_position(const struct change *change, struct log_position *position_out);
+
 /* The name of the connector that has written the record, such as "postgresql"; null = the record
  * doesn't tell. */
 struct bytes change_connector_name(const struct change *change);
@@ -100,10 +115,6 @@ enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 
 /* Which of Debezium's connectors has written the record. */
 enum change_connector change_connector(const struct change *change);
-
-/* When the source made the change: `source.ts_ms`, or `__source_ts_ms` in a flattened event. 0 =
- * the record doesn't tell. */
-int64_t change_source_ms(const struct change *change);
 
 /* Debezium sends a change of a primary key as a delete and an insert. For that insert, returns the
  * old key as JSON. Returns null for any other record. */

@@ -2,13 +2,11 @@
 
 #include "change/change.h"
 
-#include <yyjson.h>
-
 /* A record's sort key. */
 struct entry {
     int64_t time_ms; /* the latest timestamp of its partition so far */
     int64_t commit; /* where the transaction before its own ends in the source's log; 0 = unknown */
-    int64_t place;  /* where it is in that log; 0 = unknown */
+    int64_t position; /* where it is in that log; 0 = unknown */
     /* Debezium sends a change of a primary key as a delete and an insert, often in the same
      * millisecond and to two partitions. The insert sorts last: it may need the old row's large
      * values. */
@@ -24,25 +22,23 @@ static bool entry_is_after(const struct entry *a, const struct entry *b)
     if (a->commit != b->commit) {
         return a->commit > b->commit;
     }
-    return a->place != b->place ? a->place > b->place : a->is_late && !b->is_late;
+    return a->position != b->position ? a->position > b->position : a->is_late && !b->is_late;
 }
 
-/* Transactions overlap in PostgreSQL's log, and come in the order of their commits. Its `sequence`
- * is a text such as ["24023128","24023184"], or [null,"24023184"]. MySQL has `pos`. */
+/* Transactions overlap in PostgreSQL's log, and come in the order of their commits. So an LSN
+ * tells nothing without `sequence`. */
 static void entry_read_log(struct entry *entry, struct change_schemas *schemas,
                            const struct batch_run *run, size_t record)
 {
     struct change change;
-    yyjson_val *source;
-    const char *sequence;
-    const char *place;
 
     change_read(&change, schemas, run->batch, run->records, record);
-    source = yyjson_obj_get(change.event, "source");
-    sequence = yyjson_get_str(yyjson_obj_get(source, "sequence"));
-    place = yyjson_get_raw(yyjson_obj_get(source, sequence != NULL ? "lsn" : "pos"));
-    entry->commit = sequence == NULL ? 0 : strtoll(sequence + strspn(sequence, "[\""), NULL, 10);
-    entry->place = place == NULL ? 0 : strtoll(place, NULL, 10);
+    if (change.event != NULL) {
+        const struct change_source *source = change_source(&change);
+
+        entry->commit = source->last_commit_lsn;
+        entry->position = source->has_sequence || source->lsn == 0 ? source->position.at.order : 0;
+    }
     change_deinit(&change);
 }
 
@@ -90,6 +86,7 @@ static uint32_t *records_order(const struct records *records, size_t first, size
     uint32_t *order;
     size_t count = 0;
 
+    assert(limit <= records->count);
     for (size_t i = first; i < limit; i++) {
         const struct input_record *record = &records->items[i];
         const struct entry *before = count > 0 ? &entries[count - 1] : NULL;

@@ -15,6 +15,7 @@
 
 /* ---- which two records belong together ---- */
 
+/* The delete or the insert of a key change. */
 struct half {
     uint64_t hash; /* of the topic, the old and the new key, and the position in the source's log */
     int64_t time_ms;
@@ -47,7 +48,8 @@ static uint64_t hash_key(uint64_t hash, yyjson_val *key)
     return hash;
 }
 
-/* False: the record is no half. The header with the old key may have Connect's envelope. */
+/* False: the record isn't the delete or the insert of a key change. The header with the old key
+ * may have Connect's envelope. */
 static bool half_read(struct half *half, const struct change *change, uint32_t input)
 {
     struct bytes header = change_old_key(change->record);
@@ -66,7 +68,7 @@ static bool half_read(struct half *half, const struct change *change, uint32_t i
     hash = hash_key(hash, half->is_insert ? old : change->key.json);
     hash = hash_json(hash, yyjson_obj_get(change->key.json, CHANGE_ROUTER_FIELD));
     hash = hash_key(hash, half->is_insert ? change->key.json : change->new_key.json);
-    half->hash = hash_json(hash, yyjson_obj_get(yyjson_obj_get(change->event, "source"), "lsn"));
+    half->hash = bytes_fnv(hash, change_source(change)->lsn_text);
     yyjson_doc_free(doc);
     return half->is_insert || change->new_key.json != NULL;
 }
@@ -139,7 +141,7 @@ static struct half *halves_find(const struct batch_run *run, const uint32_t *ord
 
 /* ---- the new order ---- */
 
-struct place {
+struct node {
     uint32_t record;
     uint32_t range;
     uint32_t next;    /* in its partition */
@@ -148,12 +150,12 @@ struct place {
 };
 
 /* Gives each insert the earliest free delete that isn't later. */
-static void halves_pair(const struct half *halves, size_t count, struct place *places,
+static void halves_pair(const struct half *halves, size_t count, struct node *nodes,
                         bool *is_paired)
 {
     for (size_t i = 0, first = 0; i < count; i++) {
-        struct place *delete;
-        struct place *insert = &places[halves[i].at];
+        struct node *delete;
+        struct node *insert = &nodes[halves[i].at];
 
         while (first < i && (halves[first].is_insert || halves[first].hash != halves[i].hash)) {
             first++;
@@ -161,7 +163,7 @@ static void halves_pair(const struct half *halves, size_t count, struct place *p
         if (!halves[i].is_insert || first == i) {
             continue;
         }
-        delete = &places[halves[first].at];
+        delete = &nodes[halves[first].at];
         is_paired[delete->record] = delete->range != insert->range || delete < insert;
         is_paired[insert->record] = is_paired[delete->record];
         if (delete->range != insert->range) {
@@ -175,12 +177,12 @@ static void halves_pair(const struct half *halves, size_t count, struct place *p
 
 /* The first record that can come now, on the way to the next one of that range. `heads`: each
  * range's next record. Pairs that wait for each other in a circle can't be true: one is parted. */
-static uint32_t places_find_ready(struct place *places, const uint32_t *heads, size_t range_count,
-                                  uint32_t range, bool *is_paired)
+static uint32_t nodes_find_ready(struct node *nodes, const uint32_t *heads, size_t range_count,
+                                 uint32_t range, bool *is_paired)
 {
     for (size_t steps = 0;; steps++) {
-        struct place *head = &places[heads[range]];
-        struct place *partner = head->partner != NONE ? &places[head->partner] : NULL;
+        struct node *head = &nodes[heads[range]];
+        struct node *partner = head->partner != NONE ? &nodes[head->partner] : NULL;
 
         if (partner == NULL || heads[partner->range] == head->partner) {
             return heads[range];
@@ -199,41 +201,41 @@ bool *change_order_join_keys(const struct batch_run *run, uint32_t *order, size_
     size_t range_count = run->batch->range_count;
     size_t half_count;
     struct half *halves = halves_find(run, order, count, &half_count);
-    struct place *places;
+    struct node *nodes;
     uint32_t *heads;
     bool *is_paired;
 
     if (halves == NULL) {
         return NULL;
     }
-    places = mem_array(count, sizeof(*places));
+    nodes = mem_array(count, sizeof(*nodes));
     heads = mem_array(range_count, sizeof(*heads));
     is_paired = mem_array(run->records->count, sizeof(*is_paired));
     memset(heads, 0xff, range_count * sizeof(*heads)); /* NONE */
     for (uint32_t at = (uint32_t)count; at-- > 0;) {
         uint32_t range = run->records->items[order[at]].range;
 
-        places[at] = (struct place){
+        nodes[at] = (struct node){
             .record = order[at], .range = range, .next = heads[range], .partner = NONE};
         heads[range] = at;
     }
-    halves_pair(halves, half_count, places, is_paired);
+    halves_pair(halves, half_count, nodes, is_paired);
     for (size_t at = 0, done = 0; at < count; at++) {
-        while (heads[places[at].range] <= at) {
+        while (heads[nodes[at].range] <= at) {
             uint32_t ready =
-                places_find_ready(places, heads, range_count, places[at].range, is_paired);
+                nodes_find_ready(nodes, heads, range_count, nodes[at].range, is_paired);
 
-            if (places[ready].partner != NONE && places[ready].is_insert) {
-                ready = places[ready].partner; /* the delete comes first */
+            if (nodes[ready].partner != NONE && nodes[ready].is_insert) {
+                ready = nodes[ready].partner; /* the delete comes first */
             }
-            for (int turn = 0; turn < 2 && ready != NONE; turn++, ready = places[ready].partner) {
-                order[done++] = places[ready].record;
-                heads[places[ready].range] = places[ready].next;
+            for (int turn = 0; turn < 2 && ready != NONE; turn++, ready = nodes[ready].partner) {
+                order[done++] = nodes[ready].record;
+                heads[nodes[ready].range] = nodes[ready].next;
             }
         }
     }
     free(halves);
-    free(places);
+    free(nodes);
     free(heads);
     return is_paired;
 }

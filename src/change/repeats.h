@@ -16,7 +16,7 @@
  * The second sees a repeat of the last event, too, and one in another partition. It needs the
  * header __debezium.context.runId, which older connectors don't write.
  *
- * Only events with a position in the source's log count (drift_position). Main thread. */
+ * Only events with a position in the source's log count (change_position). Main thread. */
 #ifndef REPEATS_H
 #define REPEATS_H
 

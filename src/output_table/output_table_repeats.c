@@ -43,12 +43,12 @@ void output_table_follow_repeats(const struct batch_run *run, struct tombstones 
                                  struct row *row)
 {
     bool deletes = change->op == CHANGE_DELETE || change->op == CHANGE_TRUNCATE;
-    bool lacks_key =
-        row->key == NULL && change_part_is_null(&change->key) && change->op < CHANGE_TOMBSTONE;
+    bool lacks_key = row->key == NULL && change_part_is_null(&change->key) &&
+                     (change_writes_row(change) || change->op == CHANGE_DELETE);
     struct log_position position;
 
     if (!(deletes || lacks_key || row->lacks_values || row->may_have_new_key) || run->is_retry ||
-        !drift_position(change, &position)) {
+        !change_position(change, &position)) {
         return;
     }
     if (lacks_key) {

@@ -7,8 +7,6 @@
 
 #include <yyjson.h>
 
-#define IS_TEXT(json, literal) yyjson_equals_strn(json, literal, sizeof(literal) - 1)
-
 enum { NAMES_SHOWN = 200 }; /* bytes of them in a sign */
 
 void drift_deinit(struct drift *drift)
@@ -30,118 +28,29 @@ void drift_reset(struct drift *drift, const char *json)
 
 /* ---- what an event tells ---- */
 
-/* Members of the event's `source`; NULL = it lacks that one. */
-struct origin {
-    yyjson_val *name, *db, *schema, *table, *snapshot, *time_ms;
-    yyjson_val *log;             /* its position in the source's log */
-    yyjson_val *sequence, *file; /* PostgreSQL's and MySQL's */
-};
-
-static void origin_take(struct origin *origin, const char *name, yyjson_val *value)
+static int64_t number_or(int64_t number, int64_t otherwise)
 {
-    switch (name[0]) {
-    case 'd':
-        origin->db = strcmp(name, "db") == 0 ? value : origin->db;
-        break;
-    case 'f':
-        origin->file = strcmp(name, "file") == 0 ? value : origin->file;
-        break;
-    case 'l':
-    case 'p':
-        origin->log = strcmp(name, "lsn") == 0 || strcmp(name, "pos") == 0 ? value : origin->log;
-        break;
-    case 'n':
-        origin->name = strcmp(name, "name") == 0 ? value : origin->name;
-        break;
-    case 's':
-        origin->schema = strcmp(name, "schema") == 0 ? value : origin->schema;
-        origin->sequence = strcmp(name, "sequence") == 0 ? value : origin->sequence;
-        origin->snapshot = strcmp(name, "snapshot") == 0 ? value : origin->snapshot;
-        break;
-    case 't':
-        origin->table = strcmp(name, "table") == 0 ? value : origin->table;
-        origin->time_ms = strcmp(name, "ts_ms") == 0 ? value : origin->time_ms;
-        break;
-    default:
-        break;
-    }
-}
-
-/* A flattened event has what add.fields has copied: `__table`, or `__source_table`. Its `__ts_ms`
- * is the connector's time, and not the source's. */
-static struct origin origin_read(const struct change *change)
-{
-    yyjson_val *flat = change->op == CHANGE_DELETE ? change->before.json : change->row.json;
-    yyjson_obj_iter names = yyjson_obj_iter_with(
-        change->event != NULL ? yyjson_obj_get(change->event, "source") : flat);
-    struct origin origin = {0};
-
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        const char *text = change_json_name(name);
-
-        if (change->event != NULL) {
-            origin_take(&origin, text, yyjson_obj_iter_get_val(name));
-        } else if (text[0] == '_' && text[1] == '_' && !IS_TEXT(name, "__ts_ms")) {
-            text += strncmp(text, "__source_", strlen("__source_")) == 0 ? strlen("__source_") : 2;
-            origin_take(&origin, text, yyjson_obj_iter_get_val(name));
-        }
-    }
-    return origin;
-}
-
-static int64_t number_or(yyjson_val *json, int64_t otherwise)
-{
-    int64_t number = yyjson_is_raw(json) ? strtoll(yyjson_get_raw(json), NULL, 10) : 0;
-
     return number > 0 ? number : otherwise;
 }
 
 /* A repeated event is a later record, so the record's own time and offset are the second choice. */
-static struct source_position origin_position(const struct origin *origin,
+static struct source_position origin_position(const struct change_source *origin,
                                               const struct change *change)
 {
-    return (struct source_position){.time_ms =
-                                        number_or(origin->time_ms, change->record->timestamp_ms),
-                                    .order = number_or(origin->log, change->record->offset)};
+    return (struct source_position){
+        .time_ms = number_or(origin->position.at.time_ms, change->record->timestamp_ms),
+        .order = number_or(origin->position.at.order, change->record->offset)};
 }
 
-/* `sequence` is a text such as ["24023128","24023184"], whose first number is the end of the
- * transaction before. In the connector's first transaction that is null. */
-static int64_t origin_part(const struct origin *origin)
-{
-    const char *sequence = yyjson_get_str(origin->sequence);
-    const char *file = yyjson_get_str(origin->file);
-    const char *dot = file == NULL ? NULL : strrchr(file, '.');
-    int64_t part;
-
-    if (sequence == NULL) {
-        return dot == NULL ? 0 : strtoll(dot + 1, NULL, 10);
-    }
-    part = strtoll(sequence + strspn(sequence, "[\""), NULL, 10);
-    return part > 0 ? part : 1;
-}
-
-bool drift_position(const struct change *change, struct log_position *position_out)
-{
-    const struct origin origin = change->is_debezium ? origin_read(change) : (struct origin){0};
-
-    *position_out = (struct log_position){
-        .at = {.time_ms = number_or(origin.time_ms, 0), .order = number_or(origin.log, 0)},
-        .part = origin_part(&origin)};
-    return position_out->at.order > 0 &&
-           (!yyjson_is_str(origin.snapshot) || IS_TEXT(origin.snapshot, "false"));
-}
-
-/* PostgreSQL refuses JSON with other texts. */
+/* jsonb refuses invalid UTF-8. */
 static const char *valid_or_empty(const char *text)
 {
     return text != NULL && text_valid(text, strlen(text)) == strlen(text) ? text : "";
 }
 
-static bool name_differs(const char *name, yyjson_val *json)
+static bool name_differs(const char *name, const char *now)
 {
-    return !yyjson_equals_str(json, name) &&
-           source_names_differ(name, valid_or_empty(yyjson_get_str(json)));
+    return now != NULL && strcmp(name, now) != 0 && source_names_differ(name, valid_or_empty(now));
 }
 
 static uint64_t shape_add(uint64_t shape, const struct change_part *part, uintptr_t schema)
@@ -193,16 +102,16 @@ static void source_add_field(struct source_table *source, const char *name,
 
 static struct source_table source_of_event(const struct change *change,
                                            const struct change_part *row,
-                                           const struct origin *origin)
+                                           const struct change_source *origin)
 {
     struct bytes name = change_connector_name(change);
     char *connector = name.size > 0 ? mem_print("%.*s", (int)name.size, name.at) : NULL;
     struct source_table source = {
         .connector = mem_text(valid_or_empty(connector)),
-        .db = mem_text(valid_or_empty(yyjson_get_str(origin->db))),
-        .schema = mem_text(valid_or_empty(yyjson_get_str(origin->schema))),
-        .table = mem_text(valid_or_empty(yyjson_get_str(origin->table))),
-        .prefix = mem_text(valid_or_empty(yyjson_get_str(origin->name))),
+        .db = mem_text(valid_or_empty(origin->db)),
+        .schema = mem_text(valid_or_empty(origin->schema)),
+        .table = mem_text(valid_or_empty(origin->table)),
+        .prefix = mem_text(valid_or_empty(origin->prefix)),
         .has_schema = row->type != NULL,
     };
     yyjson_obj_iter key = yyjson_obj_iter_with(change->key.json);
@@ -357,23 +266,22 @@ static void drift_compare_columns(struct drift *drift, const struct source_table
 
 /* All rows of one snapshot have the same position in the source's log. Where there is none, or the
  * source was idle, the mark on a table's first row tells. */
-static void drift_observe_snapshot(struct drift *drift, const struct origin *origin,
+static void drift_observe_snapshot(struct drift *drift, const struct change_source *origin,
                                    const struct change *change)
 {
     struct source_table *source = &drift->source;
-    const char *mark = yyjson_get_str(origin->snapshot);
     struct source_position position;
 
-    if (mark == NULL || strcmp(mark, "false") == 0 || strcmp(mark, "incremental") == 0) {
+    if (origin->snapshot == SNAPSHOT_NONE || origin->snapshot == SNAPSHOT_INCREMENTAL) {
         return;
     }
-    position.time_ms = number_or(origin->time_ms, change->record->timestamp_ms);
+    position.time_ms = number_or(origin->position.at.time_ms, change->record->timestamp_ms);
     if (position.time_ms <= source->snapshot.time_ms || position.time_ms < source->since.time_ms) {
         return;
     }
-    position.order = number_or(origin->log, 0);
+    position.order = origin->position.at.order;
     if (source->snapshot.time_ms != 0 && position.order == source->snapshot.order &&
-        strncmp(mark, "first", strlen("first")) != 0) {
+        origin->snapshot != SNAPSHOT_FIRST) {
         return;
     }
     source->snapshot = position;
@@ -429,7 +337,7 @@ static const struct change_part *event_row(const struct change *change)
     return row->type != NULL || change->op != CHANGE_DELETE ? row : NULL;
 }
 
-static bool drift_is_of_other_table(const struct drift *drift, const struct origin *origin)
+static bool drift_is_of_other_table(const struct drift *drift, const struct change_source *origin)
 {
     const struct source_table *source = &drift->source;
 
@@ -441,31 +349,31 @@ static bool drift_is_of_other_table(const struct drift *drift, const struct orig
 /* A connector for PostgreSQL reads one database. So if the same connector streams on with the same
  * table, under another name of the database, that database was renamed. A second database has
  * another topic.prefix, begins with a snapshot, or takes turns with the first one. */
-static bool drift_may_be_renamed(const struct drift *drift, const struct origin *origin,
+static bool drift_may_be_renamed(const struct drift *drift, const struct change_source *origin,
                                  const struct change *change)
 {
     const struct source_table *source = &drift->source;
 
-    return (change->event != NULL || origin->name != NULL) && !source->has_several_sources &&
+    return (change->event != NULL || origin->prefix != NULL) && !source->has_several_sources &&
            strcmp(source->connector, "postgresql") == 0 &&
-           !name_differs(source->prefix, origin->name) &&
+           !name_differs(source->prefix, origin->prefix) &&
            !name_differs(source->schema, origin->schema) &&
            !name_differs(source->table, origin->table);
 }
 
 /* For an event with other names. True: it is of the table that is followed all the same. */
-static bool drift_follow_rename(struct drift *drift, const struct origin *origin,
+static bool drift_follow_rename(struct drift *drift, const struct change_source *origin,
                                 const struct change *change)
 {
     struct source_table *source = &drift->source;
     struct log_position position;
-    bool is_streamed = drift_position(change, &position);
+    bool is_streamed = change_position(change, &position);
     bool is_later = source_position_is_after(position.at, source->since);
 
-    if (!drift_may_be_renamed(drift, origin, change)) {
+    if (origin->db == NULL || !drift_may_be_renamed(drift, origin, change)) {
         return false;
     }
-    if (yyjson_equals_str(origin->db, source->old_db)) {
+    if (strcmp(origin->db, source->old_db) == 0) {
         return !is_later; /* it is late, or repeated */
     }
     if (!is_streamed || !is_later || position.at.order < source->since.order) {
@@ -473,7 +381,7 @@ static bool drift_follow_rename(struct drift *drift, const struct origin *origin
     }
     free(source->old_db);
     source->old_db = source->db;
-    source->db = mem_text(yyjson_get_str(origin->db));
+    source->db = mem_text(origin->db);
     /* Just before this event, which may have other fields, too. */
     source->since =
         (struct source_position){.time_ms = position.at.time_ms, .order = position.at.order - 1};
@@ -519,7 +427,7 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     const struct change_part *row = event_row(change);
     struct source_table *source = &drift->source;
     struct source_table now;
-    struct origin origin;
+    const struct change_source *origin;
     uint64_t shape;
 
     /* A truncate has no row, but names its table. Other programs imitate Debezium's events, and
@@ -528,29 +436,29 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
                     : row->type == NULL && change_connector_name(change).size < 0) {
         return;
     }
-    origin = origin_read(change);
+    origin = change_source(change);
     /* Each table in a topic has its own migrations, so only the first one is followed. */
-    if (drift_is_of_other_table(drift, &origin) && !drift_follow_rename(drift, &origin, change)) {
+    if (drift_is_of_other_table(drift, origin) && !drift_follow_rename(drift, origin, change)) {
         drift_note_other_table(drift);
         return;
     }
     if (row == NULL) {
         return;
     }
-    drift_observe_snapshot(drift, &origin, change);
+    drift_observe_snapshot(drift, origin, change);
     shape = shape_of(change, row);
     if (drift_is_known(drift) &&
         (shape == drift->shape ||
-         !source_position_is_after(origin_position(&origin, change), source->since))) {
+         !source_position_is_after(origin_position(origin, change), source->since))) {
         return;
     }
-    now = source_of_event(change, row, &origin);
+    now = source_of_event(change, row, origin);
     if (drift_is_known(drift)) {
         drift_compare_fields(drift, &now);
         drift_compare_keys(drift, &now.key);
     } else {
         drift_compare_columns(drift, &now, change->record->offset > 0 ? def : NULL);
     }
-    drift_take(drift, &now, origin_position(&origin, change));
+    drift_take(drift, &now, origin_position(origin, change));
     drift->shape = shape;
 }

@@ -45,7 +45,4 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
  * `shares_keys`. */
 void drift_note_other_topic(struct drift *drift, const char *other_topic);
 
-/* False: the record doesn't tell its position in the source's log, or is a snapshot's row. */
-bool drift_position(const struct change *change, struct log_position *position_out);
-
 #endif

@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <time.h>
-#include <yyjson.h>
 
 enum {
     TOPICS_POLL_MS = 500,
@@ -37,15 +36,6 @@ static int64_t compare_stall_ms(const struct compare *compare)
 
 /* ---- events ---- */
 
-/* Protobuf's JSON has an int64 as a string. 0 = there is no such number. */
-static int64_t member_number(yyjson_val *object, const char *name)
-{
-    yyjson_val *member = yyjson_obj_get(object, name);
-    const char *digits = yyjson_is_str(member) ? yyjson_get_str(member) : yyjson_get_raw(member);
-
-    return digits == NULL ? 0 : strtoll(digits, NULL, 10);
-}
-
 static bool compare_read_event(struct compare *compare, const rd_kafka_message_t *message,
                                struct event_time *time_out, struct err *err)
 {
@@ -64,14 +54,10 @@ static bool compare_read_event(struct compare *compare, const rd_kafka_message_t
     loader.serde = compare->serde;
     ok = ok && batch_load_message(&loader, 0, message, err);
     if (ok) {
-        yyjson_val *source;
-
         change_read(&change, &schemas, &batch, &records, 0);
-        source = yyjson_obj_get(change.event, "source");
-        *time_out = (struct event_time){
-            .ms = change_source_ms(&change),
-            .lsn = member_number(source, "lsn"),
-            .is_snapshot = yyjson_equals_str(yyjson_obj_get(change.event, "op"), "r")};
+        *time_out = (struct event_time){.ms = change_source(&change)->time_ms,
+                                        .lsn = change_source(&change)->lsn,
+                                        .is_snapshot = change.is_snapshot_read};
     }
     change_deinit(&change);
     change_schemas_deinit(&schemas);

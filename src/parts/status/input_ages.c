@@ -191,7 +191,7 @@ static int64_t source_ms_of(struct change_schemas *schemas, const struct active_
         return 0; /* far cheaper than parsing */
     }
     change_read(&change, schemas, &active->plan, &active->records, at);
-    source_ms = change_source_ms(&change);
+    source_ms = change_source(&change)->time_ms;
     change_deinit(&change);
     return source_ms;
 }
