@@ -2,6 +2,7 @@
 
 #include "base/strbuf.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* ---- what was read ---- */
@@ -197,6 +198,7 @@ bool tombstones_follow(struct tombstones *tombstones, const struct records *reco
 {
     const struct input_record *last;
 
+    assert(record >= records->items && record < records->items + records->count);
     if (tombstones->slots == NULL) {
         tombstones_fill(tombstones, records);
     }

@@ -7,7 +7,7 @@
 #include "parts/database/database_admin.h"
 #include "parts/database/database_columns.h"
 #include "parts/stage/pipeline.h"
-#include "table/fk_order.h"
+#include "table/row_line.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -145,7 +145,7 @@ static bool checking_write(struct checking *it, struct err *err)
             ok = checking_try_missing(it, targets->items[i], err);
             continue;
         }
-        fk_order_add_shape(&rows, targets->items[i], &targets->config->table);
+        row_line_add_shape(&rows, targets->items[i], &targets->config->table);
         ok = checking_try_rows(it, &rows.tables[0], err);
         rows_deinit(&rows);
     }

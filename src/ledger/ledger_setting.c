@@ -129,10 +129,10 @@ bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name,
         kind, name, value, wall_ms);
 }
 
-/* ---- a schema registry's answers ---- */
+/* ---- the cache of schemas ---- */
 
-bool ledger_answer_find(struct ledger *ledger, const char *registry, const char *path,
-                        char **answer_out, struct err *err)
+bool ledger_schema_cache_find(struct ledger *ledger, const char *registry, const char *path,
+                              char **answer_out, struct err *err)
 {
     return ledger_take_text(ledger,
                             ledger_rows(ledger, err,
@@ -142,8 +142,8 @@ bool ledger_answer_find(struct ledger *ledger, const char *registry, const char 
                             answer_out, err);
 }
 
-bool ledger_answer_put(struct ledger *ledger, const char *registry, const char *path,
-                       const char *answer, int64_t wall_ms, struct err *err)
+bool ledger_schema_cache_put(struct ledger *ledger, const char *registry, const char *path,
+                             const char *answer, int64_t wall_ms, struct err *err)
 {
     assert(ledger->in_transaction);
     return ledger_run(ledger, err,

@@ -5,7 +5,7 @@
  *                                              └ its table or a column is missing: the run fails,
  *                                                after noting the columns that all records need
  *
- * So it does for a column that is too narrow (table/alter.h). */
+ * The run also fails if a column is too narrow (table/alter.h). */
 #include "output_table/output_table_internal.h"
 
 #include "base/clock.h"
@@ -64,7 +64,7 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
         .is_one_partition = table_run_has_one_partition(table_run, record),
         .is_retry = table_run->run->is_retry,
         .table = &topic->drift.source,
-        /* Before the sorting, any record may turn out to be. */
+        /* Pairs aren't known before the sort: assume that this record has one. */
         .is_paired = table_run->order == NULL ||
                      (table_run->is_paired != NULL && table_run->is_paired[record]),
         .is_matched = is_matched,
@@ -130,7 +130,7 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
         table_run->needs_ddl = target->needs_ddl = true;
         return true;
     }
-    if (change->op >= CHANGE_DELETE) {
+    if (!change_writes_row(change)) {
         return true;
     }
     return table_run_set_aside(
@@ -432,7 +432,7 @@ bool table_run_take_some(struct table_run *table_run, size_t count_max, struct e
     return ok;
 }
 
-/* All that comes after the last one. */
+/* Ends the run after its last record. */
 static bool table_run_end(struct table_run *table_run, struct batch_run *run, struct err *err)
 {
     const struct targets *targets = table_run->targets;

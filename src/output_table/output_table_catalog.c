@@ -4,12 +4,11 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/strbuf.h"
-#include "formats/json_writer.h"
 #include "ledger/ledger_origin.h"
 #include "table/compat.h"
 
-#define KEPT_AS "postgresql" /* its name in the ledger's table of schema registry answers */
+/* The ledger's cache of schemas has PostgreSQL's definitions under this name of a registry. */
+#define CATALOG_REGISTRY "postgresql"
 
 /* ---- definitions ---- */
 
@@ -74,7 +73,7 @@ bool output_table_load(struct output_table *table, struct target *target, struct
         target->asked_ms = clock_monotonic_ms();
     } else {
         /* Release 0.3 kept something else there, which table_def_new doesn't take. */
-        ok = ledger_answer_find(table->ledger, KEPT_AS, target->name, &json, err);
+        ok = ledger_schema_cache_find(table->ledger, CATALOG_REGISTRY, target->name, &json, err);
         def = ok && json != NULL ? table_def_new(json) : NULL;
     }
     free(json);
@@ -99,7 +98,8 @@ bool output_table_store_defs(struct output_table *table, struct target *const *t
             continue;
         }
         ok = (has_begun || ledger_begin(ledger, err)) &&
-             ledger_answer_put(ledger, KEPT_AS, targets[i]->name, jsons[i], wall_ms, err);
+             ledger_schema_cache_put(ledger, CATALOG_REGISTRY, targets[i]->name, jsons[i], wall_ms,
+                                     err);
         has_begun = true;
         /* A table that the job has just created gets today's rules, even if an earlier release has
          * filled a table of that name. */
@@ -132,72 +132,13 @@ bool output_table_stores_schemas(const struct output_table *table)
     return false;
 }
 
-/* ---- the columns as release 0.3 has kept them ---- */
-
-/* Moves *at behind `word`, if that stands there. */
-static bool columns_skip(const char **at, const char *word)
-{
-    bool is_there = strncmp(*at, word, strlen(word)) == 0;
-
-    *at += is_there ? strlen(word) : 0;
-    return is_there;
-}
-
-/* Appends the name in double quotes at *at as a JSON string, and moves *at behind it. */
-static void columns_take_name(const char **at, struct buffer *json)
-{
-    struct buffer name = {0};
-
-    (void)columns_skip(at, "\"");
-    for (; **at != '\0' && (!columns_skip(at, "\"") || **at == '"'); ++*at) {
-        buffer_put(&name, *at, 1);
-    }
-    json_put_string(json, name.size == 0 ? "" : name.at, name.size);
-    buffer_deinit(&name);
-}
-
-/* `at` is such as: "id" TEXT, "doc" ANY DEFAULT NULL, "kafka_key" BLOB, PRIMARY KEY ("id"). It
- * tells only these three types apart. NULL: it is something else. */
-static struct table_def *columns_to_def(const char *table, const char *at)
-{
-    struct buffer json = {0};
-    struct table_def *def;
-
-    strbuf_add(&json, "{\"database\":true,\"name\":");
-    json_put_string(&json, table, strlen(table));
-    strbuf_add(&json, ",\"columns\":[");
-    for (const char *comma = ""; *at == '"'; comma = ",") {
-        const char *type;
-
-        strbuf_add(&json, "%s{\"name\":", comma);
-        columns_take_name(&at, &json);
-        type = columns_skip(&at, " ANY") ? "jsonb" : "text";
-        type = columns_skip(&at, " BLOB") ? "bytea" : type;
-        (void)columns_skip(&at, " TEXT");
-        strbuf_add(&json, ",\"type\":\"%s\"%s}", type,
-                   columns_skip(&at, " DEFAULT NULL") ? ",\"default\":\"DEFAULT\"" : "");
-        (void)columns_skip(&at, ", ");
-    }
-    if (columns_skip(&at, "PRIMARY KEY (")) {
-        strbuf_add(&json, "],\"keys\":[{\"primary\":true,\"columns\":[");
-        do {
-            columns_take_name(&at, &json);
-            strbuf_add(&json, "%s", *at == ',' ? "," : "]}");
-        } while (columns_skip(&at, ", "));
-        (void)columns_skip(&at, ")");
-    }
-    strbuf_add(&json, "]}");
-    def = *at == '\0' ? table_def_new(json.at) : NULL;
-    buffer_deinit(&json);
-    return def;
-}
-
 bool output_table_load_of_0_3(struct output_table *table, struct target *target, struct err *err)
 {
     char *columns = NULL;
-    bool ok = ledger_answer_find(table->ledger, KEPT_AS, target->name, &columns, err) &&
-              (columns == NULL ||
-               catalog_define(table, target, columns_to_def(target->name, columns), err));
+    bool ok =
+        ledger_schema_cache_find(table->ledger, CATALOG_REGISTRY, target->name, &columns, err) &&
+        (columns == NULL ||
+         catalog_define(table, target, output_table_def_of_0_3(target->name, columns), err));
 
     free(columns);
     return ok;
@@ -208,6 +149,7 @@ bool output_table_load_of_0_3(struct output_table *table, struct target *target,
 static bool catalog_create(struct output_table *table, struct target *target, int64_t wall_ms,
                            struct err *err)
 {
+    assert(table->sqlite != NULL);
     return sqlite_table_run_ddl(table->sqlite, target, wall_ms, err) &&
            output_table_load(table, target, err) && target_check_created(target, err) &&
            target_check(table->targets, target, err) &&
@@ -309,5 +251,6 @@ struct targets *output_table_targets(const struct output_table *table)
 
 bool output_table_print_sql(struct output_table *table, char **text_out, struct err *err)
 {
+    assert(table->sqlite != NULL);
     return sqlite_tables_print(table->sqlite, text_out, err);
 }

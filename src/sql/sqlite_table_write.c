@@ -323,7 +323,7 @@ static void bind_cell(sqlite3_stmt *statement, int at, const struct table_def *d
     sqlite3_uint64 size = (sqlite3_uint64)cell->text.size;
     bool keeps_digits = column->kind == COLUMN_TEXT && compat_keeps_digits(def);
 
-    if (cell->kind < CELL_TEXT) {
+    if (!cell_has_value(cell)) {
         sqlite3_bind_null(statement, at);
     } else if (cell->kind == CELL_BYTES) {
         sqlite3_bind_blob64(statement, at, cell->text.at, size, SQLITE_STATIC);
@@ -356,7 +356,7 @@ static void writer_bind(const struct sqlite_writer *writer, sqlite3_stmt *statem
             bind_cell(statement, count + 2 + i, def, &def->columns[i], &others[i]);
         }
         if (flags != NULL) {
-            flags[i] = (char)(cells[i].kind < CELL_TEXT ? LETTERS[cells[i].kind] : 'v');
+            flags[i] = (char)(cell_has_value(&cells[i]) ? 'v' : LETTERS[cells[i].kind]);
         }
     }
     if (flags != NULL) {
@@ -374,7 +374,7 @@ static char *writer_row_name(const struct sqlite_writer *writer, const struct ce
     }
     strbuf_add(&name, "%s", writer->def->name);
     for (size_t i = 0; i < writer->def->count; i++) {
-        if (table_key_has(writer->table->key, i) && cells[i].kind >= CELL_TEXT) {
+        if (table_key_has(writer->table->key, i) && cell_has_value(&cells[i])) {
             strbuf_add(&name, " %zu:", i);
             for (int64_t at = 0; at < cells[i].text.size; at++) {
                 strbuf_add(&name, "%02x", (unsigned char)cells[i].text.at[at]);
@@ -433,8 +433,9 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
     return true;
 }
 
-/* Looks up the row with the cells' key. Warns if a missing field or a doubtful null would overwrite
- * one of its values: TABLE_EXISTS has 0 for NULL, 2 for a large value, and else 1. */
+/* Looks up the row with the cells' key. Warns if a missing field or a null for unchanged TOAST
+ * would overwrite one of its values: TABLE_EXISTS has 0 for NULL, 2 for a large value, and else
+ * 1. */
 static bool writer_find_row(const struct sqlite_writer *writer, const struct cell *cells,
                             bool *is_there_out, struct err *err)
 {
@@ -462,7 +463,7 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
     return code == SQLITE_ROW || code == SQLITE_DONE;
 }
 
-static bool row_has_doubts(const struct row *row, const struct table_def *def)
+static bool row_may_have_unchanged_toast(const struct row *row, const struct table_def *def)
 {
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
         if (row->cells[i].may_be_unchanged_toast &&
@@ -494,7 +495,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
     /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
-    needs_lookup = is_partial || expects_row || row_has_doubts(row, def) ||
+    needs_lookup = is_partial || expects_row || row_may_have_unchanged_toast(row, def) ||
                    (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
     if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
         return false;
@@ -552,7 +553,7 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
     case ROW_WRITE:
         return writer_write(&writer, row, err);
     case ROW_DELETE:
-        return (!row_has_doubts(row, target->def) ||
+        return (!row_may_have_unchanged_toast(row, target->def) ||
                 writer_find_row(&writer, row->cells, &(bool){false}, err)) &&
                writer_delete(&writer, row, row->cells, err);
     case ROW_TRUNCATE:

@@ -305,7 +305,7 @@ static void alter_check_guess(struct alter *alter, const struct table_def *def,
     bool is_for_numbers = column->kind == COLUMN_INTEGER || column->kind == COLUMN_DECIMAL;
     int64_t number;
 
-    if (column->is_list || cell->kind < CELL_TEXT) {
+    if (column->is_list || !cell_has_value(cell)) {
         return;
     }
     if (cell->kind == CELL_NUMBER && column->kind == COLUMN_INTEGER) {
@@ -326,7 +326,7 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
     bool may_be_guessed = change->row.type == NULL &&
                           (alter->settings->create_tables || alter->settings->create_columns);
 
-    if (!def->dialect->checks_values || change->op > CHANGE_UPDATE ||
+    if (!def->dialect->checks_values || !change_writes_row(change) ||
         !(is_typed || may_be_guessed)) {
         return;
     }
@@ -341,8 +341,8 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
             alter_check_guess(alter, def, column, cell);
         } else if (cell->kind == CELL_TEXT && (column->size > 0 || column->labels != NULL)) {
             alter_check_text(alter, def, column, row->fields[i]);
-        } else if (cell->kind <= CELL_KEPT && column->is_required && column->default_expr == NULL &&
-                   column->generation == GENERATED_NEVER &&
+        } else if (cell_inserts_no_value(cell) && column->is_required &&
+                   column->default_expr == NULL && column->generation == GENERATED_NEVER &&
                    !table_key_has(table_def_primary(def), i)) {
             alter_add(alter, (struct alteration){
                                  .statement = mem_print("ALTER TABLE %s ALTER %s DROP NOT NULL",
@@ -482,7 +482,7 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
 
 /* ---- as JSON ---- */
 
-/* A new key waits for its event, so it isn't written. */
+/* Don't store a key change: its event causes it again. */
 char *alter_write(const struct alter *alter, const struct table_def *def)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);

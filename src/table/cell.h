@@ -28,9 +28,26 @@ struct cell {
     enum cell_kind kind;
     /* A CELL_NULL that Debezium may have sent for an unchanged large value. */
     bool may_be_unchanged_toast;
-    struct bytes text;  /* for CELL_TEXT and later kinds; borrowed from the change or `room` */
+    struct bytes text;  /* if cell_has_value; borrowed from the change or `room` */
     struct buffer room; /* reused from record to record */
 };
+
+static inline bool cell_has_value(const struct cell *cell)
+{
+    return cell->kind == CELL_TEXT || cell->kind == CELL_NUMBER || cell->kind == CELL_BOOLEAN ||
+           cell->kind == CELL_BYTES;
+}
+
+static inline bool cell_keeps_old_value(const struct cell *cell)
+{
+    return cell->kind == CELL_KEPT || cell->kind == CELL_UNAVAILABLE;
+}
+
+/* True: a new row gets NULL or the column's default. */
+static inline bool cell_inserts_no_value(const struct cell *cell)
+{
+    return !cell_has_value(cell) && cell->kind != CELL_UNAVAILABLE;
+}
 
 /* One field of a record's key or value. */
 struct field {

@@ -1,7 +1,8 @@
 #include "table/fk_order.h"
 
+#include "table/row_line.h"
+
 enum {
-    ABSENT = ' ',          /* among roles: the column isn't written */
     DELETED_BITS = 1 << 16 /* keys may collide: that only costs a phase */
 };
 
@@ -17,7 +18,7 @@ struct fk_order_slot {
 /* The rows_table that a target's next rows are appended to. */
 struct fk_order_open {
     size_t index;                /* plus 1; 0 = none */
-    char *roles;                 /* a rows_role or ABSENT for each of the target's columns */
+    char *roles;                 /* a rows_role or ROLE_ABSENT for each of the target's columns */
     const struct table_key *key; /* of its first row */
 };
 
@@ -99,40 +100,6 @@ static bool fk_order_needs_deletes(const struct fk_order *fk_order,
 
 /* ---- the rows_table of a row ---- */
 
-static char role_of(const struct table_def *def, const struct table_key *key,
-                    const struct table_settings *settings, size_t index)
-{
-    if (table_key_has(key, index)) {
-        return ROWS_KEY;
-    }
-    if (settings->version != NULL && strcmp(settings->version, def->columns[index].name) == 0) {
-        return ROWS_VERSION;
-    }
-    if (def->columns[index].source == FROM_FIELD &&
-        def->columns[index].name_size == strlen("kafka_deleted") &&
-        strcasecmp(def->columns[index].name, "kafka_deleted") == 0) {
-        return ROWS_FIELD;
-    }
-    return ROWS_VALUE;
-}
-
-static struct rows_table *rows_add_with_roles(struct rows *rows, const struct target *target,
-                                              const char *roles)
-{
-    struct rows_table *table = rows_add_table(rows, mem_text(target->name));
-
-    table->are_plain = table->are_inserts = true;
-    table->roles = mem_zero(target->def->count + 1);
-    for (size_t i = 0; i < target->def->count; i++) {
-        if (roles[i] != ABSENT) {
-            table->roles[table->column_count] = roles[i];
-            rows_add_column(table, mem_text(target->def->columns[i].name));
-        }
-    }
-    rows_add_column(table, mem_text(ROWS_DELETES));
-    return table;
-}
-
 /* True: the row can be appended to the open rows_table. A delete or a move by key needs only the
  * same key columns, and a truncate needs no column. */
 static bool open_takes(const struct fk_order_open *open, const struct row *row, const char *roles)
@@ -157,7 +124,7 @@ static bool open_is_alike(const struct fk_order_open *open, const struct row *ro
     bool is_alike = open->key == row->key;
 
     for (size_t i = 0; open->roles[i] != '\0'; i++) {
-        is_alike &= (open->roles[i] == ABSENT) == (row->cells[i].kind == CELL_ABSENT);
+        is_alike &= (open->roles[i] == ROLE_ABSENT) == (row->cells[i].kind == CELL_ABSENT);
     }
     return is_alike;
 }
@@ -174,13 +141,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
         return &fk_order->rows->tables[open->index - 1];
     }
     roles = buffer_room(&fk_order->roles, target->def->count + 1);
-    for (size_t i = 0; i < target->def->count; i++) {
-        roles[i] = ABSENT;
-        if (row->cells[i].kind != CELL_ABSENT) {
-            roles[i] = role_of(target->def, row->key, fk_order->settings, i);
-        }
-    }
-    roles[target->def->count] = '\0';
+    row_line_roles(row, target->def, fk_order->settings, roles);
     if (open_is_current(fk_order, open) && open_takes(open, row, roles)) {
         return &fk_order->rows->tables[open->index - 1];
     }
@@ -192,52 +153,12 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
                                                     .rank = target->rank,
                                                     .target = target->index,
                                                     .index = index};
-    return rows_add_with_roles(fk_order->rows, target, roles);
-}
-
-/* ---- a line ---- */
-
-static void line_put_cells(struct rows_table *table, const struct table_def *def,
-                           const struct cell *cells, const char *roles, bool delete_follows)
-{
-    static const enum rows_flag FLAGS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
-                                           [CELL_MISSING] = ROWS_MISSING,
-                                           [CELL_KEPT] = ROWS_KEPT,
-                                           [CELL_UNAVAILABLE] = ROWS_UNAVAILABLE};
-
-    for (size_t i = 0; i < def->count; i++) {
-        enum cell_kind kind = cells[i].kind;
-
-        if (roles[i] == ABSENT) {
-            continue;
-        }
-        if (kind == CELL_NULL && cells[i].may_be_unchanged_toast) {
-            rows_put_flag(table, ROWS_DOUBTFUL);
-        } else if (kind <= CELL_NULL ||
-                   (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
-            rows_put_null(table);
-        } else if (kind == CELL_UNAVAILABLE && delete_follows) {
-            rows_put_flag(table, ROWS_OBSOLETE);
-        } else if (kind < CELL_TEXT) {
-            rows_put_flag(table, FLAGS[kind]);
-        } else if (kind == CELL_TEXT) {
-            rows_put_text(table, cells[i].text);
-        } else if (kind == CELL_BYTES) {
-            rows_put_blob(table, cells[i].text);
-        } else {
-            rows_put_number(table, cells[i].text);
-        }
-    }
+    return row_line_add_table(fk_order->rows, target, roles);
 }
 
 void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,
                   const struct rows_origin *origin, bool is_one_partition)
 {
-    static const enum rows_op OPS[] = {[ROW_WRITE] = ROWS_WRITE,
-                                       [ROW_DELETE] = ROWS_DELETE,
-                                       [ROW_TRUNCATE] = ROWS_TRUNCATE,
-                                       [ROW_MOVE] = ROWS_MOVE,
-                                       [ROW_REPLACE] = ROWS_REPLACE};
     const struct table_def *def = target->def;
     struct fk_order_table *table = &fk_order->tables[target->index];
     bool is_late = target->is_parent && (row->op == ROW_DELETE || row->op == ROW_TRUNCATE) &&
@@ -246,7 +167,7 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     struct rows_table *rows;
     const char *roles;
 
-    assert(row->op != ROW_SKIP);
+    assert(row->op != ROW_SKIP && target->index < fk_order->table_count);
     if (is_late) {
         fk_order_note_delete(fk_order, table, row, def);
     } else if (fk_order_needs_deletes(fk_order, table, row, def) ||
@@ -260,20 +181,8 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     rows->is_one_partition = is_one_partition;
     rows->are_inserts &= row->is_insert;
     roles = is_late ? table->late.roles : table->early.roles;
-    if (has_others) {
-        fk_order->others.lines.size = 0;
-        rows_open(&fk_order->others, origin);
-        line_put_cells(&fk_order->others, def, row->others, roles, false);
-    }
     fk_order->size -= rows->lines.size;
-    rows_open(rows, origin);
-    line_put_cells(rows, def, row->cells, roles, row->delete_follows);
-    if (row->may_have_new_key) {
-        rows_put_update(rows);
-    } else {
-        rows_put_op(rows, OPS[row->op], has_others ? &fk_order->others : NULL);
-    }
-    rows_close(rows);
+    row_line_put(rows, &fk_order->others, row, def, roles, origin);
     fk_order->size += rows->lines.size;
 }
 
@@ -329,21 +238,4 @@ void fk_order_finish(struct fk_order *fk_order)
     buffer_deinit(&fk_order->roles);
     buffer_deinit(&fk_order->others.lines);
     *fk_order = (struct fk_order){0};
-}
-
-void fk_order_add_shape(struct rows *rows, const struct target *target,
-                        const struct table_settings *settings)
-{
-    const struct table_def *def = target->def;
-    const struct table_key *key = row_usual_key(def, settings);
-    char *roles = mem_zero(def->count + 1);
-
-    for (size_t i = 0; i < def->count; i++) {
-        roles[i] = role_of(def, key, settings, i);
-        if (roles[i] != ROWS_KEY && def->columns[i].generation != GENERATED_NEVER) {
-            roles[i] = ABSENT;
-        }
-    }
-    (void)rows_add_with_roles(rows, target, roles);
-    free(roles);
 }

@@ -1,4 +1,4 @@
-/* Turns a batch's rows into lines for PostgreSQL (protocol/rows.h), in an order that satisfies the
+/* Turns a batch's rows into lines for PostgreSQL (row_line.h), in an order that satisfies the
  * tables' foreign keys.
  *
  * Parents are written before their children, and deleted after them. So a parent's deletes are
@@ -47,9 +47,5 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
 /* Sorts rows->tables into the order in which they are written, and frees the private members.
  * Accepts zero, and leaves it. */
 void fk_order_finish(struct fk_order *fk_order);
-
-/* Adds a rows_table without rows, with the columns and the key that most rows would have. */
-void fk_order_add_shape(struct rows *rows, const struct target *target,
-                        const struct table_settings *settings);
 
 #endif

@@ -138,7 +138,7 @@ enum verdict { IS_NEWEST, IS_OUTDATED, IS_PARTLY_OUTDATED };
 static bool row_has_large_value(const struct row *row, const struct table_def *def)
 {
     for (size_t i = 0; i < def->count; i++) {
-        if (row->cells[i].kind >= CELL_TEXT && row->cells[i].text.size >= ROW_LARGE_BYTES) {
+        if (cell_has_value(&row->cells[i]) && row->cells[i].text.size >= ROW_LARGE_BYTES) {
             return true;
         }
     }

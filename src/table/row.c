@@ -209,7 +209,7 @@ static bool make_deletion(struct row_builder *builder)
         row->op = ROW_SKIP;
         return row->fault[0] == '\0';
     }
-    row_builder_doubt_key(builder);
+    row_builder_warn_of_stand_in_key(builder);
     if (change->new_key.json != NULL && row_builder_can_move(builder, &change->new_key)) {
         if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
             row_builder_fill_deletion(builder, row->others)) {
@@ -218,7 +218,7 @@ static bool make_deletion(struct row_builder *builder)
         row->fault[0] = '\0';
     }
     if (change->new_key.json != NULL) {
-        row_builder_doubt_before(builder);
+        row_builder_mark_toast_in_before(builder);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);
 }
@@ -298,7 +298,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         return make_without_key(&builder);
     }
     if (!row_builder_check_key(&builder) ||
-        !(change->op >= CHANGE_DELETE ? make_deletion(&builder) : make_upsert(&builder))) {
+        !(change_writes_row(change) ? make_upsert(&builder) : make_deletion(&builder))) {
         return false;
     }
     /* A version column protects newer rows from retries, but a delete has no version. */

@@ -104,7 +104,8 @@ void row_refuse(struct row *row, const char *subject, const char *why);
 /* Warns, once for each column, that a CELL_MISSING has overwritten a value. */
 void row_warn_of_reset(const struct table_def *def, struct column *column);
 
-/* Warns, once for each column, that a doubtful null has overwritten ROW_LARGE_BYTES or more. */
+/* Warns, once for each column, that a null for unchanged TOAST has overwritten ROW_LARGE_BYTES or
+ * more. */
 void row_warn_of_null(const struct table_def *def, struct column *column);
 
 /* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */

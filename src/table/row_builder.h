@@ -55,11 +55,11 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
 /* ---- row_stand_in.c ---- */
 
 /* True: a null for that column may stand for a large value that the change didn't touch. */
-bool row_builder_doubts_null(const struct row_builder *builder, const struct column *column,
-                             const struct field_type *type);
+bool row_builder_null_may_be_toast(const struct row_builder *builder, const struct column *column,
+                                   const struct field_type *type);
 
 /* For the delete of a change of a key: marks the cells for which `before` has such a null. */
-void row_builder_doubt_before(struct row_builder *builder);
+void row_builder_mark_toast_in_before(struct row_builder *builder);
 
 /* The key that identifies the event's row in the source, if `key` has only been widened by the
  * columns that the table is partitioned by, and output.table.partitioned.key allows it. Otherwise
@@ -75,7 +75,7 @@ bool row_builder_check_key(struct row_builder *builder);
 bool row_builder_may_hide_key_change(const struct row_builder *builder);
 
 /* For a delete: warns if a field of the record's key may be a stand-in. */
-void row_builder_doubt_key(struct row_builder *builder);
+void row_builder_warn_of_stand_in_key(struct row_builder *builder);
 
 /* ---- row_key.c ---- */
 

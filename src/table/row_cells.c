@@ -234,7 +234,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
-        cell->may_be_unchanged_toast = row_builder_doubts_null(builder, column, field.type);
+        cell->may_be_unchanged_toast = row_builder_null_may_be_toast(builder, column, field.type);
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }
@@ -242,7 +242,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         builder->row->culprit = field.json;
         return row_builder_refuse(builder, column->name, fault);
     }
-    if (cell->kind >= CELL_TEXT) {
+    if (cell_has_value(cell)) {
         return true;
     }
     if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
@@ -254,7 +254,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     }
     /* NOT NULL. PostgreSQL checks that itself. */
     if (!builder->def->dialect->checks_values && column->is_required &&
-        column->default_expr == NULL && cell->kind < CELL_KEPT) {
+        column->default_expr == NULL && !cell_keeps_old_value(cell)) {
         return row_builder_refuse(
             builder, builder->change->row.json == NULL ? "value" : column->name, "missing");
     }

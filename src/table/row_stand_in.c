@@ -35,8 +35,8 @@ static bool type_may_lack_placeholder(const struct column *column, const struct 
 }
 
 /* A flattened event may be an update, and so is the insert of a change of a key. */
-bool row_builder_doubts_null(const struct row_builder *builder, const struct column *column,
-                             const struct field_type *type)
+bool row_builder_null_may_be_toast(const struct row_builder *builder, const struct column *column,
+                                   const struct field_type *type)
 {
     const struct change *change = builder->change;
 
@@ -51,7 +51,7 @@ bool row_builder_doubts_null(const struct row_builder *builder, const struct col
 
 /* For the delete of a change of a key. Its insert may find no old row to compare with: the row
  * isn't moved, or PostgreSQL's rows are looked up before the batch is written. */
-void row_builder_doubt_before(struct row_builder *builder)
+void row_builder_mark_toast_in_before(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
     bool is_from_postgres = change_is_from_postgres(builder->change);
@@ -264,7 +264,7 @@ void row_warn_of_no_row(struct table_def *def)
 
 /* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With
  * FULL it is true as well, but no event tells FULL from an index. */
-void row_builder_doubt_key(struct row_builder *builder)
+void row_builder_warn_of_stand_in_key(struct row_builder *builder)
 {
     const struct change *change = builder->change;
     yyjson_obj_iter keys = yyjson_obj_iter_with(change->key.json);

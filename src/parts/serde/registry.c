@@ -321,9 +321,9 @@ static bool keeping_put(void *arg, struct err *err)
         char *text = yyjson_write(keeping->answers[i].doc, YYJSON_WRITE_NOFLAG, NULL);
 
         assert(text != NULL);
-        ok = ledger_answer_put(registry->runtime->ledger, registry->config->registry.url,
-                               keeping->answers[i].key, text,
-                               clock_wall_ms(&registry->runtime->clock), err);
+        ok = ledger_schema_cache_put(registry->runtime->ledger, registry->config->registry.url,
+                                     keeping->answers[i].key, text,
+                                     clock_wall_ms(&registry->runtime->clock), err);
         free(text);
     }
     return ok;
@@ -344,7 +344,8 @@ bool registry_recall(struct registry *registry, const char *key, yyjson_doc **an
     char *text = NULL;
 
     if (registry->ledger != NULL &&
-        !ledger_answer_find(registry->ledger, registry->config->registry.url, key, &text, err)) {
+        !ledger_schema_cache_find(registry->ledger, registry->config->registry.url, key, &text,
+                                  err)) {
         return false;
     }
     *answer_out = text == NULL ? NULL : answer_read(text, strlen(text), false);
