@@ -403,7 +403,8 @@ bool table_run_begin(struct output_table *table, struct batch_run *run, struct e
     return true;
 }
 
-/* A batch is larger than the processor's cache. */
+/* A batch is larger than the processor's cache, and its order jumps between partitions. With 20,000
+ * records of 48 partitions, making the rows takes 10 to 14% less CPU time; of 3, up to 4% less. */
 static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
 {
     const struct input_record *items = table_run->run->records->items;

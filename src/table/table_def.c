@@ -77,6 +77,8 @@ static bool column_read(struct column *column, yyjson_val *json, const struct di
     return true;
 }
 
+/* For def->name_bits. They save 12% of the instructions that make a row of a change event with a
+ * schema, if 20 of its 40 fields have no column; 1% if 3 of 7 have none. */
 static uint64_t name_bit(const char *name, size_t size)
 {
     return UINT64_C(1) << (size == 0 ? 0 : 7 * size + (uint8_t)name[0]) % 64;
