@@ -46,11 +46,6 @@ static char *pattern_fill(const char *pattern, const char *value)
     return strbuf_take(&sql);
 }
 
-static bool type_begins(const struct column *column, const char *beginning)
-{
-    return strncmp(column->type, beginning, strlen(beginning)) == 0;
-}
-
 /* The type's name without its schema. */
 static const char *type_name(const struct column *column)
 {
@@ -61,7 +56,7 @@ static const char *type_name(const struct column *column)
 
 static bool type_is_padded(const struct column *column)
 {
-    return type_begins(column, "character(") || type_begins(column, "bpchar");
+    return column_type_begins(column, "character(") || column_type_begins(column, "bpchar");
 }
 
 static bool type_is_number(const struct column *column)
@@ -91,10 +86,10 @@ static bool pair_has_source_text(const struct pair *pair)
         return is_string || (field >= FIELD_INT16 && field <= FIELD_INT64);
     }
     if (source->kind == COLUMN_DECIMAL) {
-        return field == FIELD_TEXT && !type_begins(source, "money");
+        return field == FIELD_TEXT && !column_type_begins(source, "money");
     }
     if (source->kind == COLUMN_OTHER) { /* a tstzrange comes in the time zone of Debezium */
-        return is_string && !type_begins(source, "tstz");
+        return is_string && !column_type_begins(source, "tstz");
     }
     return is_string && (source->kind == COLUMN_UUID || source->kind == COLUMN_JSON);
 }
@@ -104,7 +99,7 @@ static struct forms forms_of_numbers(const struct pair *pair)
     const struct column *copy = pair->copy;
     const struct column *source = pair->source;
 
-    if (type_begins(copy, "numeric(") && strcmp(copy->type, source->type) == 0) {
+    if (column_type_begins(copy, "numeric(") && strcmp(copy->type, source->type) == 0) {
         return (struct forms){PLAIN, PLAIN};
     }
     return (struct forms){copy->kind == COLUMN_INTEGER ? PLAIN : NUMBER,
@@ -119,14 +114,14 @@ static struct forms forms_of_kind(const struct pair *pair)
     bool is_same = strcmp(type_name(copy), type_name(source)) == 0;
 
     if (copy->kind == COLUMN_JSON) {
-        return (struct forms){type_begins(copy, "jsonb") ? PLAIN : DOCUMENT,
-                              type_begins(source, "jsonb") ? PLAIN : DOCUMENT};
+        return (struct forms){column_type_begins(copy, "jsonb") ? PLAIN : DOCUMENT,
+                              column_type_begins(source, "jsonb") ? PLAIN : DOCUMENT};
     }
     if (copy->kind == COLUMN_INTERVAL) {
         return (struct forms){INTERVAL, INTERVAL};
     }
     if (copy->kind == COLUMN_REAL && !is_same) {
-        return (struct forms){type_begins(copy, "real") ? AS_DOUBLE : AS_REAL, PLAIN};
+        return (struct forms){column_type_begins(copy, "real") ? AS_DOUBLE : AS_REAL, PLAIN};
     }
     if (copy->kind == COLUMN_TIME) {
         is_same =
@@ -352,7 +347,8 @@ static char *comparison_probe(const struct comparison *comparison, enum table_si
         (column->kind == COLUMN_REAL && strcmp(column->type, other->type) != 0)) {
         return NULL;
     }
-    return mem_print("%s::%s", form, type_begins(column, "numeric") ? "numeric" : column->cast);
+    return mem_print("%s::%s", form,
+                     column_type_begins(column, "numeric") ? "numeric" : column->cast);
 }
 
 /* The forms decide, since the index may find a row that is spelled otherwise, as for a citext. */

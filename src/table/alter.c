@@ -100,11 +100,6 @@ static bool kind_is_integer(enum field_kind kind)
     return kind >= FIELD_INT16 && kind <= FIELD_INT64;
 }
 
-static bool type_begins(const struct column *column, const char *name)
-{
-    return strncmp(column->type, name, strlen(name)) == 0;
-}
-
 /* The digits of its largest value. */
 static int integer_digits(enum field_kind kind)
 {
@@ -118,9 +113,9 @@ static enum field_kind integer_widened(const struct column *column, const struct
 {
     enum field_kind has = FIELD_INT64;
 
-    if (type_begins(column, "smallint")) {
+    if (column_type_begins(column, "smallint")) {
         has = FIELD_INT16;
-    } else if (type_begins(column, "integer") && !column->is_strict) {
+    } else if (column_type_begins(column, "integer") && !column->is_strict) {
         has = FIELD_INT32;
     }
     if (kind_is_integer(type->kind)) {
@@ -157,10 +152,10 @@ static enum field_kind column_widened(const struct column *column, const struct 
     if (column->kind == COLUMN_INTEGER) {
         return integer_widened(column, type, kind_is_integer(old_kind));
     }
-    if (type_begins(column, "numeric(") && numeric_is_narrower(column, type)) {
+    if (column_type_begins(column, "numeric(") && numeric_is_narrower(column, type)) {
         return FIELD_DECIMAL;
     }
-    if (type_begins(column, "real") && type->kind == FIELD_FLOAT64) {
+    if (column_type_begins(column, "real") && type->kind == FIELD_FLOAT64) {
         return FIELD_FLOAT64;
     }
     if (column->kind == COLUMN_DATE &&
@@ -292,7 +287,7 @@ static void alter_check_text(struct alter *alter, const struct table_def *def,
     if (column->labels != NULL && field.type != NULL && field.type->labels != NULL) {
         alter_check_label(alter, column, field.json);
     } else if (column->size > 0 && text_is_longer(field.json, column->size) &&
-               type_begins(column, "character varying(")) {
+               column_type_begins(column, "character varying(")) {
         alter_add_type(alter, def, column, FIELD_TEXT, (struct alteration){0});
     }
 }

@@ -373,3 +373,8 @@ bool column_tells_apart(const struct column *column, struct bytes text)
     /* varchar(n) silently drops trailing blanks that don't fit. */
     return column->is_literal && (text.size == 0 || text.at[text.size - 1] != ' ');
 }
+
+bool column_type_begins(const struct column *column, const char *beginning)
+{
+    return strncmp(column->type, beginning, strlen(beginning)) == 0;
+}

@@ -260,4 +260,7 @@ bool table_def_is_part_of(const struct table_def *def, const struct table_def *b
  * False if that isn't certain: 07 is 7. */
 bool column_tells_apart(const struct column *column, struct bytes text);
 
+/* The name of its type begins so, as "numeric(10,2)" does with "numeric(". */
+bool column_type_begins(const struct column *column, const char *beginning);
+
 #endif
