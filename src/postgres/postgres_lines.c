@@ -222,7 +222,7 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
         return FLAG_UNAVAILABLE;
     case ROWS_OBSOLETE:
         return FLAG_OBSOLETE;
-    case ROWS_DOUBTFUL:
+    case ROWS_MAYBE_TOAST:
         return writer->arrays.purpose == ARRAYS_FOR_OLD_VALUES ? FLAG_MAYBE_TOAST : FLAG_VALUE;
     case ROWS_NO_FLAG:
     case ROWS_TEXT:
@@ -274,7 +274,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
 {
     struct column_map *map = &writer->maps[at];
     bool may_be_unchanged_toast =
-        rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_DOUBTFUL;
+        rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_MAYBE_TOAST;
     bool is_text;
     char flag = writer_take_flag(writer, map, &value, &is_text);
     bool is_kept = flag == FLAG_KEPT || flag == FLAG_UNAVAILABLE || flag == FLAG_OBSOLETE;

@@ -28,7 +28,7 @@ static bool value_is_null(struct bytes value)
 {
     enum rows_flag flag = rows_take_flag(&value);
 
-    return value.size < 0 && (flag == ROWS_NO_FLAG || flag == ROWS_DOUBTFUL);
+    return value.size < 0 && (flag == ROWS_NO_FLAG || flag == ROWS_MAYBE_TOAST);
 }
 
 /* True: a null of the row may be unchanged TOAST, and erase a value of the table. Warns if the
@@ -45,7 +45,7 @@ static bool writer_check_toast(struct postgres_writer *writer, const struct roun
         struct bytes value = rows_take_value(&line);
         struct bytes old = rows_take_value(&earlier);
 
-        if (rows_take_flag(&value) != ROWS_DOUBTFUL || writer->maps[i].column == NULL) {
+        if (rows_take_flag(&value) != ROWS_MAYBE_TOAST || writer->maps[i].column == NULL) {
             continue;
         }
         may_be_unchanged_toast |= planned->earlier == NULL || !value_is_null(old);

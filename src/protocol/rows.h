@@ -67,9 +67,9 @@ enum rows_flag {
     ROWS_MISSING = 'M',
     ROWS_KEPT = 'K',
     ROWS_UNAVAILABLE = 'U',
-    ROWS_OBSOLETE = 'O', /* as ROWS_UNAVAILABLE, in a row whose delete follows */
-    ROWS_DOUBTFUL = 'Q', /* null, in a cell that may_be_unchanged_toast */
-    ROWS_TEXT = 'T',     /* a text follows that looks like a number */
+    ROWS_OBSOLETE = 'O',    /* as ROWS_UNAVAILABLE, in a row whose delete follows */
+    ROWS_MAYBE_TOAST = 'Q', /* null, in a cell that may_be_unchanged_toast */
+    ROWS_TEXT = 'T',        /* a text follows that looks like a number */
 };
 
 enum rows_role {

@@ -82,7 +82,7 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
             continue;
         }
         if (kind == CELL_NULL && cells[i].may_be_unchanged_toast) {
-            rows_put_flag(table, ROWS_DOUBTFUL);
+            rows_put_flag(table, ROWS_MAYBE_TOAST);
         } else if (kind == CELL_ABSENT || kind == CELL_NULL ||
                    (kind == CELL_DEFAULT && def->columns[i].default_expr == NULL)) {
             rows_put_null(table);

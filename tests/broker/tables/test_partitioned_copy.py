@@ -35,7 +35,7 @@ def new_copy(new_case, database):
 
 # ── what a batch costs ──
 
-@pytest.mark.parametrize("key, more", [("key", {}), ("auto", {"list": None})], ids=["by the record's key", "with doubtful nulls"])
+@pytest.mark.parametrize("key, more", [("key", {}), ("auto", {"list": None})], ids=["by the record's key", "with nulls that may be unchanged TOAST"])
 def test_inserts_and_updates_read_few_rows_and_keep_only_their_partition_locked(new_copy, database, key, more):
     """A trigger notes the locks just before the commit."""
     old, count = DAYS * 1000, 200
