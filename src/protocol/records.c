@@ -175,7 +175,6 @@ void records_translate(struct records *records, size_t index, struct translated 
         .key_type = key.type,
         .value_type = value.type,
         .key_is_unquoted = key.is_unquoted,
-        .value_is_unquoted = value.is_unquoted,
     };
     record->raw = (uint32_t)records->raw_count;
     if (fault != NULL) {

@@ -80,8 +80,8 @@ struct raw_bytes {
     /* What their schemas say about the JSON; NULL = they have none. Borrowed from the serde,
      * which keeps them until it is closed. */
     const struct field_type *key_type, *value_type;
-    /* All of the JSON was one string, and SQL sees its text. Then 123 and null are texts. */
-    bool key_is_unquoted, value_is_unquoted;
+    /* The key's JSON was one string, and SQL sees its text. Then 123 and null are texts. */
+    bool key_is_unquoted;
 };
 
 /* How the statement that runs reads the records: it tells which record a row has come from. */
