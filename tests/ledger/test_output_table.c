@@ -3,6 +3,8 @@
 #include "support_started.h"
 #include "support_user_sql.h"
 
+#include "base/count.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +22,6 @@
     {                                                                                              \
         .key = (k), .value = (v), .range = REFUNDS_0                                               \
     }
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 static const char *fill_table(const char *own, const char *table, const struct sql_input *inputs,
                               size_t count)

@@ -3,8 +3,9 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
-#include "draw.h"
+#include "base/count.h"
 #include "base/strbuf.h"
+#include "draw.h"
 #include "protocol/packed_headers.h"
 
 #include <setjmp.h>
@@ -16,7 +17,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(list)          (sizeof(list) / sizeof((list)[0]))
 #define ONE_OF(random, list) ((list)[draw_below(random, COUNT(list))])
 
 enum { SEEDS = 3, RECORDS = 40, KEY_SIZE = 16, VALUE_SIZE = 160, OUTCOME_SIZE = 16384 };

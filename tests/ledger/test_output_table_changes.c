@@ -3,6 +3,8 @@
 #include "support_started.h"
 #include "support_user_sql.h"
 
+#include "base/count.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,8 +13,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 /* Each record is a millisecond younger than the one before it in the list. */
 #define IN(r, k, v)                                                                                \

@@ -3,6 +3,7 @@
 #include "support_started.h"
 #include "support_user_sql.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
 
 #include <setjmp.h>
@@ -13,8 +14,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 /* A catalog's answer about a table whose columns, with blanks between them, are of the type text.
  * Those that begin with a * are its primary key, and a : begins another type. It holds until the

@@ -3,6 +3,8 @@
 #include "change/change.h"
 #include "table/logical_type.h"
 
+#include "base/count.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,8 +12,6 @@
 #include <yyjson.h>
 
 #include <cmocka.h>
-
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 #define SAME "(as it is)"
 
