@@ -71,10 +71,16 @@ static struct members members_find(const struct change *change)
 
 /* ---- their values ---- */
 
+/* yyjson accepts NULL, too, but clang's analyzer doesn't look that deep. */
+static const char *string_of(yyjson_val *json)
+{
+    return json == NULL ? NULL : yyjson_get_str(json);
+}
+
 /* The text of a string or of a number; otherwise it is empty. */
 static struct bytes text_of(yyjson_val *json)
 {
-    const char *text = yyjson_is_str(json) ? yyjson_get_str(json) : yyjson_get_raw(json);
+    const char *text = json != NULL && yyjson_is_raw(json) ? yyjson_get_raw(json) : string_of(json);
 
     return text == NULL ? (struct bytes){.at = ""}
                         : (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(json)};
@@ -126,8 +132,8 @@ static void source_read_time(struct change_source *source, yyjson_val *json)
 static void source_read_log(struct change_source *source, const struct members *members,
                             bool is_flat)
 {
-    const char *sequence = yyjson_get_str(members->sequence);
-    const char *file = yyjson_get_str(members->file);
+    const char *sequence = string_of(members->sequence);
+    const char *file = string_of(members->file);
     const char *dot = file == NULL ? NULL : strrchr(file, '.');
     const struct bytes lsn_text = text_of(members->lsn);
     const int64_t lsn = number_at(lsn_text.at);
@@ -157,11 +163,11 @@ static void change_read_source(struct change *change)
     const struct members members = members_find(change);
     struct change_source *source = &change->source;
 
-    *source = (struct change_source){.prefix = yyjson_get_str(members.name),
-                                     .db = yyjson_get_str(members.db),
-                                     .schema = yyjson_get_str(members.schema),
-                                     .table = yyjson_get_str(members.table),
-                                     .snapshot = snapshot_of(yyjson_get_str(members.snapshot))};
+    *source = (struct change_source){.prefix = string_of(members.name),
+                                     .db = string_of(members.db),
+                                     .schema = string_of(members.schema),
+                                     .table = string_of(members.table),
+                                     .snapshot = snapshot_of(string_of(members.snapshot))};
     if (change->event != NULL && yyjson_is_str(members.connector)) {
         source->connector = text_of(members.connector);
     }
