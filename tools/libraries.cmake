@@ -32,14 +32,17 @@ macro(system_library name prefix module apt dnf)
   endif()
 endmacro()
 
-# Gives the target NAME the static library in the folder `root`.
+# Gives the target NAME the static library in the folder `root`. The archive is a target, too, so
+# that CMake links the libraries that it needs behind it.
 macro(static_library name root)
   if(NOT EXISTS "${root}/lib/lib${name}.a")
     message(FATAL_ERROR "${root}/lib/lib${name}.a doesn't exist")
   endif()
   target_include_directories(${name} SYSTEM INTERFACE ${root}/include)
-  target_link_libraries(${name} INTERFACE ${root}/lib/lib${name}.a Threads::Threads m
-                        ${CMAKE_DL_LIBS})
+  add_library(${name}_archive STATIC IMPORTED)
+  set_target_properties(${name}_archive PROPERTIES IMPORTED_LOCATION ${root}/lib/lib${name}.a)
+  target_link_libraries(${name}_archive INTERFACE Threads::Threads m ${CMAKE_DL_LIBS})
+  target_link_libraries(${name} INTERFACE ${name}_archive)
 endmacro()
 
 if(NOT "$ENV{XDG_CACHE_HOME}" STREQUAL "")
@@ -97,7 +100,7 @@ if(rdkafka_root)
   endif()
   summarize(librdkafka "${rdkafka_root}, with Oncesink's patches")
   system_library(zstd ZSTD libzstd libzstd-dev libzstd-devel)
-  target_link_libraries(rdkafka INTERFACE PkgConfig::OPENSSL PkgConfig::SASL PkgConfig::LZ4
+  target_link_libraries(rdkafka_archive INTERFACE PkgConfig::OPENSSL PkgConfig::SASL PkgConfig::LZ4
                         PkgConfig::ZSTD PkgConfig::ZLIB)
 else()
   system_library(librdkafka RDKAFKA rdkafka>=2.8 librdkafka-dev librdkafka-devel)
