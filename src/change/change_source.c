@@ -82,8 +82,10 @@ static struct bytes text_of(yyjson_val *json)
 {
     const char *text = json != NULL && yyjson_is_raw(json) ? yyjson_get_raw(json) : string_of(json);
 
-    return text == NULL ? (struct bytes){.at = ""}
-                        : (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(json)};
+    if (text == NULL) {
+        return (struct bytes){.at = ""};
+    }
+    return (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(json)};
 }
 
 /* Moves *at behind the digits there. Returns their value, at most INT64_MAX; 0 = there are none. */

@@ -56,6 +56,7 @@ void *ledger_refused_pack(const struct ledger_refused_row *row, size_t *size_out
 
     one.lines = (struct buffer){0};
     one.count = 0;
+    buffer_grow(&one.lines, (size_t)row->line.size); /* gcc's analyzer misses it in buffer_put */
     buffer_put(&one.lines, row->line.at, (size_t)row->line.size);
     rows_close(&one);
     packed = rows_pack(&(struct rows){.tables = &one, .table_count = 1}, size_out);
