@@ -204,6 +204,9 @@ static bool column_is_enum(const struct comparison *comparison, enum table_side 
     return index < strlen(enums) && enums[index] == 't';
 }
 
+static const char EXCLUDED[] = "excluded";
+static const char MASKED[] = "masked";
+
 /* Why no event brings the column's values; NULL = they do, as far as is known. */
 static const char *comparison_why_unsent(const struct comparison *comparison, const char *name)
 {
@@ -215,12 +218,20 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
 
     free(whole);
     if (is_excluded) {
-        return "excluded";
+        return EXCLUDED;
     }
     if (field == NULL) {
         return facts->source_table == NULL ? NULL : "in no event";
     }
-    return field->is_masked ? "masked" : NULL;
+    return field->is_masked ? MASKED : NULL;
+}
+
+static void comparison_leave_out(struct comparison *comparison, const char *name, const char *why)
+{
+    strbuf_list(&comparison->left_out, ", ", "%s (%s)", name, why);
+    if (why != EXCLUDED && why != MASKED) {
+        strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    }
 }
 
 static void comparison_add(struct comparison *comparison, const struct column *source)
@@ -247,15 +258,17 @@ static void comparison_add(struct comparison *comparison, const struct column *s
         why = "the job fills it from the record";
     }
     if (why != NULL) {
-        strbuf_list(&comparison->left_out, ", ", "%s (%s)", source->name, why);
+        comparison_leave_out(comparison, source->name, why);
         return;
     }
     pair.is_enum[IN_COPY] = column_is_enum(comparison, IN_COPY, pair.copy);
     pair.is_enum[IN_SOURCE] = column_is_enum(comparison, IN_SOURCE, source);
     forms = forms_of(&pair);
     if (forms.copy == NULL) {
-        strbuf_list(&comparison->left_out, ", ", "%s (%s, but %s in the copy)", source->name,
-                    source->type, pair.copy->type);
+        char *types = mem_print("%s, but %s in the copy", source->type, pair.copy->type);
+
+        comparison_leave_out(comparison, source->name, types);
+        free(types);
         return;
     }
     by_item = source->is_list && (forms.copy != PLAIN || forms.source != PLAIN);
@@ -447,6 +460,7 @@ void comparison_deinit(struct comparison *comparison)
     }
     free(comparison->columns);
     buffer_deinit(&comparison->left_out);
+    buffer_deinit(&comparison->unproven);
     buffer_deinit(&comparison->advice);
     *comparison = (struct comparison){0};
 }

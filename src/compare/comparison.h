@@ -52,6 +52,9 @@ struct comparison {
     const struct column *deleted; /* the copy's column that flags a soft delete; NULL = none */
     struct buffer left_out;       /* the source's other columns, as "iban (masked), …" */
     struct buffer advice;         /* statements for the copy that would help, a line each */
+    /* Those of `left_out` that are neither masked nor excluded, in the same form. Nobody has chosen
+     * to leave them out, and they may differ. */
+    struct buffer unproven;
     bool has_masked_key;
 };
 
