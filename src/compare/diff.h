@@ -80,6 +80,9 @@ struct diff {
     struct diff_table *tables; /* by topic */
     size_t count;
     struct server_facts source; /* as diff_ask_source has last found it */
+    /* The caller sets it before the second look: an event has proved that Debezium has sent all
+     * changes from before the first one (V9, the proof). */
+    bool is_caught_up;
 
     /* Private. */
     struct postgres *servers[TABLE_SIDES];
