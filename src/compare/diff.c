@@ -25,6 +25,8 @@ static void diff_table_deinit(struct diff_table *table)
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
         strlist_deinit(&table->examples[kind]);
     }
+    buffer_deinit(&table->differs);
+    buffer_deinit(&table->unproven);
     free(table->topic);
     free(table->name);
     free(table->signature);

@@ -41,6 +41,8 @@ struct diff_table {
     const char *refusal;      /* why repair must not write to it; NULL = it may */
     struct err err;           /* ERR_NONE = no trouble */
     struct comparison comparison;
+    /* Reasons for a verdict (verdict.h) that no other member tells, with "; " between. */
+    struct buffer differs, unproven;
 
     int64_t rows;               /* of the source */
     int64_t counts[DIFF_KINDS]; /* rows that differ */

@@ -11,8 +11,8 @@ int cmd_compare(int argc, char **argv)
 {
     static const struct command_line_usage USAGE = {
         .doc = "Tells for each table of the job whether it equals its source, source.database. "
-               "Works while source and job run.\vFILE is the job's settings. Exit code 0: equal; "
-               "2: rows differ; 75: it can't be told now.",
+               "Works while source and job run.\vFILE is the job's settings. Exit code 2: a table "
+               "differs; 3, with --strict: one is unproven; 75: it can't be told now.",
         .takes = TAKES_TABLES,
     };
 

@@ -29,6 +29,7 @@ enum {
     KEY_TABLE,
     KEY_WAIT,
     KEY_METRICS,
+    KEY_STRICT,
     KEY_DELETE,
     KEY_WATCH
 };
@@ -90,6 +91,7 @@ static const struct {
       0}},
     {TAKES_TABLES,
      {"metrics", KEY_METRICS, "FILE", 0, "Also write the result to this file, for Prometheus", 0}},
+    {TAKES_TABLES, {"strict", KEY_STRICT, NULL, 0, "Exit with 0 only if all tables are equal", 0}},
     {TAKES_REPAIR,
      {"delete", KEY_DELETE, NULL, 0, "Also delete the rows that the source doesn't have", 0}},
     {TAKES_REPAIR,
@@ -278,6 +280,9 @@ static error_t parse_more(int key, char *text, struct argp_state *state, struct 
         return 0;
     case KEY_METRICS:
         line->metrics = text;
+        return 0;
+    case KEY_STRICT:
+        line->strict = true;
         return 0;
     case KEY_DELETE:
         line->deletes = true;

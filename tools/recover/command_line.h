@@ -30,7 +30,7 @@ enum {
     TAKES_LAST_COPIED = 512,
     TAKES_LEDGER = 1024,  /* before the settings: it stands for ledger.path then */
     TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
-    TAKES_TABLES = 4096,  /* --table, --wait and --metrics */
+    TAKES_TABLES = 4096,  /* --table, --wait, --metrics and --strict */
     TAKES_REPAIR = 8192,  /* --delete and --watch */
 };
 
@@ -76,12 +76,16 @@ struct command_line {
     size_t table_count;
     int64_t wait_ms;
     const char *metrics; /* NULL = none */
+    bool strict;
     bool deletes;
     bool watch;
 };
 
 /* The exit code when something was checked and isn't as it must be. */
 enum { EXIT_NOT_SO = 2 };
+
+/* The exit code of --strict when no table differs, but one is unproven. */
+enum { EXIT_UNPROVEN = 3 };
 
 /* Ends the process at a mistake (exit 64) and after --help (exit 0). A command of root on the job
  * of a service goes on as that service (as_service.h). */

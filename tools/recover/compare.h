@@ -7,13 +7,14 @@
 #ifndef COMPARE_H
 #define COMPARE_H
 
-#include "compare/diff.h"
+#include "compare/verdict.h"
 #include "recover/survey.h"
 
 /* What the last run with a table has found. It outlasts the run, for --watch and its metrics. */
 struct watch_state {
     char *topic;
-    bool is_compared;
+    bool is_reported, is_compared;
+    enum verdict verdict;
     int64_t rows, unjudged;
     int64_t left[DIFF_KINDS]; /* rows that differed, and weren't repaired */
     int64_t repaired;         /* in all runs */

@@ -26,10 +26,15 @@ static bool table_is_refused(const struct compare *compare, const struct diff_ta
            (table->not_compared != NULL || diff_total(table->counts) + table->filtered > 0);
 }
 
-/* The rows that are known to differ now. */
-static int64_t table_left(const struct diff_table *table)
+/* How many of the chosen tables have the verdict. */
+static size_t report_count(const struct diff *diff, enum verdict verdict)
 {
-    return diff_total(table->counts) - diff_total(table->written) - table->changed_meanwhile;
+    size_t count = 0;
+
+    for (size_t i = 0; i < diff->count; i++) {
+        count += diff->tables[i].is_chosen && verdict_of(&diff->tables[i]) == verdict ? 1 : 0;
+    }
+    return count;
 }
 
 /* ---- for people ---- */
@@ -76,18 +81,26 @@ static void result_add(struct buffer *result, const struct diff_table *table)
     const struct comparison *comparison = &table->comparison;
     const char *before = " in: ";
 
-    if (!table_is_judged(table)) {
-        strbuf_add(result, "not compared: %s",
-                   table->not_compared != NULL ? table->not_compared : "see the error");
-        return;
+    if (diff_total(table->counts) == 0) {
+        strbuf_add(result, "%s", verdict_name(verdict_of(table)));
     }
-    strbuf_add(result, "%s", diff_total(table->counts) == 0 ? "equal" : "");
     result_add_counts(result, table->counts, KIND_WORDS);
-    for (size_t i = 0; i < comparison->count; i++) {
+    for (size_t i = 0; table_is_judged(table) && i < comparison->count; i++) {
         if (table->columns_differ[i]) {
             strbuf_add(result, "%s%s", before, comparison->columns[i].columns[IN_SOURCE]->name);
             before = ", ";
         }
+    }
+    if (table->differs.size > 0) {
+        strbuf_add(result, "; %s", table->differs.at);
+    }
+    if (table->unproven.size > 0) {
+        strbuf_add(result, "; %s", table->unproven.at);
+    }
+    if (!table_is_judged(table)) {
+        strbuf_add(result, "; not compared: %s",
+                   table->not_compared != NULL ? table->not_compared : "see the error");
+        return;
     }
     result_add_rows(result, table->changing, "kept changing");
     result_add_rows(result, table->filtered,
@@ -191,6 +204,7 @@ static void report_text(const struct compare *compare)
     const struct diff *diff = compare->diff;
     char number[NUMBER_SIZE];
     int width = (int)strlen("table  rows");
+    size_t unproven = report_count(diff, VERDICT_UNPROVEN);
     int64_t planned = 0;
 
     for (size_t i = 0; i < diff->count; i++) {
@@ -220,6 +234,9 @@ static void report_text(const struct compare *compare)
         }
     }
     report_others(compare);
+    if (unproven > 0) {
+        printf("%zu %s unproven\n", unproven, unproven == 1 ? "table is" : "tables are");
+    }
     if (compare->is_repair && !compare->survey->line.yes) {
         printf("the job: %s\n", compare->survey->config->job_name); /* it needs no ledger */
         puts(planned > 0 ? "nothing was changed; --yes does it" : "nothing was changed");
@@ -266,9 +283,15 @@ static void json_columns(const struct diff_table *table, bool of_key)
 
 static void json_table(const struct compare *compare, const struct diff_table *table)
 {
-    const char *result = diff_total(table->counts) > 0 ? "differs" : "equal";
+    enum verdict verdict = verdict_of(table);
+    /* As in release 0.5, "result" speaks only of what was compared, and before any repair. */
+    const char *result = table_is_judged(table) ? "equal" : "not compared";
 
-    printf("{\"result\":\"%s\"", table_is_judged(table) ? result : "not compared");
+    printf("{\"verdict\":\"%s\"", verdict_name(verdict));
+    json_member("result",
+                verdict == VERDICT_DIFFERS || diff_total(table->counts) > 0 ? "differs" : result);
+    json_member("differs", table->differs.at);
+    json_member("unproven", table->unproven.at);
     json_member("table", table->name);
     json_member("topic", table->topic);
     json_member("copy", table->sql_names[IN_COPY]);
@@ -321,6 +344,8 @@ static void report_remember(struct compare *compare, const struct diff_table *ta
 {
     struct watch_state *state = watch_state_of(compare, table->topic);
 
+    state->is_reported = true;
+    state->verdict = verdict_of(table);
     state->is_compared = table_is_judged(table);
     state->rows = table->rows;
     state->unjudged = table->changing + table->filtered;
@@ -335,7 +360,7 @@ static void report_remember(struct compare *compare, const struct diff_table *ta
 int compare_report(struct compare *compare)
 {
     const struct diff *diff = compare->diff;
-    bool differs = false;
+    const struct command_line *line = &compare->survey->line;
     int code = 0;
 
     for (size_t i = 0; i < diff->count; i++) {
@@ -345,7 +370,6 @@ int compare_report(struct compare *compare)
             continue;
         }
         report_remember(compare, table);
-        differs |= table_left(table) > 0;
         if (table->err.kind != ERR_NONE) {
             struct err err = table->err;
             char shown[TEXT_SHOWN_SIZE];
@@ -356,10 +380,14 @@ int compare_report(struct compare *compare)
             code = err_exit_code(ERR_DECISION);
         }
     }
-    if (differs && (!compare->is_repair || (code == 0 && compare->survey->line.yes))) {
+    if (report_count(diff, VERDICT_DIFFERS) > 0 &&
+        (!compare->is_repair || (code == 0 && (line->yes || line->strict)))) {
         code = EXIT_NOT_SO;
     }
-    if (compare->survey->line.json) {
+    if (code == 0 && line->strict && report_count(diff, VERDICT_UNPROVEN) > 0) {
+        code = EXIT_UNPROVEN;
+    }
+    if (line->json) {
         report_json(compare, code);
     } else {
         report_text(compare);
@@ -371,6 +399,7 @@ int compare_report(struct compare *compare)
 /* ---- metrics ---- */
 
 enum table_metric {
+    METRIC_VERDICT,
     METRIC_COMPARED,
     METRIC_ROWS,
     METRIC_UNJUDGED,
@@ -382,6 +411,7 @@ enum table_metric {
 static const struct {
     const char *name, *type, *help;
 } TABLE_METRICS[METRICS] = {
+    {"verdict", "gauge", "0 = the table is equal, 1 = it is unproven, 2 = it differs."},
     {"compared", "gauge", "1 = the table was compared with its source."},
     {"rows", "gauge", "Rows of the source's table."},
     {"unjudged_rows", "gauge", "Rows that were not judged, mostly because they kept changing."},
@@ -408,10 +438,12 @@ static void metrics_add_table(struct buffer *text, struct compare *compare,
 {
     const struct watch_state *state = watch_state_of(compare, table->topic);
     const char *job = compare->survey->config->job_name;
-    const int64_t values[METRICS] = {state->is_compared ? 1 : 0, state->rows, state->unjudged, 0,
-                                     state->repaired};
+    const int64_t values[METRICS] = {
+        state->verdict, state->is_compared ? 1 : 0, state->rows, state->unjudged, 0,
+        state->repaired};
 
-    if (metric != METRIC_COMPARED && !state->is_compared) {
+    if (metric == METRIC_VERDICT ? !state->is_reported
+                                 : metric != METRIC_COMPARED && !state->is_compared) {
         return;
     }
     if (metric != METRIC_DIFFERING) {
@@ -434,7 +466,7 @@ bool compare_write_metrics(struct compare *compare, int code, struct err *err)
         return true;
     }
     strbuf_add(&text,
-               "# HELP oncesink_compare_exit_code Of the last run. 0 = equal, 2 = rows differ.\n"
+               "# HELP oncesink_compare_exit_code Of the last run. 2 = differs, 3 = unproven.\n"
                "# TYPE oncesink_compare_exit_code gauge\n"
                "oncesink_compare_exit_code{job_name=\"%s\"} %d\n"
                "# HELP oncesink_compare_timestamp_seconds When the last run ended.\n"
