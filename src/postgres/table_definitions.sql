@@ -139,8 +139,16 @@ SELECT
 
         -- ---- for table/alter.h ----
 
-        ',"primary":' || to_json(
-            (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p')),
+        ',"root":' || to_json(CASE WHEN relispartition THEN pg_partition_root(c.oid) END),
+        coalesce(
+            CASE WHEN relispartition THEN (
+                SELECT concat(',"primary":', to_json(conname), ',"primary_table":', to_json(relid))
+                FROM pg_partition_ancestors(c.oid),
+                    LATERAL (SELECT conname, conparentid FROM pg_constraint
+                             WHERE conrelid = relid AND contype = 'p' OFFSET 0) k
+                WHERE conparentid = 0 LIMIT 1) END,
+            ',"primary":' || to_json(
+                (SELECT conname FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'))),
         ',"domains":' || to_json(CASE WHEN newest_type >= 10000 THEN (
             SELECT json_object_agg(attname, true ORDER BY attnum)
             FROM pg_attribute, LATERAL (SELECT * FROM pg_type WHERE oid = atttypid OFFSET 0) t

@@ -341,7 +341,7 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
                    !table_key_has(table_def_primary(def), i)) {
             alter_add(alter, (struct alteration){
                                  .statement = mem_print("ALTER TABLE %s ALTER %s DROP NOT NULL",
-                                                        def->name, column->sql_name)});
+                                                        def->root_name, column->sql_name)});
         }
     }
 }
@@ -407,7 +407,7 @@ static struct alteration key_alteration(const struct table_def *def, const struc
     }
     item.statement =
         mem_print("ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
-                  def->name, constraint, constraint, strbuf_text(&list),
+                  def->primary_table, constraint, constraint, strbuf_text(&list),
                   def->keys[0].is_deferrable ? " DEFERRABLE" : "");
     buffer_deinit(&list);
     free(constraint);

@@ -267,7 +267,7 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
             def->warnings, COPY_NARROW_COLUMN,
             "%s: the column %s, a %s, keeps less than its field's type has, so values are "
             "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s",
-            def->name, column->name, column->type, def->name, column->sql_name, wider);
+            def->name, column->name, column->type, def->root_name, column->sql_name, wider);
         free(wider);
     }
 }

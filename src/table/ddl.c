@@ -245,6 +245,7 @@ bool ddl_has_columns(const struct ddl *ddl)
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
                     const struct dialect *dialect)
 {
+    bool is_partition = def != NULL && def->root_name != def->name;
     struct buffer list = {0};
     struct buffer key = {0};
     char *statement;
@@ -258,8 +259,8 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         if (is_known && def == NULL) {
             strbuf_list(&list, ", ", "%s %s", quoted, type);
         } else if (is_known) {
-            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s", name, dialect->add_column, quoted,
-                        type);
+            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
+                        is_partition ? def->root_name : name, dialect->add_column, quoted, type);
         }
         if (is_known && column->is_key) {
             strbuf_list(&key, ", ", "%s", quoted);

@@ -195,7 +195,7 @@ static char *sqlite_type_for(const struct ddl_column *column)
 static char *postgres_retype(const struct table_def *def, const struct column *column,
                              const char *type)
 {
-    return mem_print("ALTER TABLE %s ALTER %s TYPE %s", def->name, column->sql_name, type);
+    return mem_print("ALTER TABLE %s ALTER %s TYPE %s", def->root_name, column->sql_name, type);
 }
 
 /* SQLite can only replace a column, and the new one has no constraints. Only a STRICT table refuses

@@ -111,8 +111,11 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
     yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
     const char *limited = member_text(root, "limited"); /* letters of pg_policy.polcmd */
+    const char *root_name = member_text(root, "root");
+    const char *primary_table = member_text(root, "primary_table");
 
     def->name = member_text(root, "name");
+    def->root_name = root_name != NULL ? root_name : def->name;
     def->dialect = member_is_true(root, "database") ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
     def->is_ordered_by_keys = member_is_true(root, "key_order");
@@ -123,6 +126,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->is_utc = member_is_true(root, "utc");
     def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
     def->primary_name = member_text(root, "primary");
+    def->primary_table = primary_table != NULL ? primary_table : def->name;
     def->parents = yyjson_obj_get(root, "parents");
     def->cascades = yyjson_obj_get(root, "cascades");
     def->bases = yyjson_obj_get(root, "bases");
@@ -242,9 +246,10 @@ void table_def_renew_warnings(struct table_def *def, int64_t now_ms)
 bool table_def_differs(const struct table_def *def, const struct table_def *old)
 {
     static const char OF_0_4[] = "{\"name\" : ";
+    bool has_new_root = strcmp(def->root_name, old->root_name) != 0; /* 0.5 didn't store it */
     bool differs = def->count != old->count;
 
-    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0) {
+    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0 && !has_new_root) {
         return strcmp(def->text, old->text) != 0;
     }
     for (size_t i = 0; !differs && i < def->count; i++) {

@@ -133,6 +133,7 @@ struct table_def {
     char *text; /* the JSON */
     struct yyjson_doc *doc;
     const char *name;
+    const char *root_name; /* of a partition's root, where columns are altered; else `name` */
     const struct dialect *dialect;
     struct column *columns;
     size_t count;
@@ -157,6 +158,7 @@ struct table_def {
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;
     const char *primary_name;    /* of the primary key's constraint; NULL = unknown */
+    const char *primary_table;   /* has that constraint: a partition may have its parent's */
     struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
     struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
