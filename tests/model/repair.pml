@@ -5,13 +5,17 @@
  * value (unless -DTOAST=0), so the job stops if the copy lacks that row. `repair` may be killed, and is then run again.
  * Its steps: 1 the scan, 2 the first look, 3 the wait for Debezium, 4 the wait for the job, 5 the second look; then it writes.
  * -DUNIQUE: two rows, and the value has a unique index. -DREPEAT: Debezium goes back once. -DSTANDBY: `compare` reads a standby.
+ * -DPAUSE: the connector pauses, so step 3 may end before it has sent anything. -DHEARTBEAT: it has the guide's heartbeat.
+ * -DNO_DELETES: the source deletes no row. A transaction's number is its xid and its position in the log.
  * Promises, which -DCHECK adds up: 1, only a row that has drifted is reported; 2, no right row is deleted or overwritten;
  * 4, the job stops only at a row that is still wrong; 8, in the end only drifted rows differ, and none after an undisturbed run.
  * They leave out what repeated events do, and two rows that have swapped their unique values. -DSTRICT leaves out nothing.
  * Removing a step: -DNO_COPY_XMIN  -DNO_SOURCE_XMIN  -DVALUES (values instead of xmin)  -DSCAN_DECIDES (no second comparison)
  *   -DSOURCE_FIRST=2 or 5 (in that step, the source is read before the copy)  -DNO_DEBEZIUM_WAIT  -DNO_JOB_WAIT
  *   -DNO_REPLAY_WAIT=2 or 5 (in that step)  -DNO_LOCK  -DNO_COPY_CHECK, -DNO_SOURCE_CHECK (under the lock)
- *   -DREAD_LATER (the row is read after its xmin)  -DNO_RETRY (a refused row isn't tried again)  -DFROM_STANDBY (`repair`, too) */
+ *   -DREAD_LATER (the row is read after its xmin)  -DNO_RETRY (a refused row isn't tried again)  -DFROM_STANDBY (`repair`, too)
+ *   -DANY_EVENT (an older event counts as proof)  -DSILENCE_PASSES (a silent heartbeat stops nothing)
+ *   -DNO_TXID (xmin isn't compared with the events' txId)  -DANY_UPDATE (a unique column is updated without proof) */
 #ifdef UNIQUE
 #define K 2
 #else
@@ -25,6 +29,9 @@
 #endif
 #ifndef CHECK
 #define CHECK 15
+#endif
+#ifndef PAUSE
+#define PAUSE 0
 #endif
 #ifndef SOURCE_FIRST
 #define SOURCE_FIRST 0
@@ -40,6 +47,7 @@ Change wal[TXNS + 1];                         /* by transaction, from 1 */
 chan topic = [2 * TXNS] of { byte };
 byte txns, sent, replayed, applied, newest;   /* positions in wal; newest: the highest that the job has applied */
 byte awaited;                                 /* step 4: so many events of the topic are still to be written */
+byte highest;                                 /* -DPAUSE: the highest txId that the topic has got */
 byte last_silent[K];
 bool drifted[K], is_wrong[K];                 /* drifted: ever; is_wrong: now, and no applied event has healed it */
 bool ready, locked, stopped, repeated, disturbed;
@@ -80,6 +88,9 @@ end:
            pick(v);
            if
            :: v == source[k].value || COLLIDES(v, source[OTHER(k)].value)
+#ifdef NO_DELETES
+           :: v == 0
+#endif
            :: else ->
                txns++; wal[txns].key = k; wal[txns].value = v; wal[txns].has_placeholder = (TOAST && v && source[k].value);
                SET(source[k], v, txns); disturbed = true;
@@ -95,7 +106,7 @@ end:
 active proctype debezium() {
 end:
     do
-    :: d_step { sent < txns -> sent++; if :: !wal[sent].is_silent -> topic!sent :: else fi }
+    :: d_step { sent < txns -> sent++; if :: !wal[sent].is_silent -> topic!sent; highest = (PAUSE -> sent : 0) :: else fi }
 #ifdef REPEAT
     :: atomic { !repeated && sent > 0 -> repeated = true; sent--; do :: sent > 0 -> sent-- :: break od }
 #endif
@@ -174,16 +185,50 @@ inline read_both(step) {
     fi
 }
 
+#ifdef ANY_EVENT
+#define IS_PROVED (highest > 0)
+#else
+#define IS_PROVED (highest > position)
+#endif
+#ifdef ANY_UPDATE
+#define IS_HARMLESS (in_copy[k] && in_source[k])
+#else
+#define IS_HARMLESS (in_copy[k] && in_source[k] && K == 1)
+#endif
+
+/* Step 3, when the time is over. */
+inline ask_for_proof() {
+    if
+    :: IS_PROVED
+#ifdef HEARTBEAT
+    :: sent >= position                       /* a heartbeat from beyond that position may have come */
+#endif
+    :: !IS_PROVED ->
+#if defined(HEARTBEAT) && !defined(SILENCE_PASSES)
+        position = 0; goto fin;               /* exit code 75 */
+#endif
+#ifndef NO_TXID
+        EACH_KEY { is_newer = is_newer || (differs[k] && in_source[k] != 99 && in_source[k] > highest) };
+        EACH_KEY { differs[k] = differs[k] && (!is_newer || IS_HARMLESS) };
+#endif
+        disturbed = true; is_newer = false; k = 0
+    fi;
+    position = 0
+}
+
 active proctype recover() {
     byte k, position, first_look, turn, value, in_copy[K], in_source[K], seen[K];     /* seen: 0 if both values are equal */
-    bool differs[K], killed, is_same;
+    bool differs[K], killed, is_same, is_newer;
     ready;
 scan:
     atomic { disturbed = (READ[0].xmin != source[0].xmin);
         EACH_KEY { differs[k] = (copy[k].value != READ[k].value) }; k = 0 };
     if :: !differs[0] && !differs[K - 1] -> goto done :: else fi;
     read_both(2);
-#ifndef NO_DEBEZIUM_WAIT
+#if PAUSE
+    position = txns;
+    atomic { ask_for_proof() };
+#elif !defined(NO_DEBEZIUM_WAIT)
     position = txns;
     atomic { sent >= position -> position = 0 };
 #endif
