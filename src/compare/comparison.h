@@ -1,18 +1,12 @@
 /* How a table's copy is compared with its source: which columns, in which form, and by which key.
  * And why `repair` must not write to a table. Functions without I/O; main thread.
- *
- * Two values are equal if their *forms* are: a text that each server makes of its own value, and
- * that depends only on the meaning. So the types of the two columns may differ. In all SQL here,
- * the table is called `t`. */
+ * In all SQL here, the table is called `t`. */
 #ifndef COMPARISON_H
 #define COMPARISON_H
 
 #include "base/buffer.h"
 #include "change/source_table.h"
-#include "table/table_def.h"
-
-/* In the order in which a row is read (V2, the copy first). */
-enum table_side { IN_COPY, IN_SOURCE, TABLE_SIDES };
+#include "compare/form.h"
 
 /* What the catalog says about a table, beyond its table_def. The texts are owned. */
 struct relation {
@@ -34,12 +28,7 @@ struct comparison_facts {
     const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];
-};
-
-struct compared_column {
-    const struct column *columns[TABLE_SIDES];
-    char *forms[TABLE_SIDES]; /* SQL */
-    char *value;              /* SQL for the source: the text that the copy's column is given */
+    bool encodings_differ; /* or they may */
 };
 
 struct comparison {

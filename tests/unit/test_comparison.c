@@ -105,15 +105,14 @@ static void two_types_are_compared_only_if_the_job_keeps_the_meaning(void **stat
         {"inet", "text", "string", true},
 
         {"numeric", "text", "bytes", false},
-        {"money", "text", "string", false},
+        {"numeric", "double precision", "decimal", false},
         {"bytea", "text", "string", false},
         {"interval", "text", "string", false},
-        {"tstzrange", "text", "string", false},
         {"timestamp without time zone", "text", "int64", false},
         {"timestamp without time zone", "bigint", "int64", false},
         {"time with time zone", "time without time zone", "string", false},
         {"text", "integer", "string", false},
-        {"hstore", "jsonb", "string", false},
+        {"hstore[]", "jsonb", "string", false},
         {"inet", "cidr", "string", false},
         {"integer[]", "jsonb", "int32", false},
     };
@@ -169,6 +168,9 @@ static void the_key_has_the_columns_of_both_tables_keys(void **state)
         {"a text;*b text;*c text", "a text;b text;*c text", "CBa"},
         {"*a text;b text;c text", "a text;b text;*c text", "CAb"},
         {"*a text;b text", "a text;b text", "ab"},
+        {"*a numeric(15,0);b text", "*a double precision;b text", "Ab"},
+        {"*a numeric(16,0);b text", "*a double precision;b text", "ab"},
+        {"*a tstzrange;b text", "*a text;b text", "ab"},
         {"*a text;b text", "*a integer;b text", "b"},
         {"*a text;b text", "a text;b text;*own integer", "ab"},
     };
