@@ -241,13 +241,33 @@ static void database_warn(void *arg, const char *text)
     log_warning("%s", text);
 }
 
+/* The batch whose tables must be read; NULL = all tables. oncesink_source describes idle topics,
+ * too, and tells by which release's rules their tables are filled. */
+static const struct batch *database_batch_to_load(const struct database *database)
+{
+    const struct job *job = database->job;
+    const struct definition *definition = &job->topics.definition;
+    struct targets *targets = output_table_targets(job->pipeline->table);
+    bool needs_all = false;
+
+    if (targets != NULL && job->runtime.config->source_database != NULL) {
+        for (size_t i = 0; i < definition->input_count; i++) {
+            const struct topic_target *topic =
+                targets_find_topic(targets, definition->inputs[i].topic);
+
+            needs_all |= !topic->is_published && topic->target->def == NULL;
+        }
+    }
+    return needs_all ? NULL : &job->active.plan;
+}
+
 static bool database_load_columns(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
 
     (void)arg;
     if (!database_reach(database, err) ||
-        !database_columns_load(&columns, &database->job->active.plan, err) ||
+        !database_columns_load(&columns, database_batch_to_load(database), err) ||
         !database_publish_sources(database, err)) {
         return false;
     }
