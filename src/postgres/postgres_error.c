@@ -5,6 +5,7 @@
 #include "postgres/postgres_internal.h"
 
 #include "base/log.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -170,6 +171,16 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(words, DETAIL_SHOWN), words,
             detail[0] == '\0' ? "" : " (", err_fit(detail, DETAIL_SHOWN), detail,
             detail[0] == '\0' ? "" : ")");
+    if (field_begins(result, PG_DIAG_SOURCE_FUNCTION,
+                     "check_enable_rls")) { /* row_security = off */
+        char *role = strbuf_quote(pq.PQuser(postgres->connection), '"');
+
+        err_set(err, kind, 0,
+                "PostgreSQL: %.*s. If the role may see all rows, let a superuser run: "
+                "ALTER ROLE %s BYPASSRLS",
+                err_fit(words, DETAIL_SHOWN), words, role);
+        free(role);
+    }
     text_clean(err->text, sizeof(err->text));
     return false;
 }

@@ -20,7 +20,7 @@
     X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus)                      \
     X(PQresultErrorField) X(PQntuples) X(PQgetvalue) X(PQclear) X(PQputCopyData) X(PQputCopyEnd)   \
     X(PQsendQueryParams) X(PQsendQueryPrepared) X(PQenterPipelineMode) X(PQexitPipelineMode)       \
-    X(PQpipelineSync) X(PQconninfo) X(PQhostaddr) X(PQsendPrepare)
+    X(PQpipelineSync) X(PQconninfo) X(PQhostaddr) X(PQsendPrepare) X(PQuser)
 /* clang-format on */
 
 /* What we call of libpq. */
