@@ -5,6 +5,7 @@
 #include "base/strlist.h"
 #include "base/text.h"
 #include "protocol/rows.h"
+#include "table/column_width.h"
 #include "table/compat.h"
 #include "table/ddl.h"
 
@@ -95,74 +96,15 @@ static void alter_add_type(struct alter *alter, const struct table_def *def,
 
 /* ---- types ---- */
 
-static bool kind_is_integer(enum field_kind kind)
+/* With more digits, an event would no longer find a row whose key was rounded. */
+static bool column_may_gain_digits(const struct table_def *def, const struct column *column)
 {
-    return kind >= FIELD_INT16 && kind <= FIELD_INT64;
-}
-
-/* The digits of its largest value. */
-static int integer_digits(enum field_kind kind)
-{
-    static const int DIGITS[] = {[FIELD_INT16] = 5, [FIELD_INT32] = 10, [FIELD_INT64] = 19};
-
-    return DIGITS[kind];
-}
-
-static enum field_kind integer_widened(const struct column *column, const struct field_type *type,
-                                       bool was_integer)
-{
-    enum field_kind has = FIELD_INT64;
-
-    if (column_type_begins(column, "smallint")) {
-        has = FIELD_INT16;
-    } else if (column_type_begins(column, "integer") && !column->is_strict) {
-        has = FIELD_INT32;
+    for (size_t i = 0; i < def->key_count; i++) {
+        if (table_key_has(&def->keys[i], (size_t)(column - def->columns))) {
+            return false;
+        }
     }
-    if (kind_is_integer(type->kind)) {
-        return type->kind > has ? type->kind : FIELD_ANY;
-    }
-    if (type->kind == FIELD_DECIMAL && type->digits == 0 && type->precision > 0 &&
-        type->precision < integer_digits(has)) {
-        return FIELD_ANY;
-    }
-    if (type->kind == FIELD_DECIMAL || type->kind == FIELD_VARIABLE_DECIMAL) {
-        return FIELD_DECIMAL;
-    }
-    return type->kind == FIELD_TEXT && type->labels == NULL && was_integer ? FIELD_TEXT : FIELD_ANY;
-}
-
-static bool numeric_is_narrower(const struct column *column, const struct field_type *type)
-{
-    int whole_digits = (int)strtol(column->type + strlen("numeric("), NULL, 10) - column->size;
-
-    if (kind_is_integer(type->kind)) {
-        return integer_digits(type->kind) > whole_digits;
-    }
-    if (type->kind == FIELD_DECIMAL) {
-        return type->digits > column->size ||
-               (type->precision > 0 && type->precision - type->digits > whole_digits);
-    }
-    return type->kind == FIELD_VARIABLE_DECIMAL;
-}
-
-/* The kind whose column takes the values of both; FIELD_ANY = the column stays. */
-static enum field_kind column_widened(const struct column *column, const struct field_type *type,
-                                      enum field_kind old_kind)
-{
-    if (column->kind == COLUMN_INTEGER) {
-        return integer_widened(column, type, kind_is_integer(old_kind));
-    }
-    if (column_type_begins(column, "numeric(") && numeric_is_narrower(column, type)) {
-        return FIELD_DECIMAL;
-    }
-    if (column_type_begins(column, "real") && type->kind == FIELD_FLOAT64) {
-        return FIELD_FLOAT64;
-    }
-    if (column->kind == COLUMN_DATE &&
-        (type->kind == FIELD_TIMESTAMP || type->kind == FIELD_INSTANT)) {
-        return type->kind;
-    }
-    return FIELD_ANY;
+    return !column->is_domain && !def->dialect->is_ledger;
 }
 
 /* A new column for such a field would be of the column's kind. */
@@ -196,6 +138,9 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
                column_is_for(def, column, old_kind) && !column_is_for(def, column, type->kind)) {
         item.need = ALTER_CONVERTS;
         alter_add_type(alter, def, column, type->kind, item);
+    } else if (alter->settings->alter_columns && column_unrounded(column) == type->kind &&
+               column_may_gain_digits(def, column)) {
+        (void)warn_once(&column->warned, WARN_OF_CUT); /* alter_check_digits prevents the cut */
     }
 }
 
@@ -292,6 +237,27 @@ static void alter_check_text(struct alter *alter, const struct table_def *def,
     }
 }
 
+/* The value tells the digits of a second. No schema has the source's precision. `text` may be an
+ * array. PostgreSQL rounds without an error, so the statement is told at once. */
+static void alter_check_digits(struct alter *alter, const struct table_def *def,
+                               const struct column *column, struct bytes text)
+{
+    int place = 0; /* of the next digit behind a point; 0 = it is behind none */
+
+    for (int64_t i = 0; i < text.size; i++) {
+        if (place == 0 || text.at[i] < '0' || text.at[i] > '9') {
+            place = text.at[i] == '.' ? 1 : 0;
+        } else if (place++ > column->size && text.at[i] != '0') {
+            const struct alteration item = {
+                .need = column_may_gain_digits(def, column) ? ALTER_WIDENS : ALTER_BY_HAND,
+                .is_migration = !was_warned(column->warned, WARN_OF_CUT)};
+
+            alter_add_type(alter, def, column, column_unrounded(column), item);
+            return;
+        }
+    }
+}
+
 /* Without a schema, output.create.tables and output.create.columns guess by the first values. */
 static void alter_check_guess(struct alter *alter, const struct table_def *def,
                               const struct column *column, const struct cell *cell)
@@ -334,10 +300,13 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
         }
         if (!is_typed) {
             alter_check_guess(alter, def, column, cell);
+        } else if (cell->kind == CELL_TEXT && column_unrounded(column) != FIELD_ANY) {
+            alter_check_digits(alter, def, column, cell->text);
         } else if (cell->kind == CELL_TEXT && (column->size > 0 || column->labels != NULL)) {
             alter_check_text(alter, def, column, row->fields[i]);
         } else if (cell_inserts_no_value(cell) && column->is_required &&
-                   column->default_expr == NULL && column->generation == GENERATED_NEVER &&
+                   (column->default_expr == NULL || cell->kind == CELL_NULL) &&
+                   column->generation == GENERATED_NEVER &&
                    !table_key_has(table_def_primary(def), i)) {
             alter_add(alter, (struct alteration){
                                  .statement = mem_print("ALTER TABLE %s ALTER %s DROP NOT NULL",
@@ -438,6 +407,23 @@ void alter_add_key(struct alter *alter, const struct table_def *def, const struc
 
 /* ---- messages ---- */
 
+/* A new column is NULL in older rows, and only the source knows their values. */
+static void alter_warn_of_null_keys(const struct table_def *def, const struct alteration *item)
+{
+    for (size_t i = 0; i < item->key.count; i++) {
+        const char *name = item->key.items[i];
+        const struct column *column = table_def_column(def, name, strlen(name), 0);
+
+        if (column != NULL && !column->is_required) {
+            log_warning("%s: the new key needs the column %s in older rows, too; see "
+                        "oncesink-debezium(7), A changed key. If the source's migration gave them "
+                        "all one VALUE, first run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
+                        def->name, column->name, def->primary_table, column->sql_name,
+                        column->sql_name);
+        }
+    }
+}
+
 void alter_give_up(struct alter *alter, const struct table_def *def, const struct alteration *item,
                    const char *why)
 {
@@ -445,6 +431,7 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
         log_warning("output.alter.columns: %s stays as it is, and may refuse rows or cut their "
                     "values: %s. Remove that cause, then run: %s",
                     def->name, why, item->statement);
+        alter_warn_of_null_keys(def, item);
     }
     strlist_add(&alter->given_up, mem_text(item->statement));
     alter->is_due = false;
@@ -470,6 +457,7 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
             log_warning("%s can't take all values that its records may have. %s%s: %s", def->name,
                         def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", ADVICE[item->need],
                         item->statement);
+            alter_warn_of_null_keys(def, item);
             strlist_add(&alter->told, mem_text(item->statement));
         }
     }

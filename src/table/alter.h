@@ -5,7 +5,8 @@
  *     real; date                                double precision; a timestamp
  *     an integer whose field became a string    text
  *     varchar(n), for a longer value            text
- *     NOT NULL without a default, for a null    nullable
+ *     a time with (p), for more digits          the type without (p)
+ *     NOT NULL, for a null that stays one       nullable
  *     an enum, for a new label                  gets the label
  *     the primary key                           gains the fields that the event's key has gained
  *

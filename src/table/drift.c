@@ -202,6 +202,8 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
         field->has_left_key =
             !strlist_has(&now->key, field->name) &&
             (strlist_has(&old->key, field->name) || (before != NULL && before->has_left_key));
+        field->has_become_optional = now->has_schema && !field->is_required && before != NULL &&
+                                     (before->is_required || before->has_become_optional);
         if (before == NULL) {
             if (field->is_required || field->has_default) {
                 names_add(&added, field->name);

@@ -186,6 +186,20 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     return !is_copy && !(builder->change->is_debezium && compat_fills_identity(builder->def));
 }
 
+/* The source has dropped the column's NOT NULL, and output.alter.columns follows it at a null. If
+ * the field was never seen as required, the column may replace nulls on purpose. */
+static bool row_builder_drops_not_null(const struct row_builder *builder,
+                                       const struct column *column)
+{
+    const struct source_field *field;
+
+    if (!builder->source->settings->alter_columns || builder->source->table == NULL) {
+        return false;
+    }
+    field = source_table_field(builder->source->table, column->name);
+    return field != NULL && field->has_become_optional;
+}
+
 /* The cell for a field that is null. The column's default replaces the null, unless the record
  * explicitly asks for NULL and the column allows it. */
 static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
@@ -196,7 +210,18 @@ static enum cell_kind row_builder_null(const struct row_builder *builder, struct
     if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
         return CELL_NULL;
     }
-    if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
+    if (builder->change->is_debezium && !builder->def->dialect->is_ledger) {
+        if (row_builder_drops_not_null(builder, column)) {
+            return CELL_NULL;
+        }
+        if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
+            copy_warning_add(builder->def->warnings, COPY_NARROW_COLUMN,
+                             "%s: a null became the default of the column %s. It is NOT NULL. To "
+                             "keep nulls from now on, run: ALTER TABLE %s ALTER %s DROP NOT NULL",
+                             builder->def->name, column->name, builder->def->root_name,
+                             column->sql_name);
+        }
+    } else if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
         log_warning("%s: a null became the default of the column %s. %s", builder->def->name,
                     column->name,
                     column->is_required ? "It is NOT NULL"

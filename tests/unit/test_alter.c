@@ -54,7 +54,8 @@ static const char *statements_after(struct event_case event)
         alter_add_key(&alter, def, change);
     }
     alter_check_types(&alter, def, change, &drift.source);
-    if (row_make(&row, def, &(struct row_source){.settings = &settings}, change)) {
+    if (row_make(&row, def, &(struct row_source){.settings = &settings, .table = &drift.source},
+                 change)) {
         alter_check_values(&alter, def, change, &row);
     }
     row_deinit(&row);
@@ -127,6 +128,46 @@ static void a_varchar_counts_characters_of_values_with_a_schema(void **state)
     assert_asks("", .fields = V("string", ""), .row = "{'v':'" CELL_PLACEHOLDER "'}");
     assert_asks("", .row = "{'v':'abc'}");
     assert_asks(RETYPE("text"), .fields = V("string", ""), .row = "{'v':'abc'}");
+}
+
+static void a_time_gains_the_digits_of_a_value_unless_it_is_a_key(void **state)
+{
+    static const char *const CASES[][4] = {
+        {"timestamp(0) without time zone", V("int64", TIME("Timestamp")), "{'v':1000}", ""},
+        {"timestamp(0) without time zone", V("int64", TIME("Timestamp")), "{'v':1001}",
+         RETYPE("timestamp without time zone")},
+        {"time(6) without time zone", V("int64", TIME("NanoTime")), "{'v':1}", ""},
+        {"time(2) with time zone", V("string", TIME("ZonedTime")), "{'v':'10:00:00.120+01'}", ""},
+        {"time(2) with time zone", V("string", TIME("ZonedTime")), "{'v':'10:00:00.123Z'}",
+         RETYPE("time with time zone")},
+        {"interval(0)[]", V("array", ",'items':{'type':'string'}"), "{'v':['PT1.0S','PT1.5S']}",
+         RETYPE("interval[]")},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        table_with(CASES[i][0], "");
+        assert_asks(CASES[i][3], .fields = CASES[i][1], .row = CASES[i][2]);
+    }
+    table_with("time(0) without time zone", "");
+    def->keys[0].columns[0] = 1;
+    assert_asks("?" RETYPE("time without time zone"), .fields = V("string", ""),
+                .key = "{'v':'10:00:00.5'}", .row = "{'v':'10:00:00.5'}");
+}
+
+static void a_column_with_a_default_loses_not_null_only_after_its_field(void **state)
+{
+    (void)state;
+    table_with("integer", "");
+    def->columns[1].is_required = true;
+    def->columns[1].default_expr = "7";
+    assert_asks("", .fields = V("int32", ""), .row = "{'v':null}", .time_ms = 1);
+    assert_int_equal(def->warnings->count, 1);
+    assert_non_null(strstr(def->warnings->items[0].text, "DROP NOT NULL"));
+    assert_asks("", .fields = V("int32", ",'optional':false"), .row = "{'v':1}", .time_ms = 2);
+    assert_asks("", .fields = V("int32", ""), .row = "{'v':1}", .time_ms = 3);
+    assert_asks("ALTER TABLE t ALTER \"v\" DROP NOT NULL;", .fields = V("int16", ""),
+                .row = "{'v':null}", .time_ms = 4);
 }
 
 static void an_enum_gets_the_labels_of_a_field_that_is_an_enum(void **state)
@@ -204,6 +245,9 @@ int main(void)
         cmocka_unit_test_teardown(a_late_event_asks_for_no_narrower_type, teardown),
         cmocka_unit_test_teardown(a_conversion_and_a_domain_are_left_to_a_person, teardown),
         cmocka_unit_test_teardown(a_varchar_counts_characters_of_values_with_a_schema, teardown),
+        cmocka_unit_test_teardown(a_time_gains_the_digits_of_a_value_unless_it_is_a_key, teardown),
+        cmocka_unit_test_teardown(a_column_with_a_default_loses_not_null_only_after_its_field,
+                                  teardown),
         cmocka_unit_test_teardown(an_enum_gets_the_labels_of_a_field_that_is_an_enum, teardown),
         cmocka_unit_test_teardown(with_auto_the_key_must_have_gained_the_field, teardown),
         cmocka_unit_test_teardown(stored_statements_count_only_for_their_definition, teardown),
