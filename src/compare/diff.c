@@ -11,9 +11,6 @@
 
 #include <inttypes.h>
 
-/* Before PostgreSQL 14 a table is read by one statement. A dead server is noticed much sooner. */
-enum { ANSWER_MS = 3600 * 1000 };
-
 static void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
@@ -56,7 +53,7 @@ struct diff *diff_new(const struct config *config, const struct diff_options *op
     diff->servers[IN_COPY] = postgres_new(config);
     diff->servers[IN_SOURCE] = postgres_new_source(config);
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = ANSWER_MS});
+        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
     }
     return diff;
 }
@@ -85,6 +82,16 @@ void diff_disconnect(struct diff *diff)
 {
     postgres_disconnect(diff->servers[IN_COPY]);
     postgres_disconnect(diff->servers[IN_SOURCE]);
+}
+
+enum table_side diff_side_at_limit(const struct diff *diff, const struct err *err)
+{
+    for (enum table_side side = 0; err->kind == ERR_TEMPORARY && side < TABLE_SIDES; side++) {
+        if (postgres_limit_met(diff->servers[side]) == POSTGRES_LIMIT_QUERY) {
+            return side;
+        }
+    }
+    return TABLE_SIDES;
 }
 
 /* After an error outside of any table. */

@@ -61,6 +61,7 @@ struct diff_table {
     struct relation relations[TABLE_SIDES];
     struct table_def *defs[TABLE_SIDES];
     struct candidate_list candidates;
+    int64_t range_rows;                /* the rows in a range of the scan, on average; at least 1 */
     uint64_t xmin_hashes[TABLE_SIDES]; /* without a key: a hash of all rows and their xmin */
 };
 

@@ -41,6 +41,9 @@ MUST_CHECK bool diff_file_take(FILE *file, struct buffer *room, struct candidate
 
 /* ---- diff.c ---- */
 
+/* Before PostgreSQL 14 a table is read by one statement. A dead server is noticed much sooner. */
+enum { DIFF_ANSWER_MS = 3600 * 1000 };
+
 /* Connects to both servers, unless that is done. */
 MUST_CHECK bool diff_reach(struct diff *diff, struct err *err);
 
@@ -56,6 +59,10 @@ MUST_CHECK bool diff_check_unchanged(struct diff *diff, const struct diff_table 
 
 /* Puts the side's name before the error. Returns false. */
 bool diff_wrap_error(enum table_side side, struct err *err);
+
+/* After `err`: the side whose statement may succeed with fewer rows, as after a timeout.
+ * TABLE_SIDES = neither. */
+enum table_side diff_side_at_limit(const struct diff *diff, const struct err *err);
 
 /* Ends both connections, and so all transactions and locks. */
 void diff_disconnect(struct diff *diff);
@@ -93,7 +100,8 @@ struct lookup {
     struct arena texts;
 };
 
-/* Replaces the candidates with the next `count` of the file, or with fewer if the table is wide. */
+/* Replaces the candidates with the next `count` of the file, or with fewer if the table is wide.
+ * Their rows have no more bytes than a range of the scan, on average. */
 MUST_CHECK bool lookup_load(struct lookup *lookup, const struct diff_table *table, FILE *file,
                             int64_t count, struct err *err);
 

@@ -28,6 +28,8 @@ bool lookup_load(struct lookup *lookup, const struct diff_table *table, FILE *fi
 
     arena_free(&lookup->texts);
     lookup->count = 0;
+    assert(table->range_rows > 0);
+    count = count < table->range_rows ? count : table->range_rows;
     while (ok && (int64_t)lookup->count < count && lookup->count < LOOKUP_ROWS_MAX &&
            lookup->count * table->comparison.count < LOOKUP_HASHES_MAX &&
            lookup->texts.taken < LOOKUP_KEY_BYTES_MAX) {
@@ -125,6 +127,32 @@ static bool lookup_read_both(struct lookup *lookup, struct diff *diff,
     return true;
 }
 
+/* Loads and reads the next candidates of the `left` in the file, and at most *size. A timeout
+ * halves that size, and successes let it grow slowly. */
+static bool lookup_next(struct lookup *lookup, struct diff *diff, const struct diff_table *table,
+                        FILE *file, int64_t left, int64_t *size, struct err *err)
+{
+    int64_t from = ftello(file);
+    struct err trouble;
+
+    while (lookup_load(lookup, table, file, *size < left ? *size : left, err)) {
+        if (lookup_read_both(lookup, diff, table, &trouble)) {
+            *size += *size < LOOKUP_ROWS_MAX ? *size / 32 + 1 : 0;
+            return true;
+        }
+        if (lookup->count == 1 || diff_side_at_limit(diff, &trouble) == TABLE_SIDES) {
+            *err = trouble;
+            return false;
+        }
+        *size = (int64_t)lookup->count / 2;
+        diff_disconnect(diff);
+        if (!diff_reach(diff, err) || !diff_file_seek(file, from, err)) {
+            return false;
+        }
+    }
+    return false;
+}
+
 /* Counts a row that differs. True: a repair would write it. */
 static bool table_judge(const struct diff *diff, struct diff_table *table,
                         const struct lookup *lookup, size_t index)
@@ -165,14 +193,14 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
                        struct candidate_list list, FILE *to, struct err *err)
 {
     struct lookup *lookup = mem_zero(sizeof(*lookup));
+    int64_t size = LOOKUP_ROWS_MAX;
     bool ok = diff_file_seek(from, list.from, err);
 
     table->candidates = (struct candidate_list){0};
     for (int64_t done = 0; ok && done < list.count; done += (int64_t)lookup->count) {
         diff->options.progress(diff->options.arg, table, is_second ? "second look" : "first look",
                                done, list.count);
-        ok = lookup_load(lookup, table, from, list.count - done, err) &&
-             lookup_read_both(lookup, diff, table, err);
+        ok = lookup_next(lookup, diff, table, from, list.count - done, &size, err);
         for (size_t i = 0; ok && i < lookup->count; i++) {
             const struct candidate now = {
                 .key = lookup->candidates[i].key,

@@ -5,7 +5,8 @@
  *
  * The job waits while the lock is held. So a transaction that takes long makes the next one
  * smaller, and one that meets a timeout is given up, and tried again with fewer rows. Rows that the
- * copy refuses are tried again after all others (V8, the refused repair). */
+ * copy refuses are tried again after all others (V8, the refused repair). A row that is too large
+ * counts as refused. */
 #include "compare/diff_internal.h"
 
 #include "base/clock.h"
@@ -148,14 +149,16 @@ static bool repair_txn_write(struct repair_txn *txn, struct err *err)
     return true;
 }
 
-/* The transaction ends before the first row whose values didn't fit into the answer. */
-static bool repair_txn_read_source(struct repair_txn *txn, struct err *err)
+/* The transaction ends before the first row whose values didn't fit into the answer. If that
+ * is the very first, it is too large: then it is the transaction's only row, and is refused. */
+static bool repair_txn_read_source(struct repair_txn *txn, bool holds_lock, struct err *err)
 {
     const struct side_scan source = diff_scan_of(txn->diff, txn->table, IN_SOURCE);
     struct lookup *lookup = txn->lookup;
 
     if (!side_scan_begin(source.postgres, false, err) ||
-        !postgres_run(source.postgres, mem_text("SET LOCAL statement_timeout = '2s'"), err) ||
+        (holds_lock &&
+         !postgres_run(source.postgres, mem_text("SET LOCAL statement_timeout = '2s'"), err)) ||
         !lookup_read(lookup, &source, TXN_VALUES_BYTES, err) ||
         !postgres_run(source.postgres, mem_text("COMMIT"), err)) {
         return diff_wrap_error(IN_SOURCE, err);
@@ -167,10 +170,17 @@ static bool repair_txn_read_source(struct repair_txn *txn, struct err *err)
             lookup->count = i;
         }
     }
+    if (lookup->count == 0) {
+        struct err why;
+
+        err_set(&why, ERR_CONTENT, 0, "the row has more than %d MiB as text, too much for a repair",
+                SCAN_ROW_MIB_MAX);
+        repair_txn_refuse(txn, lookup->count++, &why);
+    }
     return diff_check_unchanged(txn->diff, txn->table, IN_SOURCE, err);
 }
 
-static bool repair_txn_run(struct repair_txn *txn, struct err *err)
+static bool repair_txn_run(struct repair_txn *txn, bool is_retry, struct err *err)
 {
     const struct side_scan copy = diff_scan_of(txn->diff, txn->table, IN_COPY);
 
@@ -178,6 +188,13 @@ static bool repair_txn_run(struct repair_txn *txn, struct err *err)
     memset(txn->is_refused, 0, sizeof(txn->is_refused));
     txn->changed_meanwhile = 0;
     txn->refusal.kind = ERR_NONE;
+    /* Large rows may have caused the timeout. Without the lock there is time to find them. */
+    if (is_retry && !repair_txn_read_source(txn, false, err)) {
+        return false;
+    }
+    if (txn->is_refused[0]) {
+        return true;
+    }
     if (!repair_lock(&copy, err)) {
         return diff_wrap_error(IN_COPY, err);
     }
@@ -188,10 +205,11 @@ static bool repair_txn_run(struct repair_txn *txn, struct err *err)
     if (!lookup_read(txn->lookup, &copy, 0, err)) {
         return diff_wrap_error(IN_COPY, err);
     }
-    if (!repair_txn_read_source(txn, err)) {
+    if (!repair_txn_read_source(txn, true, err)) {
         return false;
     }
-    return (repair_txn_write(txn, err) && postgres_run(copy.postgres, mem_text("COMMIT"), err)) ||
+    return ((txn->is_refused[0] || repair_txn_write(txn, err)) &&
+            postgres_run(copy.postgres, mem_text("COMMIT"), err)) ||
            diff_wrap_error(IN_COPY, err);
 }
 
@@ -238,7 +256,7 @@ static bool repair_txn_try(struct repair_txn *txn, struct candidate_list *list, 
             !diff_reach(diff, err)) {
             return false;
         }
-        if (repair_txn_run(txn, &trouble)) {
+        if (repair_txn_run(txn, tries > 1, &trouble)) {
             break;
         }
         diff_disconnect(diff);
@@ -246,7 +264,7 @@ static bool repair_txn_try(struct repair_txn *txn, struct candidate_list *list, 
             *err = trouble;
             return false;
         }
-        *size = (*size + 1) / 2;
+        *size = ((int64_t)lookup->count + 1) / 2;
     }
     if (clock_monotonic_ms() - txn->locked_ms > TXN_MS) {
         *size = (*size + 1) / 2;

@@ -8,13 +8,18 @@
  *
  * Without a key, the whole row is its own key, and its copies are counted. Such a row has no
  * identity that a look could follow. So the second step reads all rows, as the first look, and the
- * second look is the same scan again: the table is judged only if no row has changed. */
+ * second look is the same scan again: the table is judged only if no row has changed.
+ *
+ * An open transaction would hold up the source's migrations. So the source's never waits for the
+ * copy. A range that meets a timeout is split, and read again. */
 #include "compare/diff_internal.h"
 
 enum {
     SPILL_FILE_ROWS = 200000, /* while there are files to spare */
     SPILL_FILES_MAX = 256,
     ID_SUMS_FIRST = 1024,
+    SPLIT_PARTS = 4,         /* of a range, after a timeout; a power of two */
+    RANGES_BEFORE_JOIN = 64, /* after so many without a timeout, larger ones are tried again */
 };
 
 /* A row that a server has sent. The source's amount is added, and the copy's subtracted. */
@@ -24,15 +29,26 @@ struct spill_row {
     int64_t number; /* its key's index in the file of keys */
 };
 
+struct bucket {
+    uint64_t sum; /* the source's hashes, less the copy's */
+    int64_t rows; /* of both */
+};
+
 struct scan {
     struct diff *diff;
     const struct diff_table *table;
     struct side_scan sides[TABLE_SIDES];
     bool has_key;
+    int splits; /* so often the ranges are split now */
 
+    enum table_side first, until; /* the sides that are read */
+    bool is_open[TABLE_SIDES];    /* the cursor was asked for rows */
+    struct err source_err;        /* ERR_NONE, unless the source's cursor has failed */
+
+    struct bucket *sums;               /* during the first step */
     uint8_t buckets[SCAN_BUCKETS / 8]; /* a bit for each that is read row by row */
-    int64_t rows;                      /* of the source */
-    int64_t rows_expected;             /* in these buckets, on both sides */
+    int64_t rows[TABLE_SIDES];         /* in all buckets */
+    int64_t rows_expected;             /* in those with a bit, on both sides */
     uint64_t xmin_hashes[TABLE_SIDES];
 
     FILE *keys; /* NULL = the rows only count for `xmin_hashes` */
@@ -79,44 +95,76 @@ static bool scan_init(struct scan *scan, struct diff *diff, const struct diff_ta
     return true;
 }
 
-static void scan_tell(const struct scan *scan, const char *step, int64_t block_range)
+/* Reads each range with `read_range`, which must have counted no row if it fails. */
+static bool scan_block_ranges(struct scan *scan, const char *step,
+                              bool (*read_range)(struct scan *, int64_t, struct err *),
+                              struct err *err)
 {
     const struct diff_options *options = &scan->diff->options;
+    int64_t count = scan->sides[IN_COPY].block_ranges;
 
-    options->progress(options->arg, scan->table, step, block_range,
-                      scan->sides[IN_COPY].block_ranges);
+    for (int64_t block_range = 0, successes = 0; block_range < count;) {
+        struct err trouble;
+
+        options->progress(options->arg, scan->table, step, block_range, count);
+        if (read_range(scan, block_range, &trouble)) {
+            block_range++;
+            successes++;
+        } else {
+            enum table_side side = diff_side_at_limit(scan->diff, &trouble);
+
+            if (side == TABLE_SIDES || count >= scan->sides[side].blocks) {
+                *err = trouble;
+                return false;
+            }
+            diff_disconnect(scan->diff);
+            if (!diff_reach(scan->diff, err)) {
+                return false;
+            }
+            block_range *= SPLIT_PARTS;
+            count *= SPLIT_PARTS;
+            scan->splits++;
+            successes = 0;
+        }
+        if (scan->splits > 0 && successes >= RANGES_BEFORE_JOIN && block_range % SPLIT_PARTS == 0) {
+            block_range /= SPLIT_PARTS;
+            count /= SPLIT_PARTS;
+            scan->splits--;
+            successes = 0;
+        }
+        scan->sides[IN_COPY].block_ranges = scan->sides[IN_SOURCE].block_ranges = count;
+    }
+    return true;
 }
 
 /* ---- 1. the sums ---- */
 
-struct bucket {
-    uint64_t sum; /* the source's hashes, less the copy's */
-    int64_t rows; /* of both */
-};
-
-static bool scan_sum_block_range(struct scan *scan, int64_t block_range, struct bucket *buckets,
-                                 struct err *err)
+static bool scan_sum_block_range(struct scan *scan, int64_t block_range, struct err *err)
 {
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         if (!side_scan_ask_sums(&scan->sides[side], block_range, err)) {
             return diff_wrap_error(side, err);
         }
     }
+    /* The source comes first: it can't commit before it has sent its answer. */
+    if (!postgres_take_answer(scan->sides[IN_SOURCE].postgres, err)) {
+        return diff_wrap_error(IN_SOURCE, err);
+    }
+    if (!postgres_take_answer(scan->sides[IN_COPY].postgres, err)) {
+        return diff_wrap_error(IN_COPY, err);
+    }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        struct postgres *postgres = scan->sides[side].postgres;
+        const struct postgres *postgres = scan->sides[side].postgres;
 
-        if (!postgres_take_answer(postgres, err)) {
-            return diff_wrap_error(side, err);
-        }
         for (int row = 0; row < postgres_row_count(postgres); row++) {
             struct bucket *bucket =
-                &buckets[postgres_number(postgres, row, SUMS_BUCKET) & (SCAN_BUCKETS - 1)];
+                &scan->sums[postgres_number(postgres, row, SUMS_BUCKET) & (SCAN_BUCKETS - 1)];
             uint64_t sum = side_scan_number(postgres_text(postgres, row, SUMS_HASH), NULL);
             int64_t count = postgres_number(postgres, row, SUMS_COUNT);
 
             bucket->sum += side == IN_SOURCE ? sum : 0 - sum;
             bucket->rows += count;
-            scan->rows += side == IN_SOURCE ? count : 0;
+            scan->rows[side] += count;
         }
     }
     return true;
@@ -124,25 +172,21 @@ static bool scan_sum_block_range(struct scan *scan, int64_t block_range, struct 
 
 static bool scan_sums(struct scan *scan, struct err *err)
 {
-    struct bucket *buckets = mem_array(SCAN_BUCKETS, sizeof(*buckets));
     bool is_equal = true;
-    bool ok = true;
+    bool ok;
 
-    for (int64_t block_range = 0; ok && block_range < scan->sides[IN_COPY].block_ranges;
-         block_range++) {
-        scan_tell(scan, "scan", block_range);
-        ok = scan_sum_block_range(scan, block_range, buckets, err);
-    }
+    scan->sums = mem_array(SCAN_BUCKETS, sizeof(*scan->sums));
+    ok = scan_block_ranges(scan, "scan", scan_sum_block_range, err);
     for (size_t i = 0; i < SCAN_BUCKETS; i++) {
-        is_equal &= buckets[i].sum == 0;
+        is_equal &= scan->sums[i].sum == 0;
     }
     for (int64_t i = 0; !is_equal && i < SCAN_BUCKETS; i++) {
-        if (buckets[i].sum != 0 || !scan->has_key) {
+        if (scan->sums[i].sum != 0 || !scan->has_key) {
             bit_set(scan->buckets, i);
-            scan->rows_expected += buckets[i].rows;
+            scan->rows_expected += scan->sums[i].rows;
         }
     }
-    free(buckets);
+    free(scan->sums);
     return ok;
 }
 
@@ -174,50 +218,84 @@ static void scan_take_rows(struct scan *scan, enum table_side side)
     }
 }
 
-/* Reads the block range on the sides [first, until). */
-static bool scan_read_block_range(struct scan *scan, int64_t block_range, enum table_side first,
-                                  enum table_side until, struct err *err)
+/* Takes the rows that the cursor was asked for. Then asks for more, or commits. */
+static bool scan_fetch(struct scan *scan, enum table_side side, struct err *err)
 {
-    bool is_open[TABLE_SIDES] = {false};
+    struct postgres *postgres = scan->sides[side].postgres;
 
-    for (enum table_side side = first; side < until; side++) {
-        if (!side_scan_open_rows(&scan->sides[side], block_range, scan->buckets, err) ||
-            !side_scan_ask_rows(&scan->sides[side], err)) {
+    scan->is_open[side] = false;
+    if (!postgres_take_answer(postgres, err)) {
+        return diff_wrap_error(side, err);
+    }
+    scan_take_rows(scan, side);
+    if (postgres_row_count(postgres) < SCAN_ROWS_MAX) {
+        return postgres_run(postgres, mem_text("COMMIT"), err) || diff_wrap_error(side, err);
+    }
+    scan->is_open[side] = side_scan_ask_rows(&scan->sides[side], err);
+    return scan->is_open[side] || diff_wrap_error(side, err);
+}
+
+/* The `meanwhile` of each wait for the copy. */
+static int scan_fetch_source(void *arg)
+{
+    struct scan *scan = arg;
+
+    return scan->is_open[IN_SOURCE] && scan_fetch(scan, IN_SOURCE, &scan->source_err)
+               ? 0
+               : WAIT_STEP_MS;
+}
+
+static bool scan_read_cursors(struct scan *scan, int64_t block_range, struct err *err)
+{
+    for (enum table_side side = scan->first; side < scan->until; side++) {
+        if (!side_scan_open_rows(&scan->sides[side], block_range, scan->buckets, err)) {
             return diff_wrap_error(side, err);
         }
-        is_open[side] = true;
+        scan->is_open[side] = true;
     }
-    while (is_open[IN_COPY] || is_open[IN_SOURCE]) {
-        for (enum table_side side = first; side < until; side++) {
-            struct postgres *postgres = scan->sides[side].postgres;
-
-            if (!is_open[side]) {
-                continue;
-            }
-            if (!postgres_take_answer(postgres, err)) {
-                return diff_wrap_error(side, err);
-            }
-            scan_take_rows(scan, side);
-            is_open[side] = postgres_row_count(postgres) == SCAN_ROWS_MAX;
-            if (is_open[side] ? !side_scan_ask_rows(&scan->sides[side], err)
-                              : !postgres_run(postgres, mem_text("COMMIT"), err)) {
-                return diff_wrap_error(side, err);
-            }
+    while (scan->is_open[IN_COPY] || scan->is_open[IN_SOURCE]) {
+        if (!scan_fetch(scan, scan->is_open[IN_COPY] ? IN_COPY : IN_SOURCE, err)) {
+            return false;
+        }
+        if (scan->source_err.kind != ERR_NONE) {
+            *err = scan->source_err;
+            return false;
         }
     }
     return true;
 }
 
+/* After an error, the next rows overwrite those of this range in the files. */
+static bool scan_read_block_range(struct scan *scan, int64_t block_range, struct err *err)
+{
+    const struct scan before = *scan;
+    int64_t keys_size = scan->keys == NULL ? 0 : ftello(scan->keys);
+    struct postgres *copy = scan->sides[IN_COPY].postgres;
+    bool ok;
+
+    postgres_wait_with(copy, (struct patience){.timeout_ms = DIFF_ANSWER_MS,
+                                               .meanwhile = scan_fetch_source,
+                                               .meanwhile_arg = scan});
+    ok = scan_read_cursors(scan, block_range, err);
+    postgres_wait_with(copy, (struct patience){.timeout_ms = DIFF_ANSWER_MS});
+    if (ok) {
+        return true;
+    }
+    *scan = before;
+    ok = scan->keys != NULL && diff_file_seek(scan->keys, keys_size, err);
+    for (size_t i = 0; ok && i < scan->spill_count; i++) {
+        ok = diff_file_seek(scan->spill_files[i],
+                            scan->spill_sizes[i] * (int64_t)sizeof(struct spill_row), err);
+    }
+    return false;
+}
+
 static bool scan_read_sides(struct scan *scan, enum table_side first, enum table_side until,
                             struct err *err)
 {
-    for (int64_t block_range = 0; block_range < scan->sides[IN_COPY].block_ranges; block_range++) {
-        scan_tell(scan, "scan for the rows that differ", block_range);
-        if (!scan_read_block_range(scan, block_range, first, until, err)) {
-            return false;
-        }
-    }
-    return true;
+    scan->first = first;
+    scan->until = until;
+    return scan_block_ranges(scan, "scan for the rows that differ", scan_read_block_range, err);
 }
 
 /* Without a key, this is a look (V2, the copy first; V5, the standby). */
@@ -361,7 +439,12 @@ bool diff_scan(struct diff *diff, struct diff_table *table, FILE *file, struct c
         ok = scan_open_files(&scan, err) && scan_read(&scan, err) &&
              scan_judge(&scan, file, list, err);
     }
-    table->rows = scan.rows;
+    table->rows = scan.rows[IN_SOURCE];
+    if (ok) {
+        int64_t rows = scan.rows[IN_COPY] > table->rows ? scan.rows[IN_COPY] : table->rows;
+
+        table->range_rows = rows / scan.sides[IN_COPY].block_ranges + 1;
+    }
     memcpy(table->xmin_hashes, scan.xmin_hashes, sizeof(table->xmin_hashes));
     scan_deinit(&scan);
     return ok;

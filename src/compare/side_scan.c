@@ -82,10 +82,15 @@ static char *scan_is_deleted(const struct side_scan *scan)
                : mem_print("coalesce(t.%s::text IN ('true', '1'), false)", deleted->sql_name);
 }
 
+/* Where the block range begins. Multiplying range and count by a power of two changes nothing. */
+static int64_t scan_first_block(const struct side_scan *scan, int64_t block_range)
+{
+    return (int64_t)((double)block_range / (double)scan->block_ranges * (double)scan->blocks);
+}
+
 /* FROM and WHERE for the block range's rows. */
 static char *scan_block_range(const struct side_scan *scan, int64_t block_range)
 {
-    int64_t step = scan->blocks / scan->block_ranges + 1;
     char *table = side_scan_table(scan);
     char *is_deleted = scan_is_deleted(scan);
     struct buffer sql = {0};
@@ -95,11 +100,12 @@ static char *scan_block_range(const struct side_scan *scan, int64_t block_range)
         strbuf_add(&sql, " AND false");
     }
     if (scan->blocks > 0 && block_range > 0) {
-        strbuf_add(&sql, " AND t.ctid >= '(%" PRId64 ",0)'", block_range * step);
+        strbuf_add(&sql, " AND t.ctid >= '(%" PRId64 ",0)'", scan_first_block(scan, block_range));
     }
     if (scan->blocks > 0 &&
         block_range + 1 < scan->block_ranges) { /* the last one takes what has been added */
-        strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'", (block_range + 1) * step);
+        strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'",
+                   scan_first_block(scan, block_range + 1));
     }
     free(is_deleted);
     free(table);
@@ -134,8 +140,7 @@ bool side_scan_measure(struct side_scan *scan, struct err *err)
     scan->blocks = postgres_number(postgres, 0, VERSION) < RANGES_VERSION
                        ? 0
                        : postgres_number(postgres, 0, BLOCKS);
-    scan->block_ranges =
-        scan->blocks == 0 ? 1 : postgres_number(postgres, 0, BYTES) / BLOCK_RANGE_BYTES + 1;
+    scan->block_ranges = postgres_number(postgres, 0, BYTES) / BLOCK_RANGE_BYTES + 1;
     return true;
 }
 
@@ -154,6 +159,8 @@ bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_range, struc
     free(rows);
     return postgres_ask(scan->postgres, sql, err);
 }
+
+#define FETCH_SQL "FETCH %d FROM block_range"
 
 bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
                          const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
@@ -174,16 +181,17 @@ bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
     for (size_t i = 0; i < SCAN_BUCKETS / 8; i++) {
         strbuf_add(&sql, "%02x", buckets[i]);
     }
-    strbuf_add(&sql, "', 'hex'), (%s & %d)::int) = 1", id, SCAN_BUCKETS - 1);
+    strbuf_add(&sql, "', 'hex'), (%s & %d)::int) = 1; " FETCH_SQL, id, SCAN_BUCKETS - 1,
+               SCAN_ROWS_MAX);
     free(id);
     free(hash);
     free(rows);
-    return postgres_run(scan->postgres, strbuf_take(&sql), err);
+    return postgres_ask(scan->postgres, strbuf_take(&sql), err);
 }
 
 bool side_scan_ask_rows(const struct side_scan *scan, struct err *err)
 {
-    return postgres_ask(scan->postgres, mem_print("FETCH %d FROM block_range", SCAN_ROWS_MAX), err);
+    return postgres_ask(scan->postgres, mem_print(FETCH_SQL, SCAN_ROWS_MAX), err);
 }
 
 uint64_t side_scan_number(const char *text, const char **end_out)
@@ -215,9 +223,9 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
     strbuf_add(&sql, "SELECT n - 1, version, is_deleted, hashes, tid");
     if (values_bytes > 0) {
         strbuf_add(&sql,
-                   ", CASE WHEN sum(octet_length(v)) OVER (ORDER BY n) - octet_length(v) < %zu "
-                   "THEN v END",
-                   values_bytes);
+                   ", CASE WHEN sum(octet_length(v)) OVER (ORDER BY n) <= "
+                   "CASE n WHEN 1 THEN %d ELSE %zu END THEN v END",
+                   SCAN_ROW_MIB_MAX << 20, values_bytes);
     }
     strbuf_add(&sql, " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " TID_SQL " AS tid",
                is_deleted);

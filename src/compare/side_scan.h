@@ -29,7 +29,7 @@ struct side_scan {
     bool uses_md5; /* the two servers don't agree on the cheaper hash */
 
     /* By side_scan_measure. */
-    int64_t blocks;       /* of the table, or of its largest partition; 0 = it is read at once */
+    int64_t blocks; /* of the table, or of its largest partition; 0 = the first range has all */
     int64_t block_ranges; /* so many it needs at least. The caller may raise this */
 };
 
@@ -44,7 +44,7 @@ MUST_CHECK bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_r
                                    struct err *err);
 
 /* Begins a transaction, which the caller ends, with a cursor over the block range's rows. `buckets`
- * has a bit for each one that is wanted. side_scan_ask_rows is as postgres_ask; an answer with
+ * has a bit for each one that is wanted. Both calls ask for rows, as postgres_ask; an answer with
  * fewer than SCAN_ROWS_MAX rows is the last. SCANNED_ID is the hash of the key, or of the whole
  * row. */
 enum { SCAN_ROWS_MAX = 5000 };
@@ -61,7 +61,8 @@ uint64_t side_scan_number(const char *text, const char **end_out);
  * and LOOKUP_HASHES has a hash for each compared column, with blanks between.
  *
  * With `values_bytes` above 0, LOOKUP_VALUES is an array of the columns' values. It is "" for the
- * rows that come after so many bytes. */
+ * rows that don't fit into so many bytes. The first key's row may have SCAN_ROW_MIB_MAX. */
+enum { SCAN_ROW_MIB_MAX = 16 }; /* a repair needs several times as much memory */
 enum { LOOKUP_INDEX, LOOKUP_XMIN, LOOKUP_IS_DELETED, LOOKUP_HASHES, LOOKUP_TID, LOOKUP_VALUES };
 MUST_CHECK bool side_scan_lookup(const struct side_scan *scan, const char *const *keys,
                                  size_t count, size_t values_bytes, struct err *err);

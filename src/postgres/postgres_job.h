@@ -25,8 +25,10 @@
 #define POSTGRES_MEMBER_LOCKS "SET LOCAL lock_timeout = '5s'; "
 
 /* Two processes may create a table at the same moment, and IF NOT EXISTS doesn't prevent that
- * race. */
-#define POSTGRES_CREATE_LOCK "SELECT pg_advisory_xact_lock(hashtext('oncesink_job'))"
+ * race. So this comes before all DDL. Readers queue up behind DDL that waits for a table's lock, so
+ * it doesn't wait long. */
+#define POSTGRES_CREATE_LOCK                                                                       \
+    "SELECT pg_advisory_xact_lock(hashtext('oncesink_job')); SET LOCAL lock_timeout = '1s'"
 
 /* When a transaction began, by the server's clock. This identifies the transaction in
  * pg_stat_activity, also behind a pooler. */

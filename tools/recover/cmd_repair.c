@@ -3,6 +3,7 @@
  *
  *     it is new, or its signature has changed ─► run ─┬─ wrote nothing ─► due in a day
  *                                                     ├─ wrote rows ────► due at the next poll
+ *                                                     ├─ … once more ───► due after a growing pause
  *                                                     └─ failed ────────► due after a growing pause
  *
  * A repair may be killed at any moment: it writes in transactions, and its files have no
@@ -10,6 +11,7 @@
 #include "recover/compare.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 
 #include <signal.h>
 #include <unistd.h>
@@ -17,7 +19,8 @@
 enum {
     POLL_S = 10,
     DAY_MS = 24 * 3600 * 1000,
-    FAILURES_MAX = 6, /* the pause doubles so often, to about ten minutes */
+    FAILURES_MAX = 6,            /* the pause doubles so often, to about ten minutes */
+    REPAIR_PAUSE_MS = 60 * 1000, /* after the second repair in a row; it doubles up to a day */
 };
 
 /* Chooses the tables that are due. False: there is none. */
@@ -36,6 +39,26 @@ static bool watch_choose(struct compare *compare)
     return is_any;
 }
 
+/* Returns the pause after a run that has found rows to write. If each event brings a wrong value,
+ * no repair lasts, and the source must not be scanned without end. */
+static int64_t watch_pause_ms(struct watch_state *state, const struct diff_table *table)
+{
+    int64_t pause_ms = state->pause_ms;
+    char shown[TEXT_SHOWN_SIZE];
+
+    if (pause_ms == REPAIR_PAUSE_MS) {
+        fprintf(stderr,
+                "oncesink-recover: %s differs again after its repair, so --watch gives it a pause "
+                "that doubles, from a minute to a day. Something else may write to the copy, "
+                "or the connector may round or change a column\n",
+                text_shown(table->name, shown));
+    }
+    if (pause_ms < DAY_MS) {
+        state->pause_ms = pause_ms == 0 ? REPAIR_PAUSE_MS : 2 * pause_ms;
+    }
+    return pause_ms < DAY_MS ? pause_ms : DAY_MS;
+}
+
 static void watch_schedule(struct compare *compare, bool has_failed)
 {
     for (size_t i = 0; i < compare->diff->count; i++) {
@@ -46,21 +69,25 @@ static void watch_schedule(struct compare *compare, bool has_failed)
         if (!table->is_chosen) {
             continue;
         }
-        is_first = state->signature == NULL || state->failures > 0 ||
-                   strcmp(state->signature, table->signature) != 0;
+        is_first = state->failures > 0;
+        if (state->signature == NULL || strcmp(state->signature, table->signature) != 0) {
+            is_first = true;
+            state->pause_ms = 0;
+        }
         free(state->signature);
         state->signature = mem_text(table->signature);
         state->due_ms = clock_monotonic_ms();
         if (has_failed || table->err.kind != ERR_NONE) {
             state->due_ms += (int64_t)POLL_S * 1000 * ((1 << state->failures) - 1);
             state->failures += state->failures < FAILURES_MAX ? 1 : 0;
+        } else if (diff_total(table->written) + table->changed_meanwhile > 0) {
+            state->due_ms += watch_pause_ms(state, table);
+            state->failures = 0;
         } else {
             /* An event from before the migration may have changed a row that is still wrong. That
              * earns only one more run, since some rows always keep changing. */
-            bool is_done = diff_total(table->written) + table->changed_meanwhile == 0 &&
-                           !(is_first && table->changing > 0);
-
-            state->due_ms += is_done ? DAY_MS : 0;
+            state->due_ms += is_first && table->changing > 0 ? 0 : DAY_MS;
+            state->pause_ms = 0;
             state->failures = 0;
         }
     }

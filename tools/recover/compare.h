@@ -19,9 +19,10 @@ struct watch_state {
     int64_t left[DIFF_KINDS]; /* rows that differed, and weren't repaired */
     int64_t repaired;         /* in all runs */
 
-    char *signature; /* of the table in that run; NULL = there was none */
-    int64_t due_ms;  /* when it needs the next run, even with this signature */
-    int failures;    /* runs in a row */
+    char *signature;  /* of the table in that run; NULL = there was none */
+    int64_t due_ms;   /* when it needs the next run, even with this signature */
+    int failures;     /* runs in a row */
+    int64_t pause_ms; /* after the next run, if that finds rows to write */
 };
 
 struct compare {

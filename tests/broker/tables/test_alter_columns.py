@@ -94,8 +94,11 @@ def test_a_column_under_a_view_gets_one_warning(new_job, database):
 
 
 @BOTH_WAYS
-def test_a_locked_table_is_altered_later(new_job, database, shared):
-    job = new_job("v int", **ALTER, **shared)
+@pytest.mark.parametrize("is_new", [False, True], ids=["wider column", "new column"])
+def test_a_locked_table_is_altered_later(new_job, database, shared, is_new):
+    job = new_job("v int", **({"output.create.columns": "true"} if is_new else ALTER), **shared)
+    if is_new:
+        database.run("ALTER TABLE t DROP v")
     with subprocess.Popen([postgres_program("psql"), "-qAt", database.address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as reader:
         print("BEGIN; SELECT count(*) FROM t;", file=reader.stdin, flush=True)
