@@ -11,7 +11,7 @@
 
 #include <inttypes.h>
 
-static void diff_table_deinit(struct diff_table *table)
+void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
@@ -182,6 +182,23 @@ static void diff_table_init(struct diff_table *table, const struct diff *diff, c
     free(name);
 }
 
+struct diff_table *diff_add_table(struct diff *diff, const char *topic, const char *schema,
+                                  const char *name)
+{
+    struct targets *targets = targets_new(diff->config);
+
+    diff->tables = mem_grow(diff->tables, diff->count + 1, sizeof(*diff->tables));
+    diff->tables[diff->count] = (struct diff_table){
+        .topic = mem_text(topic),
+        .name = mem_print("%s.%s", schema, name),
+        .sql_names = {mem_text(targets_find(targets, topic)->name),
+                      target_name_in_database(schema, name)},
+        .is_chosen = true,
+    };
+    targets_free(targets);
+    return &diff->tables[diff->count++];
+}
+
 static void diff_list_topics(struct diff *diff)
 {
     struct targets *targets = targets_new(diff->config);
@@ -293,21 +310,6 @@ bool diff_list(struct diff *diff, struct err *err)
         }
     }
     return true;
-}
-
-bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
-{
-    struct buffer ids = {0};
-    bool ok;
-
-    for (size_t i = 0; i < diff->count; i++) {
-        strbuf_list(&ids, ",", "%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
-    }
-    ok = diff_reach(diff, err) &&
-         (relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), names, err) ||
-          diff_fail(diff, IN_SOURCE, err));
-    buffer_deinit(&ids);
-    return ok;
 }
 
 /* ---- one table ---- */

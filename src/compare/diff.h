@@ -102,7 +102,8 @@ void diff_free(struct diff *diff); /* accepts NULL */
  * ERR_SETTINGS: the events aren't PostgreSQL's. ERR_DECISION: the source is the copy itself. */
 MUST_CHECK bool diff_list(struct diff *diff, struct err *err);
 
-/* Adds the names of the source's tables that aren't in the list. */
+/* Adds the names of the source's tables that aren't in the list. If the job would read such a
+ * table's topic, and a side has rows, the table joins the list as unproven. */
 MUST_CHECK bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err);
 
 MUST_CHECK bool diff_ask_source(struct diff *diff, struct err *err);

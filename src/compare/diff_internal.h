@@ -1,6 +1,7 @@
 /* What the files behind diff.h share:
  *
  *     diff.c          the servers, and the list of tables
+ *     diff_others.c   the source's tables that have no topic
  *     diff_scan.c     the scan, which names the candidates
  *     diff_lookup.c   the two looks at them
  *     diff_repair.c   writes those that differ
@@ -44,6 +45,11 @@ MUST_CHECK bool diff_file_take(FILE *file, struct buffer *room, struct candidate
 /* Before PostgreSQL 14 a table is read by one statement. A dead server is noticed much sooner. */
 enum { DIFF_ANSWER_MS = 3600 * 1000 };
 
+/* Appends a table of the source that has no topic yet. The other tables may move. */
+struct diff_table *diff_add_table(struct diff *diff, const char *topic, const char *schema,
+                                  const char *name);
+void diff_table_deinit(struct diff_table *table);
+
 /* Connects to both servers, unless that is done. */
 MUST_CHECK bool diff_reach(struct diff *diff, struct err *err);
 
@@ -69,6 +75,12 @@ void diff_disconnect(struct diff *diff);
 
 /* The table is given up for the reason in its `err`. Fails if the run can't go on either. */
 MUST_CHECK bool diff_give_up(struct diff *diff, struct diff_table *table, struct err *err);
+
+/* ---- diff_others.c ---- */
+
+/* The topic that the source's table would have, going by the listed tables' topics. NULL = the job
+ * wouldn't read it. The caller frees it. */
+char *diff_topic_of(const struct diff *diff, const char *schema, const char *table);
 
 /* ---- diff_scan.c ---- */
 

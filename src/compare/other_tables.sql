@@ -1,11 +1,10 @@
--- Each user's table, unless it has one of these oids, or is a partition of a table that has.
+-- Each user's table, unless it has one of these oids, or is a partition or the root of one that has.
 --
 --     psql -v ids="0" -f other_tables.sql
-SELECT nspname || '.' || relname AS name
+SELECT nspname, relname, relkind = 'r' AND relpersistence = 'p' AS is_ordinary
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-WHERE relkind = 'r'
-  -- A temporary or UNLOGGED table can't have a topic.
-  AND relpersistence = 'p'
+WHERE (relkind = 'r' OR relkind = 'p' AND NOT relispartition)
+  AND NOT EXISTS (SELECT FROM unnest(ARRAY[:ids]::oid[]) id WHERE pg_partition_root(id) = c.oid)
   AND nspname !~ '^(pg_|information_schema$)'
   AND NOT ARRAY[:ids]::oid[] &&
       CASE WHEN relispartition

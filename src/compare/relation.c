@@ -78,14 +78,23 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
     return ok;
 }
 
-bool relations_list_others(struct postgres *postgres, const char *ids, struct strlist *names,
+bool relations_list_others(struct postgres *postgres, const char *ids, struct other_tables *others,
                            struct err *err)
 {
+    enum { SCHEMA, NAME, IS_ORDINARY };
+
     if (!run_without_jit(postgres, postgres_query(OTHER_TABLES_SQL, ":ids", ids), err)) {
         return false;
     }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
-        strlist_add(names, mem_text(postgres_text(postgres, row, 0)));
+        const char *schema = postgres_text(postgres, row, SCHEMA);
+        const char *name = postgres_text(postgres, row, NAME);
+
+        strlist_add(&others->schemas, mem_text(schema));
+        strlist_add(&others->names, mem_text(name));
+        if (postgres_is_true(postgres, row, IS_ORDINARY)) {
+            strlist_add(others->ordinary, mem_print("%s.%s", schema, name));
+        }
     }
     return true;
 }

@@ -28,9 +28,15 @@ void relation_deinit(struct relation *relation); /* accepts zero */
 MUST_CHECK bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
                               struct relation *relations_out, struct err *err);
 
-/* Adds each user's table as SCHEMA.TABLE, without quotes, unless it is among `ids`, or is a
- * partition of one that is. `ids`: a list with commas. */
+/* All names are without quotes. */
+struct other_tables {
+    struct strlist schemas, names; /* an item in both for each table */
+    struct strlist *ordinary; /* those that are neither partitioned nor unlogged, as SCHEMA.TABLE */
+};
+
+/* Adds each user's table, unless it is among `ids`, or is a partition or the root of one that is.
+ * `ids`: a list with commas. */
 MUST_CHECK bool relations_list_others(struct postgres *postgres, const char *ids,
-                                      struct strlist *names, struct err *err);
+                                      struct other_tables *others, struct err *err);
 
 #endif

@@ -1,0 +1,142 @@
+/* The source's tables that have no topic. Most are none of the job's business. But if the job would
+ * read a table's topic, then the copy is expected to have that table's rows. */
+#include "compare/diff_internal.h"
+
+#include "base/strbuf.h"
+#include "config/config_inputs.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+/* Debezium writes _ for each UTF-16 unit that a topic's name can't have. The caller frees it. */
+static char *topic_spelling(const char *name)
+{
+    struct buffer spelled = {0};
+
+    strbuf_add(&spelled, "%s", "");
+    for (const unsigned char *at = (const unsigned char *)name; *at != '\0'; at++) {
+        if (*at < 0x80) {
+            strbuf_add(&spelled, "%c", isalnum(*at) || *at == '.' || *at == '-' ? *at : '_');
+        } else if (*at >= 0xc0) {
+            strbuf_add(&spelled, "%s", *at >= 0xf0 ? "__" : "_");
+        }
+    }
+    return strbuf_take(&spelled);
+}
+
+/* The topic with `name` in place of `ending`; NULL = it has another ending. */
+static char *topic_replace_ending(const char *topic, const char *ending, const char *name)
+{
+    char *from = topic_spelling(ending);
+    char *to = topic_spelling(name);
+    int kept = (int)strlen(topic) - (int)strlen(from);
+    char *result = NULL;
+
+    if (kept >= 0 && strcmp(topic + kept, from) == 0) {
+        result = mem_print("%.*s%s", kept, topic, to);
+    }
+    free(from);
+    free(to);
+    return result;
+}
+
+char *diff_topic_of(const struct diff *diff, const char *schema, const char *table)
+{
+    char *name = mem_print("%s.%s", schema, table);
+    size_t schema_size = strlen(schema) + 1;
+    struct strlist tried = {0}; /* most tables give the same topic, and a pattern is slow */
+    char *found = NULL;
+
+    for (size_t i = 0; found == NULL && i < diff->count; i++) {
+        const struct diff_table *known = &diff->tables[i];
+        char *topic = topic_replace_ending(known->topic, known->name, name);
+
+        /* A transform may have dropped the schema. */
+        if (topic == NULL && strncmp(known->name, name, schema_size) == 0) {
+            topic = topic_replace_ending(known->topic, known->name + schema_size, table);
+        }
+        if (topic == NULL || strlist_has(&tried, topic)) {
+            free(topic);
+        } else if (config_inputs_has(diff->config, topic)) {
+            found = topic;
+        } else {
+            strlist_add(&tried, topic);
+        }
+    }
+    strlist_deinit(&tried);
+    free(name);
+    return found;
+}
+
+/* *has_rows_out: also if the table can't be read. That is no error, since the job doesn't fill
+ * it. */
+static bool table_ask_rows(struct diff *diff, struct diff_table *table, enum table_side side,
+                           bool *has_rows_out, struct err *err)
+{
+    struct postgres *postgres = diff->servers[side];
+    struct relation *relation = &table->relations[side];
+    struct err unread;
+
+    if (!relations_ask(postgres, &table->sql_names[side], 1, relation, err)) {
+        return diff_wrap_error(side, err);
+    }
+    *has_rows_out = relation->id != 0;
+    if (relation->id == 0) {
+        return true;
+    }
+    if (side_scan_begin(postgres, false, &unread) &&
+        postgres_run(postgres,
+                     mem_print("SELECT EXISTS (SELECT FROM %s%s); COMMIT",
+                               relation->is_partitioned ? "" : "ONLY ", table->sql_names[side]),
+                     &unread)) {
+        *has_rows_out = postgres_is_true(postgres, 0, 0);
+        return true;
+    }
+    diff_disconnect(diff);
+    return diff_reach(diff, err);
+}
+
+static bool diff_add_other(struct diff *diff, const char *schema, const char *name, struct err *err)
+{
+    char *topic = diff_topic_of(diff, schema, name);
+    struct diff_table *table;
+    bool has_rows = false;
+
+    if (topic == NULL) {
+        return true;
+    }
+    table = diff_add_table(diff, topic, schema, name);
+    free(topic);
+    table->not_compared = "it has no topic. Let Debezium capture it, or put its topic's name into "
+                          "input.topics.exclude";
+    for (enum table_side side = 0; !has_rows && side < TABLE_SIDES; side++) {
+        if (!table_ask_rows(diff, table, side, &has_rows, err)) {
+            return false;
+        }
+    }
+    if (!has_rows) {
+        diff_table_deinit(&diff->tables[--diff->count]);
+    }
+    return true;
+}
+
+bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
+{
+    struct other_tables others = {.ordinary = names};
+    struct buffer ids = {0};
+    bool ok;
+
+    for (size_t i = 0; i < diff->count; i++) {
+        strbuf_list(&ids, ",", "%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
+    }
+    ok = diff_reach(diff, err) &&
+         (relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), &others, err) ||
+          diff_wrap_error(IN_SOURCE, err));
+    for (size_t i = 0; ok && i < others.names.count; i++) {
+        ok = diff_add_other(diff, others.schemas.items[i], others.names.items[i], err);
+    }
+    strlist_deinit(&others.schemas);
+    strlist_deinit(&others.names);
+    buffer_deinit(&ids);
+    return ok;
+}
