@@ -11,8 +11,8 @@
 /* NULL = it lacks that one. */
 struct members {
     yyjson_val *connector, *name, *db, *schema, *table, *snapshot, *ts_ms;
-    yyjson_val *lsn, *sequence; /* PostgreSQL's */
-    yyjson_val *pos, *file;     /* MySQL's */
+    yyjson_val *lsn, *sequence, *tx_id; /* PostgreSQL's */
+    yyjson_val *pos, *file;             /* MySQL's */
 };
 
 static void members_take(struct members *members, const char *name, size_t size, yyjson_val *value)
@@ -28,6 +28,8 @@ static void members_take(struct members *members, const char *name, size_t size,
         members->name = value;
     } else if (IS("file")) {
         members->file = value;
+    } else if (IS("txId")) {
+        members->tx_id = value;
     } else if (IS("table")) {
         members->table = value;
     } else if (IS("ts_ms")) {
@@ -109,6 +111,15 @@ static int64_t number_at(const char *text)
     return digits_take(&text);
 }
 
+/* Protobuf's JSON has an int64 as a string. Other strings, such as Db2's positions, give 0. */
+static int64_t number_of(yyjson_val *json)
+{
+    const char *rest = text_of(json).at;
+    const int64_t number = digits_take(&rest);
+
+    return *rest == '\0' || yyjson_is_raw(json) ? number : 0;
+}
+
 static enum change_snapshot snapshot_of(const char *mark)
 {
     if (mark == NULL || strcmp(mark, "false") == 0) {
@@ -126,7 +137,7 @@ static void source_read_time(struct change_source *source, yyjson_val *json)
     const int64_t time_ms = digits_take(&rest);
 
     source->time_ms = *rest == '\0' && time_ms < INT64_MAX ? time_ms : 0;
-    source->position.at.time_ms = yyjson_is_raw(json) ? time_ms : 0;
+    source->position.at.time_ms = yyjson_is_raw(json) ? time_ms : source->time_ms;
 }
 
 /* `sequence` is a text such as ["24023128","24023184"] or [null,"24023184"], and `file` such as
@@ -141,11 +152,8 @@ static void source_read_log(struct change_source *source, const struct members *
     const int64_t lsn = number_at(lsn_text.at);
     int64_t last_commit_lsn = 0;
 
-    if (yyjson_is_raw(members->lsn)) {
-        source->position.at.order = lsn;
-    } else if (yyjson_is_raw(members->pos)) {
-        source->position.at.order = number_at(text_of(members->pos).at);
-    }
+    source->position.at.order = number_of(lsn > 0 ? members->lsn : members->pos);
+    source->xid = (uint32_t)number_of(members->tx_id);
     if (sequence != NULL) {
         last_commit_lsn = number_at(sequence + strspn(sequence, "[\""));
         source->position.part = last_commit_lsn > 0 ? last_commit_lsn : 1;

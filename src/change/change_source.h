@@ -21,9 +21,7 @@ struct change_source {
     const char *db, *schema, *table;
     enum change_snapshot snapshot;
     int64_t time_ms; /* when the source made the change */
-
-    /* Protobuf's JSON has an int64 as a string. That counts for `time_ms` and `lsn`, but not for
-     * `position.at`, which is compared with positions that were stored without it. */
+    uint32_t xid;    /* PostgreSQL's txId, without its epoch */
     struct log_position position;
 
     /* A flattened event has none of these. */
