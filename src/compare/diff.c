@@ -255,12 +255,13 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
             table->topic, source_table->connector);
     }
     if (is_one_database && copy->id != 0 && copy->id == source->id) {
-        return err_set(err, ERR_DECISION, 0,
-                       "source.database leads to the copy itself, %s: name the database that "
-                       "Debezium reads",
-                       postgres_name(diff->servers[IN_SOURCE]));
+        return err_set(
+            err, ERR_DECISION, 0,
+            "source.database leads to the copy itself or its standby, %s: name the database that "
+            "Debezium reads",
+            postgres_name(diff->servers[IN_SOURCE]));
     }
-    if (diff->options.is_for_repair && source_table != NULL && source_table->table[0] != '\0' &&
+    if (!diff->options.takes_any_name && source_table != NULL && source_table->table[0] != '\0' &&
         strcmp(source_table->db, diff->source.database) != 0) {
         return err_set(err, ERR_DECISION, 0,
                        "source.database is %s, but the events of '%s' are from the database %s",
@@ -304,8 +305,7 @@ bool diff_list(struct diff *diff, struct err *err)
         return false;
     }
     for (size_t i = 0; i < diff->count; i++) {
-        if (!diff_table_check(diff, &diff->tables[i],
-                              strcmp(copy.identity, diff->source.identity) == 0, err)) {
+        if (!diff_table_check(diff, &diff->tables[i], server_is_copy(&diff->source, &copy), err)) {
             return false;
         }
     }

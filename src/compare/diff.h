@@ -51,6 +51,7 @@ struct diff_table {
     bool *columns_differ; /* for each compared column */
     struct strlist examples[DIFF_KINDS]; /* keys, as "(7,a)" */
 
+    int64_t withheld[DIFF_KINDS]; /* rows that aren't safe to write; `err` tells why */
     int64_t written[DIFF_KINDS];
     int64_t changed_meanwhile; /* rows that weren't written: changed after the second look */
     int64_t refused;           /* rows that the copy has refused */
@@ -66,9 +67,10 @@ struct diff_table {
 };
 
 struct diff_options {
-    bool is_for_repair; /* ERR_DECISION: the source must not be repaired from */
-    bool deletes;       /* surplus rows are deleted */
-    bool needs_key;     /* tables without a key aren't compared */
+    bool is_for_repair;  /* ERR_DECISION: the source must not be repaired from */
+    bool deletes;        /* surplus rows are deleted */
+    bool takes_any_name; /* the source's database needn't have the name that the events tell */
+    bool needs_key;      /* tables without a key aren't compared */
     /* Returns when the standby has replayed all that the copy can have (V5, the standby). */
     bool (*await_replay)(void *arg, struct err *err);
     /* So much of a step is done. Called often. */
@@ -83,9 +85,11 @@ struct diff {
     struct diff_table *tables; /* by topic */
     size_t count;
     struct server_facts source; /* as diff_ask_source has last found it */
-    /* The caller sets it before the second look: an event has proved that Debezium has sent all
+    /* The caller sets these before the second look. An event has proved that Debezium has sent all
      * changes from before the first one (V9, the proof). */
     bool is_caught_up;
+    uint32_t highest_xid; /* of the events, for V10, the newer row; 0 = that rule doesn't apply */
+    bool is_right_source; /* an event or the user has said so (V11, the right source) */
 
     /* Private. */
     struct postgres *servers[TABLE_SIDES];
@@ -107,6 +111,9 @@ MUST_CHECK bool diff_list(struct diff *diff, struct err *err);
 MUST_CHECK bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err);
 
 MUST_CHECK bool diff_ask_source(struct diff *diff, struct err *err);
+
+/* `row`: SQL, as "TABLE WHERE …". False also after an error. */
+bool diff_source_has_row(struct diff *diff, const char *row);
 
 /* Adds the offsets up to which the copy has the job's rows, whether it is shared or not. */
 MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,

@@ -4,6 +4,7 @@
  *     diff_others.c   the source's tables that have no topic
  *     diff_scan.c     the scan, which names the candidates
  *     diff_lookup.c   the two looks at them
+ *     diff_guard.c    withholds those that aren't safe to write
  *     diff_repair.c   writes those that differ
  *     diff_file.c     temporary files
  *
@@ -131,5 +132,27 @@ enum diff_kind lookup_kind(const struct lookup *lookup, size_t index);
 /* Both rows are there, if only soft-deleted. Sets a letter for each of `count` columns: 't' if it
  * differs, else 'f'. */
 void lookup_columns(const struct lookup *lookup, size_t index, char *differs, size_t count);
+
+/* ---- diff_guard.c ---- */
+
+/* Zero allows all rows. */
+struct diff_guard {
+    bool has_newer_row;
+    struct strlist unique_columns; /* the copy's, if there is a newer row */
+    char *other_job;               /* that fills the table, quoted for SQL; NULL = none */
+};
+
+/* Call diff_guard_deinit also after an error. */
+MUST_CHECK bool diff_guard_init(struct diff_guard *guard, struct diff *diff,
+                                const struct diff_table *table, struct err *err);
+void diff_guard_deinit(struct diff_guard *guard);
+
+/* For a row that a repair would write. Counts it if it is withheld. */
+bool diff_guard_allows(const struct diff_guard *guard, struct diff_table *table,
+                       const struct lookup *lookup, size_t index);
+
+/* May withhold all rows. Puts the reason for any withheld row into the table's `err`. */
+void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
+                       struct diff_table *table);
 
 #endif

@@ -194,7 +194,9 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
 {
     struct lookup *lookup = mem_zero(sizeof(*lookup));
     int64_t size = LOOKUP_ROWS_MAX;
-    bool ok = diff_file_seek(from, list.from, err);
+    struct diff_guard guard = {0};
+    bool ok = (!is_second || diff_guard_init(&guard, diff, table, err)) &&
+              diff_file_seek(from, list.from, err);
 
     table->candidates = (struct candidate_list){0};
     for (int64_t done = 0; ok && done < list.count; done += (int64_t)lookup->count) {
@@ -207,11 +209,16 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
                 .xmins = {lookup->versions[i][IN_COPY].xmin, lookup->versions[i][IN_SOURCE].xmin}};
 
             if (lookup_kind(lookup, i) != DIFF_EQUAL &&
-                (!is_second || table_judge(diff, table, lookup, i))) {
+                (!is_second || (table_judge(diff, table, lookup, i) &&
+                                diff_guard_allows(&guard, table, lookup, i)))) {
                 diff_file_add(to, &table->candidates, &now);
             }
         }
     }
+    if (ok && is_second) {
+        diff_guard_finish(&guard, diff, table);
+    }
+    diff_guard_deinit(&guard);
     lookup_free(lookup);
     return ok;
 }

@@ -10,7 +10,7 @@
 
 bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out, struct err *err)
 {
-    enum { DATABASE, IDENTITY, PROBE, IS_STANDBY, HAS_SLOT, NOW, REPLAY_LSN, REPLAY_MS };
+    enum { DATABASE, IDENTITY, PROBE, IS_STANDBY, HAS_SLOT, NOW, LSN, REPLAY_MS, XID, JOB_TABLES };
 
     if (!postgres_run(postgres, mem_text(SERVER_FACTS_SQL), err)) {
         return false;
@@ -19,13 +19,31 @@ bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out
         .is_standby = postgres_is_true(postgres, 0, IS_STANDBY),
         .has_active_slot = postgres_is_true(postgres, 0, HAS_SLOT),
         .now_ms = postgres_number(postgres, 0, NOW),
-        .replay_lsn = postgres_number(postgres, 0, REPLAY_LSN),
+        .lsn = postgres_number(postgres, 0, LSN),
+        .next_xid = (uint32_t)postgres_number(postgres, 0, XID),
         .replay_ms = postgres_number(postgres, 0, REPLAY_MS),
     };
     snprintf(server_out->database, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, DATABASE));
     snprintf(server_out->identity, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, IDENTITY));
     snprintf(server_out->probe, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, PROBE));
+    snprintf(server_out->job_tables, SERVER_TEXT_SIZE, "%s",
+             postgres_text(postgres, 0, JOB_TABLES));
     return true;
+}
+
+/* The system identifier can't tell: a copy may have begun as a base backup of its source. */
+bool server_is_copy(const struct server_facts *server, const struct server_facts *copy)
+{
+    return strcmp(server->identity, copy->identity) == 0 ||
+           (server->is_standby && copy->job_tables[0] != '\0' &&
+            strcmp(server->job_tables, copy->job_tables) == 0);
+}
+
+bool xid_is_newer(const struct server_facts *server, uint32_t xid, uint32_t than)
+{
+    enum { FIRST_NORMAL_XID = 3 };
+
+    return xid >= FIRST_NORMAL_XID && server->next_xid - xid < server->next_xid - than;
 }
 
 /* ---- tables ---- */

@@ -15,12 +15,20 @@ struct server_facts {
     bool is_standby;
     bool has_active_slot; /* a logical one, of this database */
     int64_t now_ms;       /* its clock */
-    /* Of a standby: how far it has replayed, and when the last transaction there has committed. */
-    int64_t replay_lsn, replay_ms;
+    int64_t lsn;          /* the end of its log; of a standby, how far it has replayed */
+    int64_t replay_ms;    /* of a standby: when the last transaction there has committed */
+    uint32_t next_xid;    /* above each finished transaction's, without its epoch */
+    char job_tables[SERVER_TEXT_SIZE]; /* the catalog's rows for oncesink_job; "" = it has none */
 };
 
 MUST_CHECK bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out,
                                  struct err *err);
+
+/* It is the copy's database, on the same server or on a standby. */
+bool server_is_copy(const struct server_facts *server, const struct server_facts *copy);
+
+/* Ids wrap around, and a frozen row keeps its xmin. So one beyond `next_xid` counts as very old. */
+bool xid_is_newer(const struct server_facts *server, uint32_t xid, uint32_t than);
 
 void relation_deinit(struct relation *relation); /* accepts zero */
 

@@ -13,5 +13,10 @@ SELECT current_database() AS database,
                WHERE active AND slot_type = 'logical' AND database = current_database()
        ) AS has_active_slot,
        (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now_ms,
-       pg_last_wal_replay_lsn() - '0/0' AS replay_lsn,
-       ceil(extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000)::bigint AS replay_ms
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+            ELSE pg_current_wal_insert_lsn() END - '0/0' AS lsn,
+       ceil(extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000)::bigint AS replay_ms,
+       txid_snapshot_xmax(txid_current_snapshot()) AS next_xid,
+       (SELECT current_database() || string_agg((oid, xmin)::text, '' ORDER BY oid)
+        FROM pg_type WHERE typname = 'oncesink_job'
+       ) AS job_tables

@@ -30,6 +30,7 @@ enum {
     KEY_WAIT,
     KEY_METRICS,
     KEY_STRICT,
+    KEY_FORCE,
     KEY_DELETE,
     KEY_WATCH
 };
@@ -92,6 +93,9 @@ static const struct {
     {TAKES_TABLES,
      {"metrics", KEY_METRICS, "FILE", 0, "Also write the result to this file, for Prometheus", 0}},
     {TAKES_TABLES, {"strict", KEY_STRICT, NULL, 0, "Exit with 0 only if all tables are equal", 0}},
+    {TAKES_TABLES,
+     {"force", KEY_FORCE, NULL, 0,
+      "Trust that the source is right, and that Debezium has caught up", 0}},
     {TAKES_REPAIR,
      {"delete", KEY_DELETE, NULL, 0, "Also delete the rows that the source doesn't have", 0}},
     {TAKES_REPAIR,
@@ -254,6 +258,8 @@ static void check_all_there(struct argp_state *state, const struct command_line_
             "which record? Give --record TOPIC[PARTITION]:OFFSET, or else --row BATCH:POSITION");
     } else if ((usage->takes & TAKES_RECORD) != 0 && line->reason == NULL) {
         argp_error(state, "why? Give --reason TEXT, which the ledger keeps");
+    } else if (line->force && line->watch) {
+        argp_error(state, "--force is for one run that you have checked, not for --watch");
     } else if ((usage->takes & TAKES_TARGET) != 0 && targets != 1) {
         argp_error(state, "where to? Give one of --to-batch, --to, --to-time and --to-cut");
     }
@@ -283,6 +289,9 @@ static error_t parse_more(int key, char *text, struct argp_state *state, struct 
         return 0;
     case KEY_STRICT:
         line->strict = true;
+        return 0;
+    case KEY_FORCE:
+        line->force = true;
         return 0;
     case KEY_DELETE:
         line->deletes = true;

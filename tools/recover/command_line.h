@@ -30,7 +30,7 @@ enum {
     TAKES_LAST_COPIED = 512,
     TAKES_LEDGER = 1024,  /* before the settings: it stands for ledger.path then */
     TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
-    TAKES_TABLES = 4096,  /* --table, --wait, --metrics and --strict */
+    TAKES_TABLES = 4096,  /* --table, --wait, --force, --metrics and --strict */
     TAKES_REPAIR = 8192,  /* --delete and --watch */
 };
 
@@ -77,6 +77,7 @@ struct command_line {
     int64_t wait_ms;
     const char *metrics; /* NULL = none */
     bool strict;
+    bool force;
     bool deletes;
     bool watch;
 };

@@ -37,6 +37,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     const struct config *config = survey->config;
     const struct diff_options options = {.is_for_repair = is_repair,
                                          .deletes = survey->line.deletes,
+                                         .takes_any_name = survey->line.force && !is_repair,
                                          .needs_key = survey->line.watch,
                                          .await_replay = compare_await_replay,
                                          .progress = compare_on_progress,
@@ -96,7 +97,7 @@ bool compare_ask_topics(struct compare *compare, struct err *err)
         return false;
     }
     survey_keep(compare->survey, SIDE_INPUTS, survey_is_read, NULL);
-    compare->newest = (struct event_time){0};
+    compare->newest_lsn = compare->newest_ms = 0;
     return true;
 }
 
@@ -155,15 +156,16 @@ bool compare_judge(struct compare *compare, struct err *err)
     bool has_candidates = false;
 
     compare->told_ms = clock_monotonic_ms();
+    compare->diff->is_caught_up = false;
     if (!compare_check_slot(compare, err) ||
         !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }
+    /* The topics are asked for again, since a late event may have been its table's first. */
     return !has_candidates ||
-           (compare_check_slot(compare, err) &&
-            compare_await_debezium(compare, compare->diff->source.now_ms, err) &&
-            compare_check_slot(compare, err) && compare_await_job(compare, err) &&
-            diff_second_look(compare->diff, err));
+           (compare_check_slot(compare, err) && compare_await_debezium(compare, err) &&
+            compare_check_slot(compare, err) && compare_ask_topics(compare, err) &&
+            compare_await_job(compare, err) && diff_second_look(compare->diff, err));
 }
 
 bool compare_run(struct survey *survey, bool is_repair, struct err *err)

@@ -37,10 +37,7 @@ struct compare {
     /* compare_wait.c */
     struct ledger *scratch; /* NULL = no record was read yet. It keeps a registry's schemas */
     struct serde *serde;
-    struct event_time {
-        int64_t ms, lsn; /* in the source; 0 = the event doesn't tell */
-        bool is_snapshot;
-    } newest; /* of the job's topics, for a standby */
+    int64_t newest_lsn, newest_ms; /* of the events in the job's topics, for a standby */
 };
 
 /* ERR_SETTINGS: it isn't a job that can be compared. Call compare_deinit also then. */
@@ -69,8 +66,10 @@ void compare_tell(struct compare *compare, const char *format, ...)
 
 /* ---- compare_wait.c ---- */
 
-/* V3, the wait for Debezium. `looked_ms`: the source's clock after the first look. */
-MUST_CHECK bool compare_await_debezium(struct compare *compare, int64_t looked_ms, struct err *err);
+/* V3, the wait for Debezium, and V9, the proof. The source's facts must be from after the first
+ * look. Tells the diff what the events prove. ERR_DECISION: they are from another server.
+ * ERR_TEMPORARY: a repair must wait for the heartbeat. */
+MUST_CHECK bool compare_await_debezium(struct compare *compare, struct err *err);
 
 /* V4, the wait for the job. */
 MUST_CHECK bool compare_await_job(struct compare *compare, struct err *err);

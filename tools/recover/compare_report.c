@@ -141,6 +141,9 @@ static void report_repair(const struct compare *compare, const struct diff_table
     const int64_t *counts = command->yes ? table->written : planned;
     struct buffer line = {0};
 
+    for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
+        planned[kind] -= table->withheld[kind];
+    }
     strbuf_add(&line, "%s: ", table->name);
     if (table->refusal != NULL) {
         strbuf_add(&line, "not repaired, since %s", table->refusal);
@@ -148,6 +151,7 @@ static void report_repair(const struct compare *compare, const struct diff_table
         strbuf_add(&line, "%s", diff_total(counts) == 0 ? "no row written" : "");
         result_add_counts(&line, counts, command->yes ? WRITTEN_WORDS : PLANNED_WORDS);
         result_add_rows(&line, kept, "kept, which only --delete deletes");
+        result_add_rows(&line, diff_total(table->withheld), "withheld, as the error tells");
         result_add_rows(&line, table->changed_meanwhile, "changed meanwhile");
         result_add_rows(&line, table->refused, "refused, as ");
         strbuf_add(&line, "%s", table->refused > 0 ? table->refused_why : "");

@@ -5,13 +5,18 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
+#include "base/strbuf.h"
 #include "change/change.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
+#include "table/target.h"
 
 #include <inttypes.h>
 #include <time.h>
+#include <yyjson.h>
+
+#define HEARTBEAT_TABLE "debezium_heartbeat"
 
 enum {
     TOPICS_POLL_MS = 500,
@@ -36,9 +41,20 @@ static int64_t compare_stall_ms(const struct compare *compare)
 
 /* ---- events ---- */
 
-static bool compare_read_event(struct compare *compare, const rd_kafka_message_t *message,
-                               struct event_time *time_out, struct err *err)
+typedef void (*event_found)(void *arg, struct survey_partition *partition,
+                            const struct change *change);
+
+struct event_reading {
+    struct compare *compare;
+    event_found found;
+    void *arg;
+};
+
+static bool event_read(void *arg, struct survey_partition *partition,
+                       const rd_kafka_message_t *message, struct err *err)
 {
+    const struct event_reading *reading = arg;
+    struct compare *compare = reading->compare;
     const struct survey *survey = compare->survey;
     struct definition_input input = {.topic = (char *)(uintptr_t)rd_kafka_topic_name(message->rkt)};
     struct range range = {.partition = message->partition};
@@ -53,11 +69,9 @@ static bool compare_read_event(struct compare *compare, const rd_kafka_message_t
 
     loader.serde = compare->serde;
     ok = ok && batch_load_message(&loader, 0, message, err);
-    if (ok) {
+    if (ok && message->payload != NULL) {
         change_read(&change, &schemas, &batch, &records, 0);
-        *time_out = (struct event_time){.ms = change_source(&change)->time_ms,
-                                        .lsn = change_source(&change)->lsn,
-                                        .is_snapshot = change.is_snapshot_read};
+        reading->found(reading->arg, partition, &change);
     }
     change_deinit(&change);
     change_schemas_deinit(&schemas);
@@ -65,44 +79,69 @@ static bool compare_read_event(struct compare *compare, const rd_kafka_message_t
     return ok;
 }
 
+/* As survey_read, without tombstones. */
+static bool compare_read_events(struct compare *compare, event_found found, void *arg,
+                                struct err *err)
+{
+    struct event_reading reading = {.compare = compare, .found = found, .arg = arg};
+
+    return survey_read(compare->survey, SIDE_INPUTS, CLIENT_INPUT_LOG, event_read, &reading, err);
+}
+
+/* Reads each partition's last records, from its `from` on. */
+static bool compare_read_newest(struct compare *compare, event_found found, void *arg,
+                                struct err *err)
+{
+    struct survey *survey = compare->survey;
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_partition *partition = &inputs->items[i];
+
+        partition->until = partition->log[OFFSET_LOG_END];
+        if (partition->from < partition->until - NEWEST_RECORDS) {
+            partition->from = partition->until - NEWEST_RECORDS;
+        }
+        if (partition->from < partition->log[OFFSET_LOG_START]) {
+            partition->from = partition->log[OFFSET_LOG_START];
+        }
+    }
+    return compare_read_events(compare, found, arg, err);
+}
+
 /* ---- V3, the wait for Debezium ---- */
 
 struct arrivals {
-    struct compare *compare;
     int64_t looked_ms;
     int64_t late_ms; /* when an event from before the look has last arrived */
 };
 
 /* A partition's events are in the order of their commits. So its first new one tells whether any is
  * from before the look, and once one isn't, no later one is. A snapshot's time tells nothing. */
-static bool arrivals_note(void *arg, struct survey_partition *partition,
-                          const rd_kafka_message_t *message, struct err *err)
+static void arrivals_note(void *arg, struct survey_partition *partition,
+                          const struct change *change)
 {
     struct arrivals *arrivals = arg;
-    struct event_time time;
+    int64_t time_ms = change_source(change)->time_ms;
 
-    if (message->payload == NULL) {
-        return true;
-    }
-    if (!compare_read_event(arrivals->compare, message, &time, err)) {
-        return false;
-    }
-    if (time.is_snapshot || (time.ms > 0 && time.ms <= arrivals->looked_ms)) {
+    if (change->is_snapshot_read || (time_ms > 0 && time_ms <= arrivals->looked_ms)) {
         arrivals->late_ms = clock_monotonic_ms();
     } else {
         partition->own = arrivals; /* it has got past the look */
     }
-    partition->until = message->offset + 1;
-    return true;
+    partition->until = change->record->offset + 1;
 }
 
 /* Each late event shows that Debezium is still behind, so the time begins again. */
-bool compare_await_debezium(struct compare *compare, int64_t looked_ms, struct err *err)
+static bool arrivals_await(struct compare *compare, int64_t looked_ms, struct err *err)
 {
     struct survey *survey = compare->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    struct arrivals arrivals = {
-        .compare = compare, .looked_ms = looked_ms, .late_ms = clock_monotonic_ms()};
+    struct arrivals arrivals = {.looked_ms = looked_ms, .late_ms = clock_monotonic_ms()};
     bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
 
     while (ok && clock_monotonic_ms() - arrivals.late_ms < survey->line.wait_ms) {
@@ -119,12 +158,173 @@ bool compare_await_debezium(struct compare *compare, int64_t looked_ms, struct e
             partition->until =
                 partition->own != NULL ? partition->from : partition->log[OFFSET_LOG_END];
         }
-        ok =
-            ok && survey_read(survey, SIDE_INPUTS, CLIENT_INPUT_LOG, arrivals_note, &arrivals, err);
+        ok = ok && compare_read_events(compare, arrivals_note, &arrivals, err);
     }
     for (size_t i = 0; i < inputs->count; i++) {
         inputs->items[i].from = 0; /* for compare_read_newest */
     }
+    return ok;
+}
+
+/* ---- V9, the proof; V11, the right source ---- */
+
+/* What the newest events of the job's topics tell. */
+struct proof {
+    struct server_facts looked; /* the source, after the first look */
+    struct strlist connectors;  /* the topic.prefix of each that has got beyond the look */
+    bool has_records;
+    uint32_t highest_xid; /* 0 = no event tells */
+
+    /* The latest event that has a log position. After a restore that isn't the highest one. */
+    struct source_position latest; /* with its record's time */
+    char *latest_row;              /* of event_row */
+};
+
+/* The row as the event has left it, for diff_source_has_row. NULL = the event doesn't tell. */
+static char *event_row(const struct change *change)
+{
+    const struct change_source *source = change_source(change);
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    struct buffer sql = {0};
+    char *table;
+
+    if (source->table == NULL || names.max == 0) {
+        return NULL;
+    }
+    table = target_name_in_database(source->schema, source->table);
+    strbuf_add(&sql, "%s WHERE xmin = '%" PRIu32 "'", table, source->xid);
+    free(table);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        yyjson_val *json = yyjson_obj_iter_get_val(name);
+        const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
+        char *column = strbuf_quote(change_json_name(name), '"');
+        char *value = text == NULL ? mem_text("NULL") : postgres_quote_text(text);
+
+        strbuf_add(&sql, " AND %s = %s", column, value);
+        free(column);
+        free(value);
+    }
+    return strbuf_take(&sql);
+}
+
+static void proof_note(void *arg, struct survey_partition *partition, const struct change *change)
+{
+    struct proof *proof = arg;
+    const struct change_source *source = change_source(change);
+    const char *connector = source->prefix != NULL ? source->prefix : "";
+    const struct source_position at = {.time_ms = change->record->timestamp_ms,
+                                       .order = source->position.at.order};
+
+    (void)partition;
+    proof->has_records = true;
+    if (proof->highest_xid == 0 || xid_is_newer(&proof->looked, source->xid, proof->highest_xid)) {
+        proof->highest_xid = source->xid;
+    }
+    if (at.order > 0 && !source_position_is_after(proof->latest, at)) {
+        proof->latest = at;
+        free(proof->latest_row);
+        proof->latest_row = event_row(change);
+    }
+    /* The time counts, too: an event from before a restore may have a higher position. */
+    if (!change->is_snapshot_read && at.order >= proof->looked.lsn &&
+        (source->time_ms > 0 ? source->time_ms : at.time_ms) >= proof->looked.now_ms &&
+        !strlist_has(&proof->connectors, connector)) {
+        strlist_add(&proof->connectors, mem_text(connector));
+    }
+}
+
+/* One connector's event says nothing about another's tables. */
+static bool proof_holds(const struct proof *proof, const struct diff *diff)
+{
+    for (size_t i = 0; i < diff->count; i++) {
+        const struct source_table *source = diff->tables[i].source_table;
+
+        if (diff->tables[i].candidates.count > 0 && source != NULL && source->prefix[0] != '\0' &&
+            !strlist_has(&proof->connectors, source->prefix)) {
+            return false;
+        }
+    }
+    return proof->connectors.count > 0;
+}
+
+/* The job copies the guide's heartbeat. That doesn't help if events lack their log position. */
+static bool proof_is_due(const struct proof *proof, const struct diff *diff)
+{
+    for (size_t i = 0; i < diff->count; i++) {
+        const char *dot = strrchr(diff->tables[i].name, '.');
+
+        if (dot != NULL && strcmp(dot + 1, HEARTBEAT_TABLE) == 0 &&
+            diff->tables[i].relations[IN_SOURCE].id != 0) {
+            return proof->latest.order > 0 || !proof->has_records;
+        }
+    }
+    return false;
+}
+
+/* Gives the heartbeat time until `until_ms`, which may be over. */
+static bool proof_await(struct proof *proof, struct compare *compare, int64_t until_ms,
+                        struct err *err)
+{
+    while (compare_read_newest(compare, proof_note, proof, err)) {
+        if (proof_holds(proof, compare->diff)) {
+            compare_sleep(TOPICS_POLL_MS); /* for earlier events that this one has overtaken */
+            return true;
+        }
+        if (!proof_is_due(proof, compare->diff) || clock_monotonic_ms() >= until_ms) {
+            return true;
+        }
+        compare_tell(compare, "waiting for an event of " HEARTBEAT_TABLE);
+        compare_sleep(TOPICS_POLL_MS);
+    }
+    return false;
+}
+
+/* The source's facts must be younger than the events that were read. */
+static bool proof_judge(const struct proof *proof, struct compare *compare, bool is_waived,
+                        struct err *err)
+{
+    const struct command_line *line = &compare->survey->line;
+    struct diff *diff = compare->diff;
+
+    if (!line->force && !diff->source.is_standby && diff->source.lsn < proof->latest.order) {
+        return err_set(err, ERR_DECISION, 0,
+                       "source.database isn't the server that the events are from: its log ends "
+                       "before their position. Name the server that Debezium reads. If this is "
+                       "that server after a restore, run the command once with --force");
+    }
+    diff->is_caught_up = proof_holds(proof, diff);
+    diff->highest_xid = diff->is_caught_up || is_waived ? 0 : proof->highest_xid;
+    diff->is_right_source = line->force || diff->is_caught_up ||
+                            (line->deletes && proof->latest_row != NULL &&
+                             diff_source_has_row(diff, proof->latest_row));
+    if (compare->is_repair && !diff->is_caught_up && !is_waived && proof_is_due(proof, diff)) {
+        return err_set(
+            err, ERR_TEMPORARY, 0,
+            "some rows differ, but " HEARTBEAT_TABLE " has had no new event from "
+            "source.database: the connector is behind, paused, or reads another server. "
+            "Nothing was written. Try again when it has caught up, with a --wait above "
+            "its heartbeat.interval.ms. If it has no heartbeat any more, drop that table");
+    }
+    if (!diff->is_caught_up) {
+        fputs("oncesink-recover: no new event has come, so the connector may be behind, and a late "
+              "change may look like a difference. See oncesink-debezium(7), The heartbeat\n",
+              stderr);
+    }
+    return true;
+}
+
+bool compare_await_debezium(struct compare *compare, struct err *err)
+{
+    const struct command_line *line = &compare->survey->line;
+    bool is_waived = line->force || line->wait_ms == 0;
+    int64_t until_ms = is_waived ? 0 : clock_monotonic_ms() + STALL_MS;
+    struct proof proof = {.looked = compare->diff->source, .latest.time_ms = INT64_MIN};
+    bool ok = arrivals_await(compare, proof.looked.now_ms, err) &&
+              proof_await(&proof, compare, until_ms, err) && diff_ask_source(compare->diff, err) &&
+              proof_judge(&proof, compare, is_waived, err);
+
+    strlist_deinit(&proof.connectors);
+    free(proof.latest_row);
     return ok;
 }
 
@@ -211,44 +411,18 @@ bool compare_await_job(struct compare *compare, struct err *err)
 
 /* ---- V5, the standby ---- */
 
-static bool newest_note(void *arg, struct survey_partition *partition,
-                        const rd_kafka_message_t *message, struct err *err)
+static void newest_note(void *arg, struct survey_partition *partition, const struct change *change)
 {
     struct compare *compare = arg;
-    struct event_time *newest = &compare->newest;
-    struct event_time time;
+    const struct change_source *source = change_source(change);
 
     (void)partition;
-    if (!compare_read_event(compare, message, &time, err)) {
-        return false;
+    if (source->lsn > compare->newest_lsn) {
+        compare->newest_lsn = source->lsn;
     }
-    newest->lsn = time.lsn > newest->lsn ? time.lsn : newest->lsn;
-    newest->ms = !time.is_snapshot && time.ms > newest->ms ? time.ms : newest->ms;
-    return true;
-}
-
-/* The job can't have applied a newer event than its topics have. */
-static bool compare_read_newest(struct compare *compare, struct err *err)
-{
-    struct survey *survey = compare->survey;
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-
-    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
-        return false;
+    if (!change->is_snapshot_read && source->time_ms > compare->newest_ms) {
+        compare->newest_ms = source->time_ms;
     }
-    for (size_t i = 0; i < inputs->count; i++) {
-        struct survey_partition *partition = &inputs->items[i];
-
-        partition->until = partition->log[OFFSET_LOG_END];
-        if (partition->from < partition->until - NEWEST_RECORDS) {
-            partition->from = partition->until - NEWEST_RECORDS;
-        }
-        if (partition->from < partition->log[OFFSET_LOG_START]) {
-            partition->from = partition->log[OFFSET_LOG_START];
-        }
-    }
-    return survey_read(survey, SIDE_INPUTS, CLIENT_INPUT_LOG, newest_note, compare, err);
 }
 
 /* An event's LSN lies before that of its COMMIT, so the time of the commit counts, too. A standby
@@ -262,13 +436,14 @@ bool compare_await_replay(void *arg, struct err *err)
     if (!source->is_standby) {
         return true;
     }
-    if (!compare_read_newest(compare, err)) {
+    /* The job can't have applied a newer event than its topics have. */
+    if (!compare_read_newest(compare, newest_note, compare, err)) {
         return false;
     }
     while (diff_ask_source(compare->diff, err)) {
         if (!source->is_standby ||
-            (source->replay_lsn >= compare->newest.lsn &&
-             (source->replay_ms == 0 || source->replay_ms >= compare->newest.ms))) {
+            (source->lsn >= compare->newest_lsn &&
+             (source->replay_ms == 0 || source->replay_ms >= compare->newest_ms))) {
             return true;
         }
         if (clock_monotonic_ms() - begun_ms > compare_stall_ms(compare)) {

@@ -1,0 +1,161 @@
+/* Keeps `repair` from writes that nothing proves safe (V10, the newer row; V11, the right source).
+ * A guard stands around a table's second look:
+ *
+ *     diff_guard_init ─► diff_guard_allows, for each row that differs ─► diff_guard_finish
+ *
+ * A row that it withholds counts as different, but is no candidate any more. */
+#include "compare/diff_internal.h"
+
+#include "base/strbuf.h"
+#include "base/strlist.h"
+#include "postgres/postgres_query.h"
+
+#include "filling_jobs_sql.h"
+#include "unique_columns_sql.h"
+
+#include <inttypes.h>
+
+enum { SMALL_LOSS_ROWS = 100 };
+
+/* Adds the names that the query gives for the copy's table. */
+static bool guard_ask_names(struct diff *diff, const struct diff_table *table, const char *query,
+                            struct strlist *names, struct err *err)
+{
+    struct postgres *copy = diff->servers[IN_COPY];
+    char *id = mem_print("%" PRId64, table->relations[IN_COPY].id);
+    bool ok = postgres_run(copy, postgres_query(query, ":id", id), err);
+
+    for (int row = 0; ok && row < postgres_row_count(copy); row++) {
+        strlist_add(names, mem_text(postgres_text(copy, row, 0)));
+    }
+    free(id);
+    return ok || diff_wrap_error(IN_COPY, err);
+}
+
+static bool guard_find_newer_row(struct diff_guard *guard, struct diff *diff,
+                                 const struct diff_table *table, struct err *err)
+{
+    struct buffer room = {0};
+    bool ok = diff_file_seek(diff->candidates, table->candidates.from, err);
+
+    for (int64_t i = 0; ok && !guard->has_newer_row && i < table->candidates.count; i++) {
+        struct candidate candidate;
+
+        ok = diff_file_take(diff->candidates, &room, &candidate, err);
+        guard->has_newer_row =
+            ok && xid_is_newer(&diff->source, candidate.xmins[IN_SOURCE], diff->highest_xid);
+    }
+    buffer_deinit(&room);
+    return ok && (!guard->has_newer_row ||
+                  guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err));
+}
+
+bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct diff_table *table,
+                     struct err *err)
+{
+    struct strlist jobs = {0};
+    bool ok;
+
+    *guard = (struct diff_guard){0};
+    if (!diff->options.is_for_repair || table->refusal != NULL) {
+        return true;
+    }
+    ok = (diff->highest_xid == 0 || guard_find_newer_row(guard, diff, table, err)) &&
+         (!diff->options.deletes || guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err));
+    for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
+        if (strcmp(jobs.items[i], diff->config->job_name) != 0) {
+            guard->other_job = strbuf_quote(jobs.items[i], '\'');
+        }
+    }
+    strlist_deinit(&jobs);
+    return ok;
+}
+
+void diff_guard_deinit(struct diff_guard *guard)
+{
+    strlist_deinit(&guard->unique_columns);
+    free(guard->other_job);
+}
+
+static bool guard_changes_unique(const struct diff_guard *guard,
+                                 const struct comparison *comparison, const struct lookup *lookup,
+                                 size_t index)
+{
+    char *differs = mem_zero(comparison->count);
+    bool changes = false;
+
+    lookup_columns(lookup, index, differs, comparison->count);
+    for (size_t i = 0; i < comparison->count; i++) {
+        changes |= differs[i] == 't' && strlist_has(&guard->unique_columns,
+                                                    comparison->columns[i].columns[IN_COPY]->name);
+    }
+    free(differs);
+    return changes;
+}
+
+bool diff_guard_allows(const struct diff_guard *guard, struct diff_table *table,
+                       const struct lookup *lookup, size_t index)
+{
+    enum diff_kind kind = lookup_kind(lookup, index);
+    bool is_others = kind == DIFF_SURPLUS && guard->other_job != NULL;
+    bool is_early =
+        guard->has_newer_row && (kind != DIFF_OTHER_VALUES ||
+                                 guard_changes_unique(guard, &table->comparison, lookup, index));
+
+    table->withheld[kind] += is_others || is_early ? 1 : 0;
+    return !is_others && !is_early;
+}
+
+static void guard_withhold_all(struct diff_table *table)
+{
+    memcpy(table->withheld, table->counts, sizeof(table->withheld));
+    table->candidates = (struct candidate_list){0};
+}
+
+void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
+                       struct diff_table *table)
+{
+    int64_t lost = diff->options.deletes ? table->counts[DIFF_SURPLUS] : 0;
+    int64_t kept = table->rows - table->counts[DIFF_MISSING];
+
+    if (table->refusal != NULL) {
+        return;
+    }
+    if (lost > 0 && guard->other_job != NULL) {
+        if (table->comparison.key_count == 0) {
+            guard_withhold_all(table); /* a changed row would be there twice */
+        }
+        err_set(&table->err, ERR_DECISION, 0,
+                "no row is deleted, since the job %s fills this table, too. If that job is retired "
+                "and its rows may go, run this in the copy: DELETE FROM oncesink_source WHERE job "
+                "= %s",
+                guard->other_job, guard->other_job);
+    } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
+        guard_withhold_all(table);
+        err_set(&table->err, ERR_DECISION, 0,
+                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows, and no "
+                "event proves that Debezium reads %s. Check source.database. If it is right, "
+                "repair this table once with --force",
+                lost, lost + kept, postgres_name(diff->servers[IN_SOURCE]));
+    } else if (diff_total(table->withheld) > 0) {
+        err_set(&table->err, ERR_TEMPORARY, 0,
+                "the source has rows that are newer than all events, so their events may be under "
+                "way. Inserts, deletes and updates of unique columns must wait. Try again when the "
+                "connector has sent a later change. If you know that it has caught up, repair "
+                "once with --force");
+    }
+}
+
+/* The query fails where an event has its key in another form than SQL, as with a date. */
+bool diff_source_has_row(struct diff *diff, const char *row)
+{
+    struct postgres *source = diff->servers[IN_SOURCE];
+    struct err ignored;
+
+    if (!diff_reach(diff, &ignored) || !side_scan_begin(source, false, &ignored) ||
+        !postgres_run(source, mem_print("SELECT EXISTS (SELECT FROM %s); COMMIT", row), &ignored)) {
+        diff_disconnect(diff);
+        return false;
+    }
+    return postgres_is_true(source, 0, 0);
+}
