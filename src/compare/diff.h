@@ -34,8 +34,9 @@ struct diff_table {
     char *topic;
     char *name;                   /* in the source, as SCHEMA.TABLE without quotes */
     char *sql_names[TABLE_SIDES]; /* as PostgreSQL reads them */
-    char *signature; /* changes with either table's definition, a rewrite, or source_table */
-    bool is_chosen;  /* true at first */
+    char *signature;     /* changes with either table's definition, a rewrite, or source_table */
+    int64_t new_records; /* that its topic got before the second look; the caller counts them */
+    bool is_chosen;      /* true at first */
 
     const char *not_compared; /* why; NULL = it is compared */
     const char *refusal;      /* why repair must not write to it; NULL = it may */
@@ -47,6 +48,8 @@ struct diff_table {
     int64_t rows;               /* of the source */
     int64_t counts[DIFF_KINDS]; /* rows that differ */
     int64_t changing;           /* rows that weren't judged, since they kept changing */
+    int64_t stale;              /* … of these, those whose change the copy has provably missed */
+    int64_t one_sided;          /* … and the others that have changed on one side only */
     int64_t filtered;     /* rows that weren't judged, since a row filter may leave them out */
     bool *columns_differ; /* for each compared column */
     struct strlist examples[DIFF_KINDS]; /* keys, as "(7,a)" */

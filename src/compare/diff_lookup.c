@@ -4,6 +4,7 @@
 
 #include "base/strlist.h"
 #include "base/text.h"
+#include "compare/verdict.h"
 
 enum { LOOKUP_HASHES_MAX = 100000, LOOKUP_KEY_BYTES_MAX = 1 << 20 };
 
@@ -153,15 +154,37 @@ static bool lookup_next(struct lookup *lookup, struct diff *diff, const struct d
     return false;
 }
 
-/* Counts a row that differs. True: a repair would write it. */
+static void table_count_changed(const struct diff *diff, struct diff_table *table,
+                                const struct lookup *lookup, size_t index)
+{
+    struct changed_row row = {
+        .kind = lookup_kind(lookup, index),
+        .has_key = table->comparison.key_count > 0,
+        .has_row_filter = table->relations[IN_SOURCE].has_row_filter,
+        .has_new_records = table->new_records > 0,
+        .is_caught_up = diff->is_caught_up,
+    };
+    enum verdict verdict;
+
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        row.has_changed[side] =
+            lookup->versions[index][side].xmin != lookup->candidates[index].xmins[side];
+    }
+    verdict = verdict_of_row(&row);
+    table->changing += row.kind != DIFF_EQUAL || verdict != VERDICT_EQUAL ? 1 : 0;
+    table->stale += verdict == VERDICT_DIFFERS ? 1 : 0;
+    table->one_sided += verdict == VERDICT_UNPROVEN ? 1 : 0;
+}
+
+/* Counts a row of the second look. True: a repair would write it. */
 static bool table_judge(const struct diff *diff, struct diff_table *table,
                         const struct lookup *lookup, size_t index)
 {
     enum diff_kind kind = lookup_kind(lookup, index);
     size_t count = table->comparison.count;
 
-    if (!lookup_is_unchanged(lookup, index)) {
-        table->changing++;
+    if (kind == DIFF_EQUAL || !lookup_is_unchanged(lookup, index)) {
+        table_count_changed(diff, table, lookup, index);
         return false;
     }
     if (kind == DIFF_MISSING && table->relations[IN_SOURCE].has_row_filter) {
@@ -208,9 +231,9 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
                 .key = lookup->candidates[i].key,
                 .xmins = {lookup->versions[i][IN_COPY].xmin, lookup->versions[i][IN_SOURCE].xmin}};
 
-            if (lookup_kind(lookup, i) != DIFF_EQUAL &&
-                (!is_second || (table_judge(diff, table, lookup, i) &&
-                                diff_guard_allows(&guard, table, lookup, i)))) {
+            if (is_second ? table_judge(diff, table, lookup, i) &&
+                                diff_guard_allows(&guard, table, lookup, i)
+                          : lookup_kind(lookup, i) != DIFF_EQUAL) {
                 diff_file_add(to, &table->candidates, &now);
             }
         }
@@ -236,12 +259,15 @@ static bool table_look_first(struct diff *diff, struct diff_table *table, struct
         return true;
     }
     if (table->comparison.key_count == 0) {
-        return diff_scan(diff, table, diff->candidates, &table->candidates, err);
+        ok = diff_scan(diff, table, diff->candidates, &table->candidates, err);
+    } else {
+        ok = diff_file_open(&scanned, err) && diff_scan(diff, table, scanned, &list, err) &&
+             table_look(diff, table, false, scanned, list, diff->candidates, err);
+        diff_file_close(scanned);
     }
-    ok = diff_file_open(&scanned, err) && diff_scan(diff, table, scanned, &list, err) &&
-         table_look(diff, table, false, scanned, list, diff->candidates, err);
-    diff_file_close(scanned);
-    return ok;
+    /* A rewrite moves rows into blocks that the scan has passed. */
+    return ok && diff_check_unchanged(diff, table, IN_COPY, err) &&
+           diff_check_unchanged(diff, table, IN_SOURCE, err);
 }
 
 static bool table_look_second(struct diff *diff, struct diff_table *table, FILE *to,
@@ -291,6 +317,7 @@ bool diff_second_look(struct diff *diff, struct err *err)
 
         if (table->candidates.count > 0 && !table_look_second(diff, table, judged, &table->err)) {
             memset(table->counts, 0, sizeof(table->counts));
+            table->stale = 0;
             ok = diff_give_up(diff, table, err);
         }
     }

@@ -151,13 +151,33 @@ static bool compare_check_slot(struct compare *compare, struct err *err)
                     source->database));
 }
 
+/* Adds the end offsets of each table's topic to its new_records, times `sign`. */
+static bool compare_count_records(struct compare *compare, int sign, struct err *err)
+{
+    const struct survey_side *inputs = &compare->survey->partitions[SIDE_INPUTS];
+
+    if (!survey_ask_log(compare->survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < compare->diff->count; i++) {
+        struct diff_table *table = &compare->diff->tables[i];
+
+        for (size_t at = 0; at < inputs->count; at++) {
+            if (strcmp(inputs->items[at].topic, table->topic) == 0) {
+                table->new_records += sign * inputs->items[at].log[OFFSET_LOG_END];
+            }
+        }
+    }
+    return true;
+}
+
 bool compare_judge(struct compare *compare, struct err *err)
 {
     bool has_candidates = false;
 
     compare->told_ms = clock_monotonic_ms();
     compare->diff->is_caught_up = false;
-    if (!compare_check_slot(compare, err) ||
+    if (!compare_check_slot(compare, err) || !compare_count_records(compare, -1, err) ||
         !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }
@@ -165,7 +185,8 @@ bool compare_judge(struct compare *compare, struct err *err)
     return !has_candidates ||
            (compare_check_slot(compare, err) && compare_await_debezium(compare, err) &&
             compare_check_slot(compare, err) && compare_ask_topics(compare, err) &&
-            compare_await_job(compare, err) && diff_second_look(compare->diff, err));
+            compare_await_job(compare, err) && compare_count_records(compare, 1, err) &&
+            diff_second_look(compare->diff, err));
 }
 
 bool compare_run(struct survey *survey, bool is_repair, struct err *err)

@@ -102,7 +102,9 @@ static void result_add(struct buffer *result, const struct diff_table *table)
                    table->not_compared != NULL ? table->not_compared : "see the error");
         return;
     }
-    result_add_rows(result, table->changing, "kept changing");
+    result_add_rows(result, table->stale, "changed in the source, and never in the copy");
+    result_add_rows(result, table->one_sided, "changed on one side only");
+    result_add_rows(result, table->changing - table->stale - table->one_sided, "kept changing");
     result_add_rows(result, table->filtered,
                     "only in the source, where a publication has a row filter");
     if (comparison->left_out.size > 0) {
@@ -305,6 +307,7 @@ static void json_table(const struct compare *compare, const struct diff_table *t
     json_member("statements", table->comparison.advice.at);
     printf(",\"rows\":%" PRId64 ",\"kept_changing\":%" PRId64 ",\"filtered\":%" PRId64, table->rows,
            table->changing, table->filtered);
+    printf(",\"stale\":%" PRId64 ",\"one_sided\":%" PRId64, table->stale, table->one_sided);
     json_columns(table, true);
     json_columns(table, false);
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
@@ -359,13 +362,31 @@ static void report_remember(struct compare *compare, const struct diff_table *ta
     }
 }
 
+/* Without such a table, the settings lead to other topics or to another database. --watch may begin
+ * before the first table. */
+static bool report_check_tables(const struct compare *compare, struct err *err)
+{
+    for (size_t i = 0; i < compare->diff->count; i++) {
+        const struct relation *relations = compare->diff->tables[i].relations;
+
+        if (relations[IN_COPY].id != 0 && relations[IN_SOURCE].id != 0) {
+            return true;
+        }
+    }
+    return compare->survey->line.watch ||
+           err_set(err, ERR_DECISION, 0,
+                   "no table of the job exists in both databases, so nothing was compared. "
+                   "Check input.topics, output.database and source.database, and let the job run");
+}
+
 /* For compare, rows that differ are the answer, whatever else has failed. For repair, an error and
  * a refusal come first, since a plan that was only shown is a success. */
 int compare_report(struct compare *compare)
 {
     const struct diff *diff = compare->diff;
     const struct command_line *line = &compare->survey->line;
-    int code = 0;
+    struct err none;
+    int code = report_check_tables(compare, &none) ? 0 : command_line_failed(&none);
 
     for (size_t i = 0; i < diff->count; i++) {
         const struct diff_table *table = &diff->tables[i];
