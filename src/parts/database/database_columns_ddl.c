@@ -152,10 +152,8 @@ bool database_columns_create(const struct database_columns *columns, struct err 
 
 /* ---- columns that are too narrow ---- */
 
-/* Readers queue up behind an ALTER that waits for its lock, so it doesn't wait long. A rewrite
- * takes as long as it takes. A date becomes its midnight in UTC. */
-#define ALTER_SETTINGS                                                                             \
-    "SET LOCAL lock_timeout = '1s'; SET LOCAL statement_timeout = 0; SET LOCAL TimeZone = 'UTC'"
+/* A rewrite takes as long as it takes. A date becomes its midnight in UTC. */
+#define ALTER_SETTINGS "SET LOCAL statement_timeout = 0; SET LOCAL TimeZone = 'UTC'"
 
 static bool columns_run_alteration(struct postgres *postgres, struct target *target,
                                    const struct alteration *item, struct err *err)
