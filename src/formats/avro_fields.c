@@ -42,7 +42,9 @@ void avro_note_logical_type(struct avro_type *type, yyjson_val *object)
         yyjson_equals_str(yyjson_obj_get(object, "logicalType"), "uuid")) {
         type->logical_type.kind = FIELD_UUID;
     }
-    /* With connect.meta.data=false, a record still has Connect's name as its own. */
+    /* With connect.meta.data=false there are no parameters. A record still has Connect's name as
+     * its own. */
+    type->logical_type.shows_masks = name != NULL;
     field_type_set_logical(&type->logical_type, name != NULL ? name : type->name,
                            yyjson_obj_get(object, "connect.parameters"));
 }
@@ -96,6 +98,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
     }
     type->is_required = !has_null;
     type->is_masked = from->logical_type.is_masked;
+    type->shows_masks = from->logical_type.shows_masks;
     type->labels = mem_text(from->logical_type.labels);
     if (from->logical_type.kind != FIELD_ANY) {
         type->kind = from->logical_type.kind;

@@ -185,6 +185,7 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
     }
     type->kind = field_kind_named(field_text(schema, "type"));
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
+    type->shows_masks = true;
     type->has_default = preset != NULL && !yyjson_is_null(preset);
     if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
         struct field_type *pair = field_type_add(type, NULL);

@@ -233,6 +233,11 @@ static void json_describe(struct field_build *build, struct field_type *type,
     is_object |= yyjson_equals_str(base, "object");
     type->is_required &= !has_null;
     if (is_object && yyjson_obj_size(yyjson_obj_get(part, "properties")) > 0) {
+        yyjson_obj_iter names = yyjson_obj_iter_with(yyjson_obj_get(part, "properties"));
+        yyjson_val *first = yyjson_obj_iter_get_val(yyjson_obj_iter_next(&names));
+
+        /* Connect's converter has written it, and so the parameters, too. */
+        type->shows_masks = yyjson_obj_get(first, "connect.index") != NULL;
         json_describe_struct(build, part, file);
     } else if (is_object) {
         item.part = yyjson_obj_get(part, "additionalProperties");

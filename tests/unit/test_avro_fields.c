@@ -175,6 +175,10 @@ static void masks_defaults_and_labels_come_through(void **state)
     assert_false(type.members[1].is_masked);
     assert_true(type.members[1].has_default);
     assert_string_equal(type.members[1].labels, "x,y");
+    assert_false(type.shows_masks);
+    field_type_deinit(&type);
+    type = type_of("{'type':'record','name':'R','connect.name':'R','fields':[]}");
+    assert_true(type.shows_masks);
     field_type_deinit(&type);
 }
 

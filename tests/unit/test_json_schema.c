@@ -24,6 +24,18 @@ static struct field_type type_of(const char *text)
     return type_with("{}", text);
 }
 
+static void only_a_schema_of_connect_shows_masks(void **state)
+{
+    struct field_type own = type_of("{'type':'object','properties':{'a':{'type':'string'}}}");
+    struct field_type connect = type_of("{'type':'object','properties':{'a':{'connect.index':0}}}");
+
+    (void)state;
+    assert_false(own.shows_masks);
+    assert_true(connect.shows_masks);
+    field_type_deinit(&own);
+    field_type_deinit(&connect);
+}
+
 static void a_format_tells_what_a_text_means(void **state)
 {
     (void)state;
@@ -187,6 +199,7 @@ static void a_check_has_limits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_schema_of_connect_shows_masks),
         cmocka_unit_test(a_format_tells_what_a_text_means),
         cmocka_unit_test(a_field_is_required_if_it_is_listed_and_never_null),
         cmocka_unit_test(what_tells_no_single_type_has_none),
