@@ -404,7 +404,7 @@ static char *form_probe_from_text(const struct column *column, const char *form)
         {"tsrange", RANGE},
     };
     /* The role may lack USAGE on a schema outside its search_path. */
-    bool is_usable = type_name(column) == column->type;
+    bool is_usable = type_name(column) == column->type || strcmp(column->equals, "=") != 0;
 
     for (size_t i = 0; is_usable && i < sizeof(TYPES) / sizeof(TYPES[0]); i++) {
         if (type_is(column, TYPES[i].type)) {

@@ -130,16 +130,17 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
         lists->overrides |= map->column->generation == GENERATED_ALWAYS;
         if (map->is_key || map->widens_key) {
             strbuf_list(&lists->keys, ", ", "%s", name);
-            strbuf_list(&lists->same_wider_key, " AND ", "t.%s = s.%s", name, name);
+            strbuf_list(&lists->same_wider_key, " AND ", "t.%s %s s.%s", name, map->column->equals,
+                        name);
         }
         if (!map->is_key) {
             lists_add_value(lists, map, i + 1);
             continue;
         }
         strbuf_list(&lists->values, ", ", "s.%s", name);
-        strbuf_list(&lists->same_key, " AND ", "t.%s = s.%s", name, name);
+        strbuf_list(&lists->same_key, " AND ", "t.%s %s s.%s", name, map->column->equals, name);
         strbuf_list(&lists->new_key, ", ", "%s = n.%s", name, name);
-        strbuf_list(&lists->has_new_key, " AND ", "o.%s = n.%s", name, name);
+        strbuf_list(&lists->has_new_key, " AND ", "o.%s %s n.%s", name, map->column->equals, name);
     }
 }
 

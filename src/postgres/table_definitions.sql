@@ -55,6 +55,13 @@ SELECT
                     CASE WHEN category IN ('S', 'V') AND (list <> 0 OR typmod <> -1)
                          THEN format_type(coalesce(nullif(list, 0), type), -1)
                          WHEN list <> 0 THEN format_type(list, list_typmod) END),
+                -- An extension's operator, if the search_path doesn't lead to it.
+                ',"equals":' || to_json(CASE WHEN type >= 10000 AND list = 0 THEN (
+                    SELECT min('OPERATOR(' || oprnamespace::regnamespace || '.=)') FROM pg_operator
+                    WHERE oprname = '=' AND oprleft = type AND oprright = type
+                      AND oprnamespace = (SELECT typnamespace FROM pg_type WHERE oid = type)
+                      AND NOT pg_operator_is_visible(oid)
+                      AND has_schema_privilege(oprnamespace, 'USAGE')) END),
                 ',"default":' || to_json(coalesce(
                     CASE WHEN hasdef THEN (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef
                                            WHERE adrelid = c.oid AND adnum = attnum) END,

@@ -64,6 +64,7 @@ static bool column_read(struct column *column, yyjson_val *json, const struct di
         .sql_name = strbuf_quote(name, '"'),
         .type = type,
         .cast = member_text(json, "cast") != NULL ? member_text(json, "cast") : type,
+        .equals = member_text(json, "equals") != NULL ? member_text(json, "equals") : "=",
         .default_expr = member_text(json, "default"),
         .source = column_source_of(name),
         .generation =

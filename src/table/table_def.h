@@ -77,6 +77,7 @@ struct column {
     char *sql_name;           /* in quotes */
     const char *type;         /* for a domain, its base type */
     const char *cast;         /* PostgreSQL's: the type for a cast that doesn't truncate */
+    const char *equals;       /* its type's operator: "=", unless that needs its schema */
     const char *default_expr; /* its default, as SQL; NULL = it has none */
     enum column_kind kind;
     enum column_shape shape;
