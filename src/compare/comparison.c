@@ -253,7 +253,8 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
                "index of NOT NULL columns that are compared";
     }
     if (facts->relations[IN_SOURCE]->has_row_filter) {
-        return "a publication of the source has a row filter for it";
+        return "a publication of the source has a row filter for it. If Debezium reads another "
+               "publication, put its name into source.publication";
     }
     if (copy->has_triggers) {
         return "its triggers or rules would fire";

@@ -18,7 +18,8 @@ struct relation {
     bool has_triggers;     /* or rules, that a write would fire */
     bool cascades_deletes; /* another table's foreign key follows a deleted row */
     bool cascades_updates; /* … or a changed column that isn't in the primary key */
-    bool has_row_filter;   /* in a publication */
+    bool has_row_filter;   /* in a publication that Debezium may read */
+    char *unfiltered_in;   /* if so, the publications without one, as ",a,b," */
 };
 
 /* What a comparison is made from. All is borrowed, and must outlive the comparison. */

@@ -9,8 +9,6 @@
 #include "postgres/postgres_table.h"
 #include "table/target.h"
 
-#include <inttypes.h>
-
 void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
@@ -351,6 +349,13 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
         }
         facts.defs[side] = table->defs[side];
         facts.relations[side] = &table->relations[side];
+    }
+    if (diff->config->source_publication != NULL) {
+        struct relation *source = &table->relations[IN_SOURCE];
+        char *name = mem_print(",%s,", diff->config->source_publication);
+
+        source->has_row_filter &= strstr(source->unfiltered_in, name) == NULL;
+        free(name);
     }
     comparison_init(&table->comparison, &facts);
     table->columns_differ = mem_array(table->comparison.count, sizeof(*table->columns_differ));

@@ -61,13 +61,25 @@ void relation_deinit(struct relation *relation)
 {
     free(relation->fingerprint);
     free(relation->enums);
+    free(relation->unfiltered_in);
     *relation = (struct relation){0};
 }
 
 bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
                    struct relation *relations_out, struct err *err)
 {
-    enum { ID, FINGERPRINT, ENUMS, IS_TABLE, IS_PARTITIONED, TRIGGERS, DELETES, UPDATES, FILTER };
+    enum {
+        ID,
+        FINGERPRINT,
+        ENUMS,
+        IS_TABLE,
+        IS_PARTITIONED,
+        TRIGGERS,
+        DELETES,
+        UPDATES,
+        FILTER,
+        UNFILTERED
+    };
     struct buffer list = {0};
     bool ok;
 
@@ -91,6 +103,7 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
             .cascades_deletes = postgres_is_true(postgres, row, DELETES),
             .cascades_updates = postgres_is_true(postgres, row, UPDATES),
             .has_row_filter = postgres_is_true(postgres, row, FILTER),
+            .unfiltered_in = mem_text(postgres_text(postgres, row, UNFILTERED)),
         };
     }
     return ok;

@@ -20,7 +20,7 @@ SELECT c.oid AS id,
                   FROM pg_index
                   WHERE indrelid = c.oid AND indisunique AND indisvalid
                   ORDER BY 1),
-           has_triggers, cascades_deletes, cascades_updates, has_row_filter
+           has_triggers, cascades_deletes, cascades_updates, filtered_in
        ) AS fingerprint,
        (SELECT string_agg(left((typtype = 'e')::text, 1), '' ORDER BY attnum)
         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
@@ -29,7 +29,12 @@ SELECT c.oid AS id,
        NOT EXISTS (SELECT FROM pg_class WHERE oid = ANY (tree) AND relkind NOT IN ('r', 'p')
        ) AS is_table,
        c.relkind = 'p' AS is_partitioned,
-       has_triggers, cascades_deletes, cascades_updates, has_row_filter
+       has_triggers, cascades_deletes, cascades_updates,
+       filtered_in <> '{}' AS has_row_filter,
+       (SELECT ',' || string_agg(pubname, ',') || ','
+        FROM pg_publication
+        WHERE filtered_in <> '{}' AND oid <> ALL (filtered_in) AND pubname !~ ','
+       ) AS unfiltered_in
 FROM unnest(ARRAY[:names]::text[]) WITH ORDINALITY AS asked (name, ordinal)
 CROSS JOIN LATERAL parse_ident(name) parts
 -- to_regclass fails without USAGE on the schema, which would hide all other tables.
@@ -71,16 +76,17 @@ LATERAL (
                      AND NOT EXISTS (SELECT FROM pg_index
                                      WHERE indexrelid = f.conindid AND indisprimary)
            ) AS cascades_updates,
-           EXISTS (SELECT FROM pg_publication_rel p
-                   WHERE prrelid = ANY (tree || ARRAY (
-                             WITH RECURSIVE ancestor (id) AS (
-                                 SELECT c.oid
-                                 UNION
-                                 SELECT inhparent FROM pg_inherits, ancestor WHERE inhrelid = id)
-                             SELECT id FROM ancestor))
-                     -- The column prqual is there from PostgreSQL 15 on.
-                     AND to_jsonb(p) ->> 'prqual' IS NOT NULL
-           ) AS has_row_filter
+           ARRAY (SELECT prpubid FROM pg_publication_rel p
+                  WHERE prrelid = ANY (tree || ARRAY (
+                            WITH RECURSIVE ancestor (id) AS (
+                                SELECT c.oid
+                                UNION
+                                SELECT inhparent FROM pg_inherits, ancestor WHERE inhrelid = id)
+                            SELECT id FROM ancestor))
+                    -- The column prqual is there from PostgreSQL 15 on.
+                    AND to_jsonb(p) ->> 'prqual' IS NOT NULL
+                  ORDER BY 1
+           ) AS filtered_in
     OFFSET 0
 ) b
 ORDER BY ordinal
