@@ -124,7 +124,7 @@ class Demo:
             time.sleep(PAUSE_S)
         self.wait_for_equal_tables()
         tell("the load pauses. No row is lost or doubled, though visits has no key")
-        self.recover("compare", code=0)
+        self.recover("compare", "--strict", code=0)
 
     def migrate(self) -> None:
         with self.load():
@@ -138,7 +138,7 @@ class Demo:
             self.recover("repair", "--table", "public.orders", *WAIT, "--yes", code=0)
         self.wait_for_equal_tables()
         tell("the load ends")
-        self.recover("compare", code=0)
+        self.recover("compare", "--strict", code=0)
         print("  The copy equals its source, after a kill and a migration.\n", flush=True)
 
     def keep(self) -> None:

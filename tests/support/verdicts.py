@@ -58,7 +58,7 @@ def ask(command, service, arguments, codes):
 
 def compare(service, *arguments):
     found = ask("compare", service, arguments, (0, 2))
-    assert found.code == (2 if found.differences() else 0), found
+    assert found.code == (2 if "differs" in found.where("verdict").values() else 0), found
     return found
 
 

@@ -21,9 +21,10 @@ def test_it_tells_rows_columns_and_keys_but_no_values(drift, tmp_path):
     drift.source.run("DROP TABLE gone; CREATE TABLE unsent (id int)")
     assert drift.recover("compare").text == """\
 table     rows  result
-public.gone     not compared: the source has no such table
+public.gone     unproven; not compared: the source has no such table
 public.t     3  equal
 in the source, but not filled by this job: public.unsent
+1 table is unproven
 """
     drift.copy.run(DAMAGE)
     drift.service.ledger.unlink()
