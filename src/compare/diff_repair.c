@@ -19,6 +19,7 @@ enum {
     TXN_MS = 250,      /* how long the lock shall be held */
     TXN_MS_MAX = 2000, /* refused rows take many statements, and no server limits their sum */
     TXN_TRIES_MAX = 12,
+    LARGE_ROW_BYTES = 1 << 20, /* such a row is blamed if all tries fail */
     PASSES_MAX = 10,
 };
 
@@ -180,7 +181,26 @@ static bool repair_txn_read_source(struct repair_txn *txn, bool holds_lock, stru
     return diff_check_unchanged(txn->diff, txn->table, IN_SOURCE, err);
 }
 
-static bool repair_txn_run(struct repair_txn *txn, bool is_retry, struct err *err)
+/* Large rows may have caused a timeout. Without the lock there is time to find them. */
+static bool repair_txn_find_large(struct repair_txn *txn, bool is_last_try, struct err *err)
+{
+    static const struct err SLOW = {
+        .kind = ERR_CONTENT,
+        .text = "the row is large, and no try has written it within two seconds"};
+    const char *values;
+
+    if (!repair_txn_read_source(txn, false, err)) {
+        return false;
+    }
+    values = txn->lookup->versions[0][IN_SOURCE].values;
+    if (is_last_try && values != NULL && strlen(values) > LARGE_ROW_BYTES) {
+        txn->lookup->count = 1;
+        repair_txn_refuse(txn, 0, &SLOW);
+    }
+    return true;
+}
+
+static bool repair_txn_run(struct repair_txn *txn, int tries, struct err *err)
 {
     const struct side_scan copy = diff_scan_of(txn->diff, txn->table, IN_COPY);
 
@@ -188,8 +208,7 @@ static bool repair_txn_run(struct repair_txn *txn, bool is_retry, struct err *er
     memset(txn->is_refused, 0, sizeof(txn->is_refused));
     txn->changed_meanwhile = 0;
     txn->refusal.kind = ERR_NONE;
-    /* Large rows may have caused the timeout. Without the lock there is time to find them. */
-    if (is_retry && !repair_txn_read_source(txn, false, err)) {
+    if (tries > 1 && !repair_txn_find_large(txn, tries == TXN_TRIES_MAX, err)) {
         return false;
     }
     if (txn->is_refused[0]) {
@@ -256,7 +275,7 @@ static bool repair_txn_try(struct repair_txn *txn, struct candidate_list *list, 
             !diff_reach(diff, err)) {
             return false;
         }
-        if (repair_txn_run(txn, tries > 1, &trouble)) {
+        if (repair_txn_run(txn, tries, &trouble)) {
             break;
         }
         diff_disconnect(diff);

@@ -119,20 +119,20 @@ def test_a_lookup_takes_fewer_rows_if_they_are_large(drift):
     assert 1 < max(sizes) <= 64
 
 
-@pytest.mark.parametrize("is_slow", [False, True], ids=["quick", "too slow for the lock"])
-def test_a_row_that_is_too_large_is_reported_and_the_others_are_repaired(drift, is_slow):
+@pytest.mark.parametrize(("mib", "is_slow", "why"), [(17, False, "has more than 16 MiB"), (17, True, "has more than 16 MiB"), (2, True, "is large")])
+def test_a_row_that_is_too_large_is_reported_and_the_others_are_repaired(drift, mib, is_slow, why):
     def limit(query):
         asked.append(query)
         return TIMEOUT if is_slow and "E'{2}'" in query and "statement_timeout" in asked[-2] else query
 
     asked = []
     fill(drift, 4)
-    drift.source.run("UPDATE t SET v = repeat('x', CASE id WHEN 2 THEN 17 ELSE 5 END << 20) WHERE id IN (2, 3)")
+    drift.source.run(f"UPDATE t SET v = repeat('x', CASE id WHEN 2 THEN {mib} ELSE 5 END << 20) WHERE id IN (2, 3)")
     with behind_proxy(drift.source, limit) as address:
         drift.set(source__database=address)
         found = drift.ask("repair", "--yes", code=2)["t"]
     assert (found["updated"], found["refused_rows"], found["verdict"]) == (3, 1, "differs")
-    assert found["refused_rows_why"].startswith("(2): the row has more than 16 MiB")
+    assert found["refused_rows_why"].startswith(f"(2): the row {why}")
     assert drift.copy.rows("SELECT id FROM t WHERE v = 'b'") == [(2,)]
 
 
