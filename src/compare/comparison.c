@@ -29,6 +29,11 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     bool is_excluded = config_columns_have(facts->config->source_excluded, whole);
 
     free(whole);
+    for (size_t i = 0; i < facts->ancestors.count; i++) {
+        whole = mem_print("%s.%s", facts->ancestors.items[i], name);
+        is_excluded |= config_columns_have(facts->config->source_excluded, whole);
+        free(whole);
+    }
     if (is_excluded) {
         return EXCLUDED;
     }
@@ -61,7 +66,7 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     if (why == NULL && pair.copy == NULL) {
         why = "not in the copy";
         if (field != NULL) {
-            strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->name,
+            strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->root_name,
                        source->sql_name, source->type);
         }
     } else if (why == NULL && pair.copy->source != FROM_FIELD &&

@@ -25,7 +25,8 @@ struct relation {
 /* What a comparison is made from. All is borrowed, and must outlive the comparison. */
 struct comparison_facts {
     const struct config *config;
-    const char *name; /* the source's table as SCHEMA.TABLE, without quotes */
+    const char *name;         /* the source's table as SCHEMA.TABLE, without quotes */
+    struct strlist ancestors; /* likewise those that it is a partition of */
     const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];

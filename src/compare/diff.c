@@ -22,6 +22,8 @@ void diff_table_deinit(struct diff_table *table)
     }
     buffer_deinit(&table->differs);
     buffer_deinit(&table->unproven);
+    buffer_deinit(&table->placement);
+    strlist_deinit(&table->ancestors);
     free(table->topic);
     free(table->name);
     free(table->signature);
@@ -92,8 +94,7 @@ enum table_side diff_side_at_limit(const struct diff *diff, const struct err *er
     return TABLE_SIDES;
 }
 
-/* After an error outside of any table. */
-static bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
+bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
 {
     diff_disconnect(diff);
     return diff_wrap_error(side, err);
@@ -215,22 +216,27 @@ static void diff_list_topics(struct diff *diff)
     targets_free(targets);
 }
 
-static bool diff_list_relations(struct diff *diff, enum table_side side, struct err *err)
+bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
 {
-    char **names = mem_array(diff->count, sizeof(*names));
-    struct relation *relations = mem_array(diff->count, sizeof(*relations));
-    bool ok;
+    const size_t count = diff->count - first;
+    bool ok = true;
 
-    for (size_t i = 0; i < diff->count; i++) {
-        names[i] = diff->tables[i].sql_names[side];
+    for (enum table_side side = 0; ok && side < TABLE_SIDES; side++) {
+        char **names = mem_array(count, sizeof(*names));
+        struct relation *relations = mem_array(count, sizeof(*relations));
+
+        for (size_t i = 0; i < count; i++) {
+            names[i] = diff->tables[first + i].sql_names[side];
+        }
+        ok = relations_ask(diff->servers[side], names, count, relations, err) ||
+             diff_fail(diff, side, err);
+        for (size_t i = 0; i < count; i++) {
+            diff->tables[first + i].relations[side] = relations[i];
+        }
+        free(relations);
+        free(names);
     }
-    ok = relations_ask(diff->servers[side], names, diff->count, relations, err);
-    for (size_t i = 0; i < diff->count; i++) {
-        diff->tables[i].relations[side] = relations[i];
-    }
-    free(relations);
-    free(names);
-    return ok || diff_fail(diff, side, err);
+    return ok;
 }
 
 /* Decides what the catalogs and oncesink_source can tell. */
@@ -242,7 +248,8 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
     const struct source_table *source_table = table->source_table;
     char *json = source_table == NULL ? mem_text("") : source_table_write(source_table);
 
-    table->signature = mem_print("%s %s %s", copy->fingerprint, source->fingerprint, json);
+    table->signature = mem_print("%s %s %s %s", copy->fingerprint, source->fingerprint, json,
+                                 strbuf_text(&table->placement));
     free(json);
     if (source_table != NULL && source_table->connector[0] != '\0' &&
         strcmp(source_table->connector, "postgresql") != 0) {
@@ -299,7 +306,7 @@ bool diff_list(struct diff *diff, struct err *err)
     }
     diff->uses_md5 = strcmp(copy.probe, diff->source.probe) != 0;
     diff_list_topics(diff);
-    if (!diff_list_relations(diff, IN_COPY, err) || !diff_list_relations(diff, IN_SOURCE, err)) {
+    if (!diff_list_relations(diff, 0, err) || !diff_list_partitions(diff, err)) {
         return false;
     }
     for (size_t i = 0; i < diff->count; i++) {
@@ -339,8 +346,10 @@ static bool diff_describe_side(struct postgres *postgres, const char *name,
 
 bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
 {
-    struct comparison_facts facts = {
-        .config = diff->config, .name = table->name, .source_table = table->source_table};
+    struct comparison_facts facts = {.config = diff->config,
+                                     .name = table->name,
+                                     .ancestors = table->ancestors,
+                                     .source_table = table->source_table};
 
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         if (!diff_describe_side(diff->servers[side], table->sql_names[side], &table->defs[side],
@@ -359,7 +368,9 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
     }
     comparison_init(&table->comparison, &facts);
     table->columns_differ = mem_array(table->comparison.count, sizeof(*table->columns_differ));
-    table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
+    if (table->refusal == NULL) {
+        table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
+    }
     if (table->comparison.count == 0) {
         table->not_compared = "none of its columns can be compared";
     } else if (table->source_table == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&

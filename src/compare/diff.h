@@ -44,6 +44,8 @@ struct diff_table {
     struct comparison comparison;
     /* Reasons for a verdict (verdict.h) that no other member tells, with "; " between. */
     struct buffer differs, unproven;
+    struct strlist ancestors; /* the tables that it is a partition of, named as in `name` */
+    struct buffer placement;  /* statements that give the copy the source's partitions */
 
     int64_t rows;               /* of the source */
     int64_t counts[DIFF_KINDS]; /* rows that differ */

@@ -1,12 +1,13 @@
 /* What the files behind diff.h share:
  *
- *     diff.c          the servers, and the list of tables
- *     diff_others.c   the source's tables that have no topic
- *     diff_scan.c     the scan, which names the candidates
- *     diff_lookup.c   the two looks at them
- *     diff_guard.c    withholds those that aren't safe to write
- *     diff_repair.c   writes those that differ
- *     diff_file.c     temporary files
+ *     diff.c              the servers, and the list of tables
+ *     diff_others.c       the source's tables that have no topic
+ *     diff_partitions.c   partitions that only one side has
+ *     diff_scan.c         the scan, which names the candidates
+ *     diff_lookup.c       the two looks at them
+ *     diff_guard.c        withholds those that aren't safe to write
+ *     diff_repair.c       writes those that differ
+ *     diff_file.c         temporary files
  *
  * Main thread. */
 #ifndef DIFF_INTERNAL_H
@@ -51,6 +52,9 @@ struct diff_table *diff_add_table(struct diff *diff, const char *topic, const ch
                                   const char *name);
 void diff_table_deinit(struct diff_table *table);
 
+/* Sets `relations` of the tables from that index on. */
+MUST_CHECK bool diff_list_relations(struct diff *diff, size_t first, struct err *err);
+
 /* Connects to both servers, unless that is done. */
 MUST_CHECK bool diff_reach(struct diff *diff, struct err *err);
 
@@ -71,16 +75,25 @@ bool diff_wrap_error(enum table_side side, struct err *err);
  * TABLE_SIDES = neither. */
 enum table_side diff_side_at_limit(const struct diff *diff, const struct err *err);
 
+/* As diff_wrap_error, for an error outside of any table. It also disconnects. */
+bool diff_fail(struct diff *diff, enum table_side side, struct err *err);
+
 /* Ends both connections, and so all transactions and locks. */
 void diff_disconnect(struct diff *diff);
 
 /* The table is given up for the reason in its `err`. Fails if the run can't go on either. */
 MUST_CHECK bool diff_give_up(struct diff *diff, struct diff_table *table, struct err *err);
 
+/* ---- diff_partitions.c ---- */
+
+/* Once the topics' tables have their relations: sets `ancestors` and `placement`, and adds the
+ * partitions that count though they have no topic. */
+MUST_CHECK bool diff_list_partitions(struct diff *diff, struct err *err);
+
 /* ---- diff_others.c ---- */
 
-/* The topic that the source's table would have, going by the listed tables' topics. NULL = the job
- * wouldn't read it. The caller frees it. */
+/* The topic that the source's table would have, going by the listed tables' topics. If they suggest
+ * several, one that the job would read. NULL = they suggest none. The caller frees it. */
 char *diff_topic_of(const struct diff *diff, const char *schema, const char *table);
 
 /* ---- diff_scan.c ---- */

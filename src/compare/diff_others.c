@@ -63,6 +63,9 @@ char *diff_topic_of(const struct diff *diff, const char *schema, const char *tab
             strlist_add(&tried, topic);
         }
     }
+    if (found == NULL && tried.count > 0) {
+        found = mem_text(tried.items[0]);
+    }
     strlist_deinit(&tried);
     free(name);
     return found;
@@ -102,7 +105,8 @@ static bool diff_add_other(struct diff *diff, const char *schema, const char *na
     struct diff_table *table;
     bool has_rows = false;
 
-    if (topic == NULL) {
+    if (topic == NULL || !config_inputs_has(diff->config, topic)) {
+        free(topic);
         return true;
     }
     table = diff_add_table(diff, topic, schema, name);

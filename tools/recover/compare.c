@@ -101,13 +101,24 @@ bool compare_ask_topics(struct compare *compare, struct err *err)
     return true;
 }
 
-/* By its name in the source, with or without the schema; by its copy's name; or by its topic. */
+/* With or without the schema. */
+static bool name_is(const char *whole, const char *name)
+{
+    const char *dot = strchr(whole, '.');
+
+    return strcmp(whole, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0);
+}
+
+/* By its name in the source, or that of its root; by its copy's name; or by its topic. */
 static bool table_is_called(const struct diff_table *table, const char *name)
 {
-    const char *dot = strchr(table->name, '.');
-
-    return strcmp(table->name, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0) ||
-           strcmp(table->sql_names[IN_COPY], name) == 0 || strcmp(table->topic, name) == 0;
+    for (size_t i = 0; i < table->ancestors.count; i++) {
+        if (name_is(table->ancestors.items[i], name)) {
+            return true;
+        }
+    }
+    return name_is(table->name, name) || strcmp(table->sql_names[IN_COPY], name) == 0 ||
+           strcmp(table->topic, name) == 0;
 }
 
 bool compare_list(struct compare *compare, struct err *err)

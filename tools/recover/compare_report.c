@@ -172,6 +172,13 @@ static void report_details(const struct compare *compare, const struct diff_tabl
     if (table_is_refused(compare, table) || (compare->is_repair && differs)) {
         report_repair(compare, table);
     }
+    if (table->placement.size > 0 && verdict_of(table) == VERDICT_DIFFERS) {
+        char *line = mem_print("BEGIN; %sCOMMIT;", table->placement.at);
+
+        puts("To give the copy the source's partitions, run this there:");
+        report_print(line);
+        free(line);
+    }
     if (table->comparison.advice.size > 0) {
         char *all = mem_text(table->comparison.advice.at);
 
@@ -305,6 +312,7 @@ static void json_table(const struct compare *compare, const struct diff_table *t
     json_member("error", table->err.kind == ERR_NONE ? NULL : table->err.text);
     json_member("columns_not_compared", table->comparison.left_out.at);
     json_member("statements", table->comparison.advice.at);
+    json_member("partition_statements", table->placement.at);
     printf(",\"rows\":%" PRId64 ",\"kept_changing\":%" PRId64 ",\"filtered\":%" PRId64, table->rows,
            table->changing, table->filtered);
     printf(",\"stale\":%" PRId64 ",\"one_sided\":%" PRId64, table->stale, table->one_sided);
