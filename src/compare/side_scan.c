@@ -40,8 +40,10 @@ char *side_scan_table(const struct side_scan *scan)
 }
 
 /* The hash of the columns [from, until): each column's hash is the seed of the next. That is
- * cheaper than one text of the whole row, which would have to be quoted. */
-static char *scan_hash(const struct side_scan *scan, size_t from, size_t until, const char *seed)
+ * cheaper than one text of the whole row, which would have to be quoted. IS NULL would
+ * also be true for a composite value whose fields are null. */
+static char *scan_hash_chain(const struct side_scan *scan, size_t from, size_t until,
+                             const char *seed)
 {
     char *hash = mem_text(seed);
 
@@ -56,12 +58,33 @@ static char *scan_hash(const struct side_scan *scan, size_t from, size_t until, 
                              before, form);
         } else {
             hash = mem_print("hashtextextended(coalesce(%s, '') COLLATE \"C\", %s # "
-                             "(t.%s IS NULL)::int)",
+                             "(t.%s IS NOT DISTINCT FROM NULL)::int)",
                              form, before, column->columns[scan->side]->sql_name);
         }
         free(before);
     }
     return hash;
+}
+
+/* A long chain would exceed the server's stack, so a wide row gets the hash of several. */
+static char *scan_hash(const struct side_scan *scan, size_t from, size_t until, const char *seed)
+{
+    enum { CHAIN_COLUMNS_MAX = 100 };
+    struct buffer sql = {0};
+
+    if (until - from <= CHAIN_COLUMNS_MAX) {
+        return scan_hash_chain(scan, from, until, seed);
+    }
+    strbuf_add(&sql, "%sconcat_ws(' '", scan->uses_md5 ? "('x' || left(md5(" : "hashtextextended(");
+    for (; from < until; from += CHAIN_COLUMNS_MAX) {
+        size_t end = from + CHAIN_COLUMNS_MAX;
+        char *chain = scan_hash_chain(scan, from, end < until ? end : until, seed);
+
+        strbuf_add(&sql, ", %s", chain);
+        free(chain);
+    }
+    strbuf_add(&sql, ")%s", scan->uses_md5 ? "), 16))::bit(64)::bigint" : ", 0)");
+    return strbuf_take(&sql);
 }
 
 char *side_scan_column_hash(const struct side_scan *scan, size_t column)
