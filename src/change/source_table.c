@@ -153,6 +153,7 @@ char *source_table_write(const struct source_table *source)
         yyjson_mut_obj_add_str(doc, root, texts[i][0], texts[i][1] != NULL ? texts[i][1] : "");
     }
     object_add_flag(doc, root, "has_schema", source->has_schema);
+    object_add_flag(doc, root, "shows_masks", source->shows_masks);
     object_add_flag(doc, root, "several_sources", source->has_several_sources);
     object_add_flag(doc, root, "shares_keys", source->shares_keys);
     object_add_flag(doc, root, "old_forms", source->keeps_old_forms);
@@ -235,6 +236,7 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .old_db = json_copy_text(yyjson_obj_get(root, "old_db")),
         .shares_keys = yyjson_is_true(yyjson_obj_get(root, "shares_keys")),
         .has_schema = yyjson_is_true(yyjson_obj_get(root, "has_schema")),
+        .shows_masks = yyjson_is_true(yyjson_obj_get(root, "shows_masks")),
         .has_several_sources = yyjson_is_true(yyjson_obj_get(root, "several_sources")),
         .keeps_old_forms = yyjson_is_true(yyjson_obj_get(root, "old_forms")),
         .lacks_soft_deletes = yyjson_is_true(yyjson_obj_get(root, "no_soft_deletes")),

@@ -54,6 +54,7 @@ struct source_table {
     char *prefix;                          /* its `name`, which is the connector's topic.prefix */
     char *old_db;                          /* before the database was renamed; "" = it never was */
     bool has_schema;                       /* without one, the fields are those that were seen */
+    bool shows_masks;                      /* the events' format would tell `is_masked` */
     bool has_several_sources;              /* events of other tables came in this topic, too */
     bool shares_keys;                      /* a sign has told that other topics may hit its rows */
     bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */

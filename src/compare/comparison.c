@@ -2,6 +2,7 @@
 
 #include "base/strbuf.h"
 #include "change/change.h"
+#include "config/config_format.h"
 #include "config/config_list.h"
 #include "table/row.h"
 
@@ -18,6 +19,7 @@ static bool column_is_enum(const struct comparison *comparison, enum table_side 
 
 static const char EXCLUDED[] = "excluded";
 static const char MASKED[] = "masked";
+static const char UNSENT[] = "in no event";
 
 /* Why no event brings the column's values; NULL = they do, as far as is known. */
 static const char *comparison_why_unsent(const struct comparison *comparison, const char *name)
@@ -38,16 +40,31 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
         return EXCLUDED;
     }
     if (field == NULL) {
-        return facts->source_table == NULL ? NULL : "in no event";
+        return facts->source_table == NULL ? NULL : UNSENT;
     }
     return field->is_masked ? MASKED : NULL;
 }
 
-static void comparison_leave_out(struct comparison *comparison, const char *name, const char *why)
+static void comparison_leave_out(struct comparison *comparison, const struct column_pair *pair,
+                                 const char *why)
 {
+    const char *name = pair->source->name;
+    bool holds_field = pair->copy != NULL && pair->copy->source == FROM_FIELD &&
+                       pair->copy->generation != GENERATED_STORED;
+
     strbuf_list(&comparison->left_out, ", ", "%s (%s)", name, why);
-    if (why != EXCLUDED && why != MASKED) {
-        strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    comparison->hides_values |= holds_field;
+    if (why == EXCLUDED || why == MASKED) {
+        return;
+    }
+    strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    if (holds_field && comparison->insert_refusal == NULL) {
+        comparison->insert_refusal = mem_print("a new row would lack %s (%s). %s. If its default "
+                                               "will do, add %s.%s to source.exclude.columns",
+                                               name, why,
+                                               why == UNSENT ? "Wait for the table's next event"
+                                                             : "Let Debezium take a new snapshot",
+                                               comparison->facts.name, name);
     }
 }
 
@@ -74,7 +91,7 @@ static void comparison_add(struct comparison *comparison, const struct column *s
         why = "the job fills it from the record";
     }
     if (why != NULL) {
-        comparison_leave_out(comparison, source->name, why);
+        comparison_leave_out(comparison, &pair, why);
         return;
     }
     pair.is_enum[IN_COPY] = column_is_enum(comparison, IN_COPY, pair.copy);
@@ -82,7 +99,7 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     if (!form_init(&comparison->columns[comparison->count], &pair)) {
         char *types = mem_print("%s, but %s in the copy", source->type, pair.copy->type);
 
-        comparison_leave_out(comparison, source->name, types);
+        comparison_leave_out(comparison, &pair, types);
         free(types);
         return;
     }
@@ -146,7 +163,7 @@ static char *comparison_match(const struct comparison *comparison, enum table_si
         strbuf_list(&match, " AND ", "(%s) COLLATE \"C\" %s %s", compared->forms[side],
                     is_indexed && probe == NULL ? "=" : "IS NOT DISTINCT FROM", form);
         if (probe != NULL) {
-            strbuf_add(&match, " AND t.%s = %s", column->sql_name, probe);
+            strbuf_add(&match, " AND t.%s %s %s", column->sql_name, column->equals, probe);
         }
         free(probe);
         free(form);
@@ -209,6 +226,17 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         comparison->has_masked_key |= why != NULL;
     }
     comparison_choose_key(comparison);
+    /* Without a key, the job finds a row by the texts of all its columns. */
+    for (size_t i = 0; comparison->key_count == 0 && i < comparison->count; i++) {
+        const struct column *column = comparison->columns[i].columns[IN_SOURCE];
+
+        if (comparison->columns[i].is_respelled && comparison->insert_refusal == NULL) {
+            comparison->insert_refusal =
+                mem_print("it has no key, and an event that spells %s otherwise would miss a new "
+                          "row. Give that column the type %s in the copy",
+                          column->name, column->type);
+        }
+    }
 }
 
 void comparison_deinit(struct comparison *comparison)
@@ -220,10 +248,29 @@ void comparison_deinit(struct comparison *comparison)
         form_deinit(&comparison->columns[i]);
     }
     free(comparison->columns);
+    free(comparison->insert_refusal);
     buffer_deinit(&comparison->left_out);
     buffer_deinit(&comparison->unproven);
     buffer_deinit(&comparison->advice);
     *comparison = (struct comparison){0};
+}
+
+/* ---- refusals ---- */
+
+/* Release 0.5 didn't note shows_masks. But only Connect's JSON has a schema in a plain value, and
+ * one mark proves that a format has marks. */
+static bool facts_show_masks(const struct comparison_facts *facts)
+{
+    const struct source_table *source = facts->source_table;
+    struct config_format format;
+    bool shows = source->shows_masks ||
+                 (source->has_schema && config_format_read(facts->config->value_format, &format) &&
+                  format.kind == FORMAT_PLAIN);
+
+    for (size_t i = 0; i < source->count; i++) {
+        shows |= source->fields[i].is_masked;
+    }
+    return shows;
 }
 
 const char *comparison_refusal(const struct comparison *comparison, bool deletes)
@@ -240,9 +287,13 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     if (facts->source_table->table[0] == '\0') {
         return "its events don't name their source";
     }
-    if (!facts->source_table->has_schema && facts->config->source_excluded == NULL) {
-        return "its events have no schema, so nothing tells which columns the connector masks. "
+    if (!facts_show_masks(facts) && facts->config->source_excluded == NULL) {
+        return "its events have no schema that tells which columns the connector masks. "
                "Name them in source.exclude.columns; if there are none, set it to nothing";
+    }
+    if (!facts_show_masks(facts) && facts->has_stray_exclusion) {
+        return "its events can't show masks, and an entry of source.exclude.columns matches "
+               "nothing. Correct that entry";
     }
     if (facts->source_table->keeps_old_forms) {
         return "it keeps its values in the forms of an earlier release";
@@ -269,4 +320,21 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
         return "a foreign key would cascade to other rows";
     }
     return NULL;
+}
+
+/* Without a key, a changed row is one that is missing and one that is surplus. */
+const char *comparison_refusal_of_surplus(const struct comparison *comparison, bool deletes,
+                                          bool has_missing)
+{
+    if (comparison->key_count > 0 || (!deletes && !has_missing)) {
+        return NULL;
+    }
+    if (comparison->hides_values) {
+        return "it has no key, and a deleted row would take the columns that aren't compared with "
+               "it. Empty the copy's table, and let Debezium take a new snapshot of it";
+    }
+    if (has_missing && comparison->insert_refusal != NULL) {
+        return comparison->insert_refusal;
+    }
+    return deletes ? NULL : "it has no key, so each changed row would be there twice. Add --delete";
 }

@@ -30,7 +30,8 @@ struct comparison_facts {
     const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];
-    bool encodings_differ; /* or they may */
+    bool has_stray_exclusion; /* an entry of source.exclude.columns matches nothing */
+    bool encodings_differ;    /* or they may */
 };
 
 struct comparison {
@@ -46,6 +47,9 @@ struct comparison {
     /* Those of `left_out` that are neither masked nor excluded, in the same form. Nobody has chosen
      * to leave them out, and they may differ. */
     struct buffer unproven;
+    /* Why `repair` must not insert a row, as a sentence; NULL = it may. */
+    char *insert_refusal;
+    bool hides_values; /* the copy has a column of `left_out` */
     bool has_masked_key;
 };
 
@@ -55,5 +59,9 @@ void comparison_deinit(struct comparison *comparison); /* accepts zero */
 /* Why `repair` must not write to the table, as a sentence about "it"; NULL = it may. `deletes`:
  * surplus rows would be deleted. */
 const char *comparison_refusal(const struct comparison *comparison, bool deletes);
+
+/* As comparison_refusal, once it is known that the copy has surplus rows. */
+const char *comparison_refusal_of_surplus(const struct comparison *comparison, bool deletes,
+                                          bool has_missing);
 
 #endif

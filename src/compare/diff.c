@@ -349,7 +349,9 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
     struct comparison_facts facts = {.config = diff->config,
                                      .name = table->name,
                                      .ancestors = table->ancestors,
-                                     .source_table = table->source_table};
+                                     .source_table = table->source_table,
+                                     .has_stray_exclusion = diff->has_stray_exclusion,
+                                     .encodings_differ = diff->uses_md5};
 
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         if (!diff_describe_side(diff->servers[side], table->sql_names[side], &table->defs[side],

@@ -100,6 +100,7 @@ struct diff {
     struct postgres *servers[TABLE_SIDES];
     struct source_topics source_topics;
     bool uses_md5;
+    bool has_stray_exclusion;
     FILE *candidates; /* of all tables */
 };
 
@@ -123,6 +124,10 @@ bool diff_source_has_row(struct diff *diff, const char *row);
 /* Adds the offsets up to which the copy has the job's rows, whether it is shared or not. */
 MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,
                                  struct err *err);
+
+/* Before the first look. Gives the entries of source.exclude.columns that match no column, with
+ * commas between. With such an entry, tables whose events can't show masks aren't repaired. */
+MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer *strays, struct err *err);
 
 /* *has_candidates_out: the second look is needed. */
 MUST_CHECK bool diff_first_look(struct diff *diff, bool *has_candidates_out, struct err *err);

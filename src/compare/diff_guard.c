@@ -1,4 +1,5 @@
 /* Keeps `repair` from writes that nothing proves safe (V10, the newer row; V11, the right source).
+ * It also withholds a row that an event would write more fully (comparison.h).
  * A guard stands around a table's second look:
  *
  *     diff_guard_init ─► diff_guard_allows, for each row that differs ─► diff_guard_finish
@@ -11,6 +12,7 @@
 #include "postgres/postgres_query.h"
 
 #include "filling_jobs_sql.h"
+#include "stray_exclusions_sql.h"
 #include "unique_columns_sql.h"
 
 #include <inttypes.h>
@@ -60,6 +62,7 @@ bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct d
     if (!diff->options.is_for_repair || table->refusal != NULL) {
         return true;
     }
+    guard->insert_refusal = table->comparison.insert_refusal;
     ok = (diff->highest_xid == 0 || guard_find_newer_row(guard, diff, table, err)) &&
          (!diff->options.deletes || guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err));
     for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
@@ -101,9 +104,11 @@ bool diff_guard_allows(const struct diff_guard *guard, struct diff_table *table,
     bool is_early =
         guard->has_newer_row && (kind != DIFF_OTHER_VALUES ||
                                  guard_changes_unique(guard, &table->comparison, lookup, index));
+    bool is_withheld =
+        is_others || is_early || (kind == DIFF_MISSING && guard->insert_refusal != NULL);
 
-    table->withheld[kind] += is_others || is_early ? 1 : 0;
-    return !is_others && !is_early;
+    table->withheld[kind] += is_withheld ? 1 : 0;
+    return !is_withheld;
 }
 
 static void guard_withhold_all(struct diff_table *table)
@@ -118,6 +123,10 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
     int64_t lost = diff->options.deletes ? table->counts[DIFF_SURPLUS] : 0;
     int64_t kept = table->rows - table->counts[DIFF_MISSING];
 
+    if (table->refusal == NULL && table->counts[DIFF_SURPLUS] > 0) {
+        table->refusal = comparison_refusal_of_surplus(&table->comparison, diff->options.deletes,
+                                                       table->counts[DIFF_MISSING] > 0);
+    }
     if (table->refusal != NULL) {
         return;
     }
@@ -137,6 +146,9 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 "event proves that Debezium reads %s. Check source.database. If it is right, "
                 "repair this table once with --force",
                 lost, lost + kept, postgres_name(diff->servers[IN_SOURCE]));
+    } else if (table->withheld[DIFF_MISSING] > 0 && guard->insert_refusal != NULL) {
+        err_set(&table->err, ERR_DECISION, 0, "no row is inserted, since %s",
+                guard->insert_refusal);
     } else if (diff_total(table->withheld) > 0) {
         err_set(&table->err, ERR_TEMPORARY, 0,
                 "the source has rows that are newer than all events, so their events may be under "
@@ -158,4 +170,35 @@ bool diff_source_has_row(struct diff *diff, const char *row)
         return false;
     }
     return postgres_is_true(source, 0, 0);
+}
+
+bool diff_check_exclusions(struct diff *diff, struct buffer *strays, struct err *err)
+{
+    struct postgres *source = diff->servers[IN_SOURCE];
+    struct buffer given = {0};
+    char *setting;
+    bool ok;
+
+    if (diff->config->source_excluded == NULL) {
+        return true;
+    }
+    if (!diff_reach(diff, err)) {
+        return false;
+    }
+    setting = postgres_quote_text(diff->config->source_excluded);
+    strbuf_add(&given, "%s, '{0", setting);
+    for (size_t i = 0; i < diff->count; i++) {
+        strbuf_add(&given, ",%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
+    }
+    strbuf_add(&given, "}'");
+    ok = postgres_run(source, postgres_query(STRAY_EXCLUSIONS_SQL, ":given", given.at), err);
+    buffer_deinit(&given);
+    free(setting);
+    if (!ok) {
+        diff_disconnect(diff);
+        return diff_wrap_error(IN_SOURCE, err);
+    }
+    strbuf_add(strays, "%s", postgres_text(source, 0, 0));
+    diff->has_stray_exclusion = strays->size > 0;
+    return true;
 }

@@ -150,6 +150,7 @@ void lookup_columns(const struct lookup *lookup, size_t index, char *differs, si
 
 /* Zero allows all rows. */
 struct diff_guard {
+    const char *insert_refusal; /* the comparison's, for a repair */
     bool has_newer_row;
     struct strlist unique_columns; /* the copy's, if there is a newer row */
     char *other_job;               /* that fills the table, quoted for SQL; NULL = none */

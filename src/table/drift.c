@@ -113,6 +113,7 @@ static struct source_table source_of_event(const struct change *change,
         .table = mem_text(valid_or_empty(origin->table)),
         .prefix = mem_text(valid_or_empty(origin->prefix)),
         .has_schema = row->type != NULL,
+        .shows_masks = row->type != NULL && row->type->shows_masks,
     };
     yyjson_obj_iter key = yyjson_obj_iter_with(change->key.json);
     yyjson_obj_iter fields = yyjson_obj_iter_with(row->type == NULL ? row->json : NULL);

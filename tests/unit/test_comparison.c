@@ -63,6 +63,7 @@ static struct scene *scene_new(const char *source, const char *copy, const char 
     struct comparison_facts facts = {.config = &scene->config, .name = "public.t"};
 
     scene->config.table.key = TABLE_KEY_KEY;
+    scene->config.value_format = "plain";
     scene->config.source_excluded = excluded;
     if (json != NULL) {
         assert_true(source_table_read(json, &scene->source_table));
@@ -228,6 +229,25 @@ static void repair_refuses_by_what_the_source_table_says(void **state)
     }
 }
 
+static void a_note_of_0_5_tells_of_masks_only_for_json_or_with_a_mark(void **state)
+{
+    static const char *const CASES[][2] = {
+        {JSON("", ID_AND_V), "source.exclude.columns"},
+        {JSON("", ID_AND_V ",{\"name\":\"m\",\"masked\":true}"), NULL},
+        {JSON("\"shows_masks\":true,", ID_AND_V), NULL},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        struct scene *scene = scene_new("*id integer", "*id integer", CASES[i][0], NULL);
+
+        assert_refusal(scene, false, NULL);
+        scene->config.value_format = "registry";
+        assert_refusal(scene, false, CASES[i][1]);
+        scene_free(scene);
+    }
+}
+
 static void a_cascade_is_refused_only_if_it_would_fire(void **state)
 {
     struct scene *hard = scene_new("*id integer", "*id integer", JSON("", ID_AND_V), NULL);
@@ -252,6 +272,7 @@ int main(void)
         cmocka_unit_test(each_column_that_is_left_out_has_its_reason),
         cmocka_unit_test(the_key_has_the_columns_of_both_tables_keys),
         cmocka_unit_test(repair_refuses_by_what_the_source_table_says),
+        cmocka_unit_test(a_note_of_0_5_tells_of_masks_only_for_json_or_with_a_mark),
         cmocka_unit_test(a_cascade_is_refused_only_if_it_would_fire),
     };
 

@@ -182,6 +182,20 @@ static bool compare_count_records(struct compare *compare, int sign, struct err 
     return true;
 }
 
+static bool compare_check_exclusions(struct compare *compare, struct err *err)
+{
+    struct buffer strays = {0};
+    bool ok = diff_check_exclusions(compare->diff, &strays, err);
+
+    if (strays.size > 0) {
+        fprintf(stderr,
+                "warning: in source.exclude.columns, these match no column of a source table: %s\n",
+                strays.at);
+    }
+    buffer_deinit(&strays);
+    return ok;
+}
+
 bool compare_judge(struct compare *compare, struct err *err)
 {
     bool has_candidates = false;
@@ -189,6 +203,7 @@ bool compare_judge(struct compare *compare, struct err *err)
     compare->told_ms = clock_monotonic_ms();
     compare->diff->is_caught_up = false;
     if (!compare_check_slot(compare, err) || !compare_count_records(compare, -1, err) ||
+        !compare_check_exclusions(compare, err) ||
         !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }

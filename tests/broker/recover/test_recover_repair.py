@@ -48,8 +48,10 @@ def test_it_brings_nothing_that_the_connector_keeps_back(drift):
     drift.set(source__exclude__columns="public.other.v, Public.T.mail")
     drift.run_job()
     drift.copy.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'x', mail = 'hashed'")
+    assert "would lack pin (in no event)" in drift.ask("repair", "--yes", code=77)["t"]["error"]
+    drift.set(source__exclude__columns="public.t.pin, public.t.mail")
     found = drift.ask("repair", "--yes", code=0)["t"]
-    assert found["columns_not_compared"] == "iban (masked), pin (in no event), mail (excluded), extra (not in the copy)"
+    assert found["columns_not_compared"] == "iban (masked), pin (excluded), mail (excluded), extra (not in the copy)"
     assert found["statements"] == 'ALTER TABLE t ADD "extra" text;\n'
     assert rows(drift.copy) == [(1, "a", "*1*", None, "hashed"), (2, "b", None, None, None)]
 
