@@ -26,9 +26,9 @@
 
 /* Two processes may create a table at the same moment, and IF NOT EXISTS doesn't prevent that
  * race. So this comes before all DDL. Readers queue up behind DDL that waits for a table's lock, so
- * it doesn't wait long. */
+ * it doesn't wait long. But autovacuum gives way only after deadlock_timeout, 1 s by default. */
 #define POSTGRES_CREATE_LOCK                                                                       \
-    "SELECT pg_advisory_xact_lock(hashtext('oncesink_job')); SET LOCAL lock_timeout = '1s'"
+    "SELECT pg_advisory_xact_lock(hashtext('oncesink_job')); SET LOCAL lock_timeout = '2s'"
 
 /* When a transaction began, by the server's clock. This identifies the transaction in
  * pg_stat_activity, also behind a pooler. */
