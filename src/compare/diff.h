@@ -118,7 +118,13 @@ MUST_CHECK bool diff_list_others(struct diff *diff, struct strlist *names, struc
 
 MUST_CHECK bool diff_ask_source(struct diff *diff, struct err *err);
 
-/* `row`: SQL, as "TABLE WHERE …". False also after an error. */
+struct change;
+
+/* SQL for the row with the event's key, and its txId as xmin. NULL = the event doesn't tell. The
+ * caller frees it. */
+char *diff_event_row(const struct change *change);
+
+/* `row`: of diff_event_row. False also after an error. */
 bool diff_source_has_row(struct diff *diff, const char *row);
 
 /* Adds the offsets up to which the copy has the job's rows, whether it is shared or not. */

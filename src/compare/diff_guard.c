@@ -9,13 +9,16 @@
 
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "change/change.h"
 #include "postgres/postgres_query.h"
+#include "table/target.h"
 
 #include "filling_jobs_sql.h"
 #include "stray_exclusions_sql.h"
 #include "unique_columns_sql.h"
 
 #include <inttypes.h>
+#include <yyjson.h>
 
 enum { SMALL_LOSS_ROWS = 100 };
 
@@ -130,7 +133,14 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
     if (table->refusal != NULL) {
         return;
     }
-    if (lost > 0 && guard->other_job != NULL) {
+    if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
+        guard_withhold_all(table);
+        err_set(&table->err, ERR_DECISION, 0,
+                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows, and no "
+                "event proves that Debezium reads %s. Check source.database. If it is right, "
+                "repair this table once with --force",
+                lost, lost + kept, postgres_name(diff->servers[IN_SOURCE]));
+    } else if (lost > 0 && guard->other_job != NULL) {
         if (table->comparison.key_count == 0) {
             guard_withhold_all(table); /* a changed row would be there twice */
         }
@@ -139,13 +149,6 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 "and its rows may go, run this in the copy: DELETE FROM oncesink_source WHERE job "
                 "= %s",
                 guard->other_job, guard->other_job);
-    } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
-        guard_withhold_all(table);
-        err_set(&table->err, ERR_DECISION, 0,
-                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows, and no "
-                "event proves that Debezium reads %s. Check source.database. If it is right, "
-                "repair this table once with --force",
-                lost, lost + kept, postgres_name(diff->servers[IN_SOURCE]));
     } else if (table->withheld[DIFF_MISSING] > 0 && guard->insert_refusal != NULL) {
         err_set(&table->err, ERR_DECISION, 0, "no row is inserted, since %s",
                 guard->insert_refusal);
@@ -156,6 +159,34 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 "connector has sent a later change. If you know that it has caught up, repair "
                 "once with --force");
     }
+}
+
+/* ---- an event's row ---- */
+
+char *diff_event_row(const struct change *change)
+{
+    const struct change_source *source = change_source(change);
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    struct buffer sql = {0};
+    char *table;
+
+    if (source->table == NULL || names.max == 0) {
+        return NULL;
+    }
+    table = target_name_in_database(source->schema, source->table);
+    strbuf_add(&sql, "%s WHERE xmin = '%" PRIu32 "'", table, source->xid);
+    free(table);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        yyjson_val *json = yyjson_obj_iter_get_val(name);
+        const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
+        char *column = strbuf_quote(change_json_name(name), '"');
+        char *value = text == NULL ? mem_text("NULL") : postgres_quote_text(text);
+
+        strbuf_add(&sql, " AND %s = %s", column, value);
+        free(column);
+        free(value);
+    }
+    return strbuf_take(&sql);
 }
 
 /* The query fails where an event has its key in another form than SQL, as with a date. */

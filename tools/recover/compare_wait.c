@@ -5,16 +5,13 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
-#include "base/strbuf.h"
 #include "change/change.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
-#include "table/target.h"
 
 #include <inttypes.h>
 #include <time.h>
-#include <yyjson.h>
 
 #define HEARTBEAT_TABLE "debezium_heartbeat"
 
@@ -177,35 +174,8 @@ struct proof {
 
     /* The latest event that has a log position. After a restore that isn't the highest one. */
     struct source_position latest; /* with its record's time */
-    char *latest_row;              /* of event_row */
+    char *latest_row;              /* of diff_event_row */
 };
-
-/* The row as the event has left it, for diff_source_has_row. NULL = the event doesn't tell. */
-static char *event_row(const struct change *change)
-{
-    const struct change_source *source = change_source(change);
-    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
-    struct buffer sql = {0};
-    char *table;
-
-    if (source->table == NULL || names.max == 0) {
-        return NULL;
-    }
-    table = target_name_in_database(source->schema, source->table);
-    strbuf_add(&sql, "%s WHERE xmin = '%" PRIu32 "'", table, source->xid);
-    free(table);
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        yyjson_val *json = yyjson_obj_iter_get_val(name);
-        const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
-        char *column = strbuf_quote(change_json_name(name), '"');
-        char *value = text == NULL ? mem_text("NULL") : postgres_quote_text(text);
-
-        strbuf_add(&sql, " AND %s = %s", column, value);
-        free(column);
-        free(value);
-    }
-    return strbuf_take(&sql);
-}
 
 static void proof_note(void *arg, struct survey_partition *partition, const struct change *change)
 {
@@ -223,7 +193,7 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
     if (at.order > 0 && !source_position_is_after(proof->latest, at)) {
         proof->latest = at;
         free(proof->latest_row);
-        proof->latest_row = event_row(change);
+        proof->latest_row = diff_event_row(change);
     }
     /* The time counts, too: an event from before a restore may have a higher position. */
     if (!change->is_snapshot_read && at.order >= proof->looked.lsn &&

@@ -112,10 +112,12 @@ def test_nothing_is_deleted_in_a_table_that_another_job_fills(drift):
     drift.run_job()
     drift.copy.run("UPDATE t SET id = 9 WHERE id = 3; INSERT INTO oncesink_source VALUES "
                    "('west', 'west.public.t', 'public.t', '{}'), ('east', 'east.public.t', 'east.t', '{}')")
-    error = drift.ask("repair", "--delete", "--yes", code=77)["t"]["error"]
-    assert ids(drift) == [1, 2, 3, 9]
+    drift.copy.run("INSERT INTO t SELECT generate_series(101, 200)")
+    assert drift.ask("repair", "--delete", "--yes", code=77)["t"]["inserted"] == 0     # the source may be wrong, too
+    error = drift.ask("repair", "--delete", "--yes", "--force", code=77)["t"]["error"]
+    assert ids(drift)[:4] == [1, 2, 3, 9]
     drift.copy.run(error.split("run this in the copy: ")[1])
-    assert drift.ask("repair", "--delete", "--yes", code=0)["t"]["deleted"] == 1
+    assert drift.ask("repair", "--delete", "--yes", "--force", code=0)["t"]["deleted"] == 101
 
 
 def test_compare_refuses_another_database_and_the_copy_s_standby(drift):
