@@ -19,6 +19,7 @@ def first_row(database, path):
 
 def test_each_file_runs_in_psql(database):
     database.run(ORDERS)
+    database.run("CREATE TABLE oncesink_source AS SELECT 'shop' AS job, 'orders' AS copy")
     paths = [*SRC.glob("postgres/*.sql"), *SRC.glob("compare/*.sql")]
     assert paths
     for path in paths:
