@@ -39,8 +39,8 @@ enum verdict verdict_of_row(const struct changed_row *row)
     if (row->kind == DIFF_EQUAL) {
         return row->has_new_records ? VERDICT_EQUAL : VERDICT_UNPROVEN;
     }
-    /* An absent row has no xmin, so the job may have inserted and deleted it. */
-    if (row->kind == DIFF_MISSING && (row->has_new_records || row->has_row_filter)) {
+    /* If events flow, that of the last change may be under way, and brings the whole row. */
+    if (row->has_new_records || (row->kind == DIFF_MISSING && row->has_row_filter)) {
         return VERDICT_UNPROVEN;
     }
     return row->is_caught_up && row->has_key ? VERDICT_DIFFERS : VERDICT_UNPROVEN;

@@ -16,6 +16,8 @@ static void a_row_that_changes_only_in_the_source_differs_only_with_proof(void *
     assert_int_equal(verdict_of_row(&row), VERDICT_UNPROVEN);
     row.is_caught_up = true;
     assert_int_equal(verdict_of_row(&row), VERDICT_DIFFERS);
+    row.has_new_records = true;
+    assert_int_equal(verdict_of_row(&row), VERDICT_UNPROVEN);
     row.has_changed[IN_COPY] = true;
     assert_int_equal(verdict_of_row(&row), VERDICT_EQUAL);
     row.has_changed[IN_SOURCE] = false;

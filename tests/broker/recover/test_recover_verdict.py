@@ -75,7 +75,7 @@ def test_rows_that_change_only_in_the_source_are_not_equal(drift):
     comparing = drift.start_held("compare", "--json")
     drift.source.run("UPDATE frozen SET v = 'd'; UPDATE queue SET id = 4 WHERE id = 3; UPDATE busy SET v = 'd'")
     drift.run_job()
-    found = {table["table"]: (table["kept_changing"], table.get("verdict")) for table in drift.finish(comparing).json()["tables"]}
+    found = {table["table"]: (table["kept_changing"], table["verdict"]) for table in drift.finish(comparing).json()["tables"]}
     assert [found[f"public.{table}"] for table in ("frozen", "queue", "busy")] == [(2, "unproven"), (1, "unproven"), (2, "equal")]
 
 
