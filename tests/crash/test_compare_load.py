@@ -2,27 +2,37 @@
 
 CI: 5,000 accounts, 2 runs of compare, and 2 kills each of the job and of repair. ONCESINK_FULL=1: 100,000 accounts, 20
 runs, 20 kills each, and the kills with three members, too. ONCESINK_SEED=N draws the same changes and moments again.
+
+The last test pauses the connector, and has partitions and tables without a key. CI: the rounds of FIRST_ROUNDS. With
+ONCESINK_FULL=1 random rounds follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
 """
 
+import collections
 import contextlib
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import time
 
 import pytest
 
-from copies import EQUAL_S_MAX, await_equal
+from campaign import MINUTES, new_seed
+from copies import EQUAL_S_MAX, GUIDE, await_equal, guide_connector, guide_reader, whole_database
+from debezium import Capture, Connect
+from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
 from full import FULL
 from kafka import die_with_parent
+from manual import blocks
 from pgbench import initialize, load
 from postgres_tables import LONG
-from service import REPORTS, SLOWNESS, program
+from recover import recover
+from service import REPORTS, SLOWNESS, Service, program
 from shared_sql import Crew, holders
 from sql_case import decoded
-from verdicts import Rows, compare
+from verdicts import RUN_S_MAX, Rows, compare
 
 ACCOUNTS, RUNS, KILLS = (100_000, 20, 20) if FULL else (5000, 2, 2)
 BUSY = ACCOUNTS - 1000      # the load leaves the accounts above this one alone
@@ -133,6 +143,13 @@ class Scene:
         self.capture.catch_up()
         await_equal(self.service, self.source, self.copy)
         self.assert_running()
+
+
+@pytest.fixture(scope="module")
+def connect(topics):
+    """It stores its offsets often, so that a slot soon tells what Kafka has."""
+    with Connect(topics, ["postgres"], settings={"offset.flush.interval.ms": 500}) as running:
+        yield running
 
 
 @pytest.fixture
@@ -264,3 +281,155 @@ def test_migrations_and_kills_leave_a_copy_that_equals_its_source(scene):
     for service in scene.services:
         service.stop()
     print(f"members: {len(scene.services)}; {len(met)} kills each of the job and of repair, {sum(met)} while repair wrote")
+
+
+# ── a connector that pauses ──
+
+# A round lets the copy drift, changes the source, and runs compare and repair while those changes are under way.
+Round = collections.namedtuple("Round", "drift is_paused changes options")
+DRIFTS = [None, "damage", "damage", "new column", "new month", "dropped month"]
+FIRST_ROUNDS = [Round(None, True, CHANGES, []), Round(None, True, DELETES, ["--delete"]),
+                Round("new month", False, [], ["--delete"]), Round("damage", False, [], ["--delete"])]
+RANDOM_ROUNDS = 15      # for each source
+UNPROVEN = 3
+WAITS_S = [1, 2, 4, 8, 16, 32, 64]
+OUTCOMES = ["compare: 0", "compare: 2", "repairs of wrong rows in a pause", "rows repaired"]
+
+
+def draw_round(draw):
+    changes = draw.choices(draw.choice([CHANGES, CHANGES, DELETES]), k=draw.choice([0, 1, 5, 30]))
+    options = draw.choice([[], ["--delete"], ["--delete"], ["--delete", "--table", draw.choice(list(KEYS))]])
+    return Round(draw.choice(DRIFTS), draw.random() < 0.4, changes, options)
+
+
+class PausingScene(Scene):
+    """The guide's connector, heartbeat, job and reader. With an odd seed, a partition's events have the root's topic."""
+
+    def __init__(self, connect, source, copy, folder, seed, counts):
+        name, draw = source.name, random.Random(seed)
+        self.counts, self.is_via_root, self.is_paused = counts, seed % 2 == 1, False
+        source.run("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC")
+        self.tables = Tables(source, copy, draw, folder / f"{name}.txt")
+        table, settings = blocks(GUIDE, "The heartbeat")[:2]
+        source.run(f"{table} CREATE PUBLICATION {name} FOR ALL TABLES WITH (publish_via_partition_root = {self.is_via_root})")
+        capture = Capture(connect, name, source, settings={
+            **guide_connector(name, source), **dict(re.findall(r"^(\S+) += (.+)$", settings, re.M)),
+            "heartbeat.interval.ms": 500, "slot.name": name, "publication.name": name})
+        excluded = [f"{root}_{month}" for root in ROOTS for month in self.tables.months] if self.is_via_root else ROOTS
+        service = Service(folder / name, {
+            **whole_database(connect.topics.bootstrap, name, copy), **guide_reader(name, source),
+            "input.topics.exclude": ",".join(f"{name}.public.{table}" for table in excluded),
+            "topics.refresh.interval.ms": 1000, "batch.interval.ms": 200})
+        super().__init__(source, copy, capture, service, draw)
+
+    def close(self):
+        self.service.close()
+        self.capture.close()
+        self.source.await_rows(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{self.source.name}'", [(False,)])
+        self.source.run(f"SELECT pg_drop_replication_slot('{self.source.name}')")
+
+    def pause(self, is_paused):
+        connect, path = self.capture.connect, f"/connectors/{self.capture.prefix}"
+        verb, state = ("pause", "PAUSED") if is_paused else ("resume", "RUNNING")
+        connect.ask("PUT", f"{path}/{verb}")
+        connect.await_true(lambda: connect.ask("GET", f"{path}/status")[1]["tasks"][0]["state"] == state, state)
+        self.is_paused = is_paused
+
+    def catch_up(self):
+        """Connect confirms a position only when Kafka has all events before it, and the heartbeat moves it on."""
+        (lsn,), = self.source.rows("SELECT pg_current_wal_lsn()")
+        self.await_true("Kafka has all events", lambda: self.source.rows(
+            f"SELECT FROM pg_replication_slots WHERE slot_name = '{self.source.name}' AND confirmed_flush_lsn > '{lsn}'"))
+        excluded = self.service.settings["input.topics.exclude"].split(",")
+        ends = collections.Counter({topic: each["0"] for topic, each in self.capture.ends().items() if topic not in excluded})
+        self.await_true("the job has written them", lambda: ends <= collections.Counter(
+            dict(self.service.rows("SELECT topic, next_offset FROM oncesink_lag"))))
+
+    def ask(self, command, *options, again=(75,), waits_s=WAITS_S):
+        """(the exit code, the tables' answers). A busy machine may need a longer --wait for an answer, but not for safety."""
+        for wait_s in waits_s:
+            answer = recover(command, self.service.file, "--json", "--wait", wait_s, *options, timeout_s=RUN_S_MAX)
+            tables = answer.json().get("tables", []) if answer.text else []
+            self.tables.say(f"-- {command} --wait {wait_s} {' '.join(options)}: exit {answer.code}\n{answer.complaint}",
+                            *(str({name: value for name, value in table.items() if value}) for table in tables))
+            self.assert_running()
+            assert answer.code in (0, 2, UNPROVEN, 75, 77) and not REPORTS.search(answer.complaint), answer
+            self.counts[f"{command}{' in a pause' * self.is_paused}: {answer.code}"] += 1
+            if self.is_paused or answer.code not in again:
+                return answer.code, tables
+        raise AssertionError(f"the connector runs, but {command} can't tell: {answer}")
+
+    def play(self, round_):
+        tables = self.tables
+        tables.say(f"\n-- a round with {round_.drift}{', paused' * round_.is_paused}")
+        if round_.drift == "new month":     # an event of the root needs its partition in the copy
+            month = tables.add_month(in_copy=self.is_via_root)
+            self.catch_up()
+        elif round_.drift == "dropped month":
+            month = tables.drop_month()
+            self.catch_up()
+        elif round_.drift == "new column":
+            tables.add_column()
+        elif round_.drift == "damage":
+            tables.damage()
+        drift = tables.wrong()
+        self.pause(round_.is_paused)
+
+        tables.change(round_.changes)
+        is_hasty = round_.is_paused and (not FULL or self.draw.random() < 0.7)     # else it waits long for the heartbeat
+        code, said = self.ask("compare", "--strict", waits_s=[0] if is_hasty else WAITS_S)
+        if round_.changes and not round_.is_paused:
+            self.catch_up()
+        found = tables.wrong()
+        assert code != 2 or drift or round_.is_paused or round_.changes, "compare raises a false alarm"
+        equal = {table["table"].removeprefix("public.") for table in said if table["verdict"] == "equal"}
+        assert code != 0 or not found, f"compare ends with 0, but rows are wrong: {found}"
+        assert not equal & found.keys(), f"compare calls {equal} equal, but rows are wrong: {found}"
+
+        if not round_.is_paused:
+            tables.change(round_.changes)
+        self.ask("repair", "--yes", *round_.options)
+        if round_.is_paused:
+            assert tables.wrong() <= found, "repair has left more wrong rows than it found"
+            self.counts["repairs of wrong rows in a pause"] += bool(found)
+            self.pause(False)
+            found = drift   # the events mend the others
+        self.catch_up()
+        left = tables.wrong()
+        assert left <= found, f"after repair and all events, more rows are wrong: {left}; before: {found}"
+        if not round_.changes:
+            self.counts["rows repaired"] += sum(found[table] - left[table] for table in KEYS)
+        if round_.drift == "new month" and not self.is_via_root:
+            tables.attach(month)
+        if round_.drift == "dropped month" and not self.is_via_root:
+            tables.drop(self.copy, month)
+        self.counts["rounds"] += 1
+
+    def run(self, rounds):
+        self.capture.await_marks()
+        self.service.start()
+        self.catch_up()
+        assert not self.tables.wrong()
+        for round_ in rounds:
+            self.play(round_)
+        if self.tables.wrong():
+            self.tables.change(CHANGES)     # repair fills a new column only after an event that has it
+            self.catch_up()
+            self.ask("repair", "--yes", "--delete")
+        assert not self.tables.wrong(), "repair can't make the copy equal"
+        assert self.ask("compare", "--strict", again=(75, UNPROVEN))[0] == 0, "the copy is equal, but compare doesn't say so"
+        self.service.stop()
+
+
+def test_equal_is_true_and_repair_does_no_harm_though_the_connector_pauses(connect, logical_postgres, postgres, tmp_path):
+    seed, counts = new_seed(), collections.Counter()
+    until = time.monotonic() + 60 * MINUTES
+    while not counts or FULL and time.monotonic() < until:
+        print(f"\nONCESINK_SEED={seed}; its story is {tmp_path}/pauses{seed}.txt", flush=True)
+        source, copy = (server.create(f"pauses{seed}") for server in (logical_postgres, postgres))
+        with contextlib.closing(PausingScene(connect, source, copy, tmp_path, seed, counts)) as scene:
+            scene.run([*FIRST_ROUNDS, *(draw_round(scene.draw) for _ in range(RANDOM_ROUNDS if FULL else 0))])
+        print(f"so far: {dict(sorted(counts.items()))}", flush=True)
+        connect.topics("delete_topics", topics=list(scene.capture.ends()))
+        seed += 1
+    assert all(counts[outcome] for outcome in OUTCOMES), f"not each of {OUTCOMES} was seen"
