@@ -67,6 +67,8 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
         /* Pairs aren't known before the sort: assume that this record has one. */
         .is_paired = table_run->order == NULL ||
                      (table_run->is_paired != NULL && table_run->is_paired[record]),
+        .may_alter =
+            table_run->targets->config->table.alter_columns && !topic->target->alter.was_refused,
         .is_matched = is_matched,
     };
 

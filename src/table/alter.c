@@ -28,8 +28,10 @@ void alter_reset(struct alter *alter)
         alteration_deinit(&alter->items[i]);
     }
     free(alter->items);
-    *alter = (struct alter){
-        .settings = alter->settings, .given_up = alter->given_up, .told = alter->told};
+    *alter = (struct alter){.settings = alter->settings,
+                            .was_refused = alter->was_refused,
+                            .given_up = alter->given_up,
+                            .told = alter->told};
 }
 
 void alter_deinit(struct alter *alter)
@@ -96,7 +98,8 @@ static void alter_add_type(struct alter *alter, const struct table_def *def,
 
 /* ---- types ---- */
 
-/* With more digits, an event would no longer find a row whose key was rounded. */
+/* With more digits, an event would no longer find a row whose key was rounded. Without a key,
+ * all columns find the row. */
 static bool column_may_gain_digits(const struct table_def *def, const struct column *column)
 {
     for (size_t i = 0; i < def->key_count; i++) {
@@ -104,7 +107,7 @@ static bool column_may_gain_digits(const struct table_def *def, const struct col
             return false;
         }
     }
-    return !column->is_domain && !def->dialect->is_ledger;
+    return def->key_count > 0 && !column->is_domain && !def->dialect->is_ledger;
 }
 
 /* A new column for such a field would be of the column's kind. */
@@ -428,6 +431,7 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
                    const char *why)
 {
     if (why != NULL) {
+        alter->was_refused = true;
         log_warning("output.alter.columns: %s stays as it is, and may refuse rows or cut their "
                     "values: %s. Remove that cause, then run: %s",
                     def->name, why, item->statement);

@@ -42,6 +42,7 @@ struct alter {
     size_t count;
     bool is_due;      /* output.alter.columns should run some of them */
     bool has_changed; /* an item was added; the caller clears it */
+    bool was_refused; /* the database has refused a statement since the start */
 
     /* Private to alter.c. */
     uintptr_t checked_schema;

@@ -29,6 +29,7 @@ struct row_source {
     bool is_retry;                        /* the record was set aside earlier */
     const struct source_table *table;     /* what the topic's events have told; NULL = nothing */
     bool is_paired;  /* it is one half of a change of a key; the batch has both, the delete first */
+    bool may_alter;  /* output.alter.columns is on, and none of its statements was refused */
     bool is_matched; /* row_match_usual has just returned true for this record */
 };
 

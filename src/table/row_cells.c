@@ -193,7 +193,7 @@ static bool row_builder_drops_not_null(const struct row_builder *builder,
 {
     const struct source_field *field;
 
-    if (!builder->source->settings->alter_columns || builder->source->table == NULL) {
+    if (!builder->source->may_alter || builder->source->table == NULL) {
         return false;
     }
     field = source_table_field(builder->source->table, column->name);

@@ -54,8 +54,10 @@ static const char *statements_after(struct event_case event)
         alter_add_key(&alter, def, change);
     }
     alter_check_types(&alter, def, change, &drift.source);
-    if (row_make(&row, def, &(struct row_source){.settings = &settings, .table = &drift.source},
-                 change)) {
+    if (row_make(
+            &row, def,
+            &(struct row_source){.settings = &settings, .table = &drift.source, .may_alter = true},
+            change)) {
         alter_check_values(&alter, def, change, &row);
     }
     row_deinit(&row);

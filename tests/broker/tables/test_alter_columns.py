@@ -84,6 +84,29 @@ def test_both_ways_out_that_a_refusal_names_work(new_job, database, way):
     assert rows(database) == [(1, 5_000_000_000, "longer")]
 
 
+@pytest.mark.parametrize("is_owner", [True, False])
+def test_a_null_becomes_the_default_only_if_not_null_cannot_be_dropped(new_job, database, name, is_owner):
+    job = new_job("v int NOT NULL DEFAULT 7", **ALTER)
+    if not is_owner:
+        database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT ALL ON t TO {name}; GRANT ALL ON SCHEMA public TO {name}")
+        job.service.settings["output.database"] = database.address_for(f"{name}:p")
+    job.feed(Table(v=required(INT)).event(1, 1), Table(v=INT).event(2, 2))
+    job.until_end()
+    job.feed(Table(v=INT).event(3, None))
+    job.until_end()
+    assert rows(database)[2] == (3, None if is_owner else 7)
+    assert set(statements(job)) == (set() if is_owner else {'ALTER TABLE t ALTER "v" DROP NOT NULL'})
+
+
+def test_a_time_in_a_table_without_a_key_gets_only_the_statement(new_job, database):
+    database.run("CREATE TABLE t (id int, v timestamptz(0))")
+    job = new_job(None, **ALTER)
+    job.feed((None, Table(v=INSTANT).event(1, "1970-01-01T10:00:00.1Z")[1]))
+    job.until_end()
+    assert job.service.log().count('ALTER TABLE t ALTER "v" TYPE timestamp with time zone') == 1
+    assert database.rows(TYPES) == [("timestamp(0) with time zone",)]
+
+
 def test_a_column_under_a_view_gets_one_warning(new_job, database):
     job = new_job("v int, w int", **ALTER, **{"batch.max.records": 2})
     database.run("CREATE VIEW report AS SELECT v FROM t")
