@@ -28,6 +28,7 @@
 /* A partition, or a root. */
 struct partition {
     int64_t id, parent_id;
+    bool is_readable;
     const char *schema, *name, *sql_name;
     const char *key;         /* what it is partitioned by; "" = it has the rows itself */
     const char *new_columns; /* that a migration has added, each between slashes */
@@ -61,7 +62,7 @@ static struct partition *partitions_find(const struct partitions *all, enum tabl
 
 static bool partitions_read(struct partitions *all, enum table_side side, struct err *err)
 {
-    enum { ID, PARENT, FIRST_TEXT };
+    enum { ID, PARENT, IS_READABLE, FIRST_TEXT };
     struct postgres *postgres = all->diff->servers[side];
 
     if (!postgres_run(postgres, mem_print("SET LOCAL jit = off; %s", PARTITIONS_SQL), err)) {
@@ -76,6 +77,7 @@ static bool partitions_read(struct partitions *all, enum table_side side, struct
 
         part->id = postgres_number(postgres, row, ID);
         part->parent_id = postgres_number(postgres, row, PARENT);
+        part->is_readable = postgres_is_true(postgres, row, IS_READABLE);
         for (int i = 0; i < (int)COUNT(texts); i++) {
             const char *text = postgres_text(postgres, row, FIRST_TEXT + i);
 
@@ -198,17 +200,20 @@ static bool partition_is_filled(const struct partitions *all, const struct parti
 
 /* ---- what the events of other partitions tell ---- */
 
-/* A migration changes all partitions, but last year's get no event that would show it. Only new
- * columns count: the connector may leave an old one out of this partition on purpose. */
+/* A migration changes all partitions, but last year's get no event that would show it. A column
+ * must be new in both: the connector may leave an old one out of this partition on purpose. */
 static void partition_learn_fields(const struct partition *part, struct source_table *own,
-                                   size_t own_count, const struct source_table *other)
+                                   size_t own_count, const struct partition *sibling)
 {
+    const struct source_table *other = sibling->table->source_table;
+
     for (size_t i = 0; i < other->count; i++) {
         const struct source_field *field = &other->fields[i];
         const struct source_field *known = source_table_field(own, field->name);
         char *listed = known == NULL ? mem_print("/%s/", field->name) : NULL;
 
-        if (listed != NULL && strstr(part->new_columns, listed) != NULL) {
+        if (listed != NULL && strstr(part->new_columns, listed) != NULL &&
+            (field->is_masked || strstr(sibling->new_columns, listed) != NULL)) {
             own->fields = mem_grow(own->fields, own->count + 1, sizeof(*own->fields));
             own->fields[own->count] = *field;
             own->fields[own->count].labels = NULL;
@@ -246,7 +251,7 @@ static void partition_learn(const struct partitions *all, const struct partition
             continue;
         }
         if (own != NULL && own->has_schema == other->has_schema && part->new_columns[0] != '\0') {
-            partition_learn_fields(part, own, own_count, other);
+            partition_learn_fields(part, own, own_count, sibling);
         } else if (!partition_has_topic(all, part) &&
                    (table->source_table == NULL ||
                     source_count_clear(other) < source_count_clear(table->source_table))) {
@@ -322,7 +327,9 @@ static bool partition_add_detach(const struct partitions *all, const struct part
     bool is_due = part->table->relations[IN_SOURCE].id != 0;
     bool ok = true;
 
-    if (!is_due) {
+    if (!is_due && !part->is_readable) {
+        part->table->is_chosen = true; /* and unproven, since the source has no such table */
+    } else if (!is_due) {
         ok = partitions_ask(all, IN_COPY, mem_print("SELECT EXISTS (TABLE %s), ''", part->sql_name),
                             &answers, err);
         is_due = ok && answers.items[0][0] == 't';
@@ -401,8 +408,9 @@ static bool partitions_compare(const struct partitions *all, enum table_side sid
             const struct partition *copy = partition_in(all, IN_COPY, part);
 
             partition_learn(all, part);
-            part->table->is_chosen |=
-                part->table->source_table != NULL && copy != NULL && copy->parent != NULL;
+            part->table->is_chosen |= part->table->source_table != NULL && copy != NULL &&
+                                      copy->parent != NULL && copy->is_readable &&
+                                      part->is_readable;
         }
         if (is_outside && (part->key[0] == '\0' || partition_has_topic(all, part)) &&
             !partition_advise(all, side, part, err)) {

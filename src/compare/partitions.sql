@@ -4,6 +4,7 @@
 --     psql -f partitions.sql
 SELECT c.oid AS id,
        (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid AND relispartition) AS parent,
+       has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AS is_readable,
        nspname,
        relname,
        format('%I.%I', nspname, relname) AS sql_name,
@@ -12,11 +13,12 @@ SELECT c.oid AS id,
                                         ORDER BY 1))
         FROM pg_partitioned_table WHERE partrelid = c.oid
        ) AS key,
-       -- Columns that a later transaction has defined than the table's oldest one.
+       -- The columns behind the last one that the table's oldest transaction has defined.
        (SELECT string_agg('/' || attname || '/', '')
-        FROM (SELECT attname, age(xmin) < max(age(xmin)) OVER () AS is_newer
+        FROM (SELECT attname, attnum > first_value(attnum)
+                                       OVER (ORDER BY age(xmin) DESC, attnum DESC) AS is_new
               FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0) a
-        WHERE is_newer
+        WHERE is_new
        ) AS new_columns
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE (relkind = 'p' OR (relispartition AND relkind IN ('r', 'f'))) AND relpersistence <> 't'

@@ -65,9 +65,16 @@ def test_an_excluded_column_of_the_root_is_excluded_in_its_partitions(parted):
 def test_what_one_partition_hides_is_not_repaired_from_the_events_of_another(parted):
     fill(parted, excluded=["v"])
     for database in parted.source, parted.copy:
-        database.run("ALTER TABLE t ADD iban text, ADD more text")
+        database.run("ALTER TABLE t ALTER v SET DEFAULT '', ADD iban text, ADD more text")
     parted.source.run("UPDATE t SET iban = 'secret', more = 'm'")
     parted.send("t2", masked=["iban"])
     parted.run_job()
     parted.ask("repair", "--yes", code=0)
     assert parted.copy.rows("SELECT v, iban, more FROM t1") == [(None, None, "m")]
+
+
+def test_a_partition_without_a_topic_needs_no_grant(parted, name):
+    fill(parted)
+    parted.source.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT SELECT ON t1, t2 TO {name}")
+    parted.set(source__database=parted.source.address_for(f"{name}:p"))
+    assert parted.ask("compare", code=0)["t3"]["verdict"] == "unproven"
