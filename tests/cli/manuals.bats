@@ -47,6 +47,9 @@ setup() {
             while IFS= read -r needed; do
                 grep -q "^${needed%% *} " example.conf || echo "$needed" >>example.conf
             done < <(
+                if grep -q '^input\.topics\.exclude ' example.conf; then
+                    echo 'input.topics = ^shop.*'
+                fi
                 cat job.conf
                 # These lines are for the job of the Debezium guide.
                 if grep -qE '^(source\.database|output\.alter\.columns) ' example.conf; then
