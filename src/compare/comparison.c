@@ -58,6 +58,9 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
         return;
     }
     strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    if (why == UNSENT && pair->source->generation == GENERATED_STORED) {
+        return; /* PostgreSQL's log lacks it, so an event's row would, too */
+    }
     if (holds_field && comparison->insert_refusal == NULL) {
         comparison->insert_refusal = mem_print("a new row would lack %s (%s). %s. If its default "
                                                "will do, add %s.%s to source.exclude.columns",

@@ -138,6 +138,8 @@ CREATED = {     # the source's type: two values
     "circle": ("<(0.1,-1e7),0>", "<(1,2),3>"),
     "price": ("(€,12.50)", "(,)"),
     "price[]": ('{"(EUR,1)"}', "{}"),
+}
+OF_EXTENSIONS = {
     "geometry": ("POINT(1 2)", "SRID=3857;LINESTRING Z (0 0 1, 1 1 2)"),
     "geography": ("POINT(10.75 59.91)", "SRID=4269;POINT(1 2)"),
     "vector": ("[1,0.1,-3]", "[1e-7]"),
@@ -146,14 +148,17 @@ CREATED = {     # the source's type: two values
 
 
 @pytest.mark.parametrize("decimals", ["double", "string"])
-def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, name, new_capture, new_copy, decimals):
-    """Behind a real Debezium. The copy's database has none of the extensions."""
-    monkeypatch.setenv("ONCESINK_POSTGRES", "postgis")
+def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, name, new_capture, new_copy, full, decimals):
+    """Behind a real Debezium. The copy's database has none of the extensions. Only the full size has PostGIS and pgvector."""
+    types = {**CREATED, **OF_EXTENSIONS} if full else CREATED
+    if full:
+        monkeypatch.setenv("ONCESINK_POSTGRES", "postgis")
     with Postgres(**LOGICAL) as server:
         source = server.create(f"{name}-source")
-        source.run("CREATE EXTENSION hstore; CREATE EXTENSION postgis; CREATE EXTENSION vector; CREATE TYPE price AS (a text, b numeric);"
-                   "CREATE TABLE t (id int PRIMARY KEY" + "".join(f', "{kind}" {kind}' for kind in CREATED) + "); INSERT INTO t VALUES (2);"
-                   + "".join(f"INSERT INTO t VALUES {(i, *(values[i] for values in CREATED.values()))};" for i in range(2)))
+        source.run("CREATE EXTENSION postgis; CREATE EXTENSION vector;" * full +
+                   "CREATE EXTENSION hstore; CREATE TYPE price AS (a text, b numeric);"
+                   "CREATE TABLE t (id int PRIMARY KEY" + "".join(f', "{kind}" {kind}' for kind in types) + "); INSERT INTO t VALUES (2);"
+                   + "".join(f"INSERT INTO t VALUES {(i, *(values[i] for values in types.values()))};" for i in range(2)))
         copy = new_copy(**{"input.topics.exclude": f"^.*{MARK}", "output.create.tables": "true", "source.database": source.address})
         new_capture(source, {"include.unknown.datatypes": "true", "table.exclude.list": "public.spatial_ref_sys",
                              "decimal.handling.mode": decimals}).catch_up()
@@ -167,5 +172,5 @@ def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, n
         copy.target.run("""UPDATE t SET tstzrange = '["2026-01-01 13:45:00.5+05:45",infinity)' WHERE id = 0""")     # another zone of Debezium
         ask("compare")
         copy.target.run("DELETE FROM t WHERE id = 0; UPDATE t SET id = 0 WHERE id = 1")
-        assert ask("repair", "--yes")["differ_in"] == list(CREATED)
+        assert ask("repair", "--yes")["differ_in"] == list(types)
         ask("compare")

@@ -167,9 +167,6 @@ NAMES = {table.name for table in postgres_tables.TABLES}
 
 # {table: (the column that compare leaves out, its reason)}, with the source's DDL and in tables that the job creates.
 LEFT_OUT = {"public.generated": ("up", "in no event")}
-LEFT_OUT_WHEN_CREATED = {**LEFT_OUT, "public.t_bit_1": ("v", "bit(1), but boolean in the copy"),
-                         "public.t_hstore": ("v", "hstore, but jsonb in the copy"),
-                         "public.t_tstzrange": ("v", "tstzrange, but text in the copy")}
 
 # {table: another text for the same value in its first row}. The tests' own comparison goes by the text.
 SAME_MEANING = {"public.t_json": '{"a":[1,2.50]}', "public.t_numeric_free": "3.141590",
@@ -192,26 +189,26 @@ def differing_tables(source, target, left_out):
     return differences(rows, texts_as(target, source.types()))
 
 
-def compare_and_repair(source, copy, left_out):
+def compare_and_repair(source, copy):
     """Both comparisons must name the same tables, and repair must mend them. Returns what compare has found."""
     found = compare(copy.service, "--wait", 0)
     assert found.compared() == NAMES and not found.where("kept_changing"), found
-    assert found.left_out() == {name: f"{column} ({reason})" for name, (column, reason) in left_out.items()}
-    assert set(found.differences()) == set(differing_tables(source, copy.target, left_out))
+    assert found.left_out() == {name: f"{column} ({reason})" for name, (column, reason) in LEFT_OUT.items()}
+    assert set(found.differences()) == set(differing_tables(source, copy.target, LEFT_OUT))
     repaired = repair(copy.service, "--wait", 0, "--delete")
     assert repaired.code == 0, repaired     # it refuses none of these tables
-    assert differing_tables(source, copy.target, left_out) == {}
+    assert differing_tables(source, copy.target, LEFT_OUT) == {}
     return found.differences()
 
 
-def assert_compare_and_repair_are_right(source, copy, left_out):
+def assert_compare_and_repair_are_right(source, copy):
     """First with what Debezium has lost. Most tables are equal then, so each is damaged, too."""
-    assert set(compare_and_repair(source, copy, left_out)) == set(postgres_tables.lost("default"))
+    assert set(compare_and_repair(source, copy)) == set(postgres_tables.lost("default"))
     copy.target.run(SWAP)
-    assert compare_and_repair(source, copy, left_out) == {
-        name: Rows(0, 0, differing=2) for name in NAMES - left_out.keys() if name.startswith("public.t_")}
+    assert compare_and_repair(source, copy) == {
+        name: Rows(0, 0, differing=2) for name in NAMES if name.startswith("public.t_")}
     copy.target.run(LOSE_A_ROW)
-    assert compare_and_repair(source, copy, left_out) == dict.fromkeys(NAMES, Rows(1, 0, 0))
+    assert compare_and_repair(source, copy) == dict.fromkeys(NAMES, Rows(1, 0, 0))
     assert compare(copy.service, "--wait", 0).differences() == {}
 
 
@@ -230,7 +227,7 @@ def copy_all_tables(source, new_capture, copy, form=None):
     copy.until_end()
     rows = source.texts()
     copy.assert_equal({table.name: rows[table.name] for table in tables}, postgres_tables.lost("default"))
-    assert_compare_and_repair_are_right(source, copy, LEFT_OUT)
+    assert_compare_and_repair_are_right(source, copy)
 
     copy.target.run("".join(f"UPDATE {name} SET v = {literal(text)} WHERE id = 1;" for name, text in SAME_MEANING.items()))
     assert set(differing_tables(source, copy.target, {})) == set(SAME_MEANING)
@@ -251,7 +248,7 @@ def test_all_types_and_events_arrive_as_json(source, new_capture, new_copy, topi
                    "output.create.tables": "true", "source.database": source.address})
     with contextlib.closing(copy.service):
         copy.until_end()
-        assert_compare_and_repair_are_right(source, copy, LEFT_OUT_WHEN_CREATED)
+        assert_compare_and_repair_are_right(source, copy)
 
 
 @in_full_size
