@@ -134,7 +134,8 @@ static bool partition_is_outside(const struct partitions *all, enum table_side s
     const struct partition *root = partition_root_in(all, side, part);
     const struct partition *same = partition_in(all, side, part);
 
-    return part->table != NULL && root != NULL && (same == NULL || same->root != root->root);
+    return part->parent != NULL && part->table != NULL && root != NULL &&
+           (same == NULL || same->root != root->root);
 }
 
 /* Adds a table for each partition of that side that has none. */
@@ -273,7 +274,11 @@ static bool partitions_ask(const struct partitions *all, enum table_side side, c
     for (int column = 0; ok && column < 2; column++) {
         strlist_add(answers, mem_text(postgres_text(postgres, 0, column)));
     }
-    return (ok && postgres_run(postgres, mem_text("COMMIT"), err)) || diff_wrap_error(side, err);
+    ok = ok && postgres_run(postgres, mem_text("COMMIT"), err);
+    if (!ok) {
+        diff_wrap_error(side, err);
+    }
+    return ok;
 }
 
 #define BOUND_SQL                                                                                  \
