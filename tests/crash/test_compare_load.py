@@ -9,6 +9,7 @@ ONCESINK_FULL=1 random rounds follow, and new sources with the next seeds, for 3
 
 import collections
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -290,7 +291,7 @@ Round = collections.namedtuple("Round", "drift is_paused changes options")
 DRIFTS = [None, "damage", "damage", "new column", "new month", "dropped month"]
 FIRST_ROUNDS = [Round(None, True, CHANGES, []), Round(None, True, DELETES, ["--delete"]),
                 Round("new month", False, [], ["--delete"]), Round("damage", False, [], ["--delete"])]
-RANDOM_ROUNDS = 15      # for each source
+RANDOM_ROUNDS = 20      # for each source
 UNPROVEN = 3
 WAITS_S = [1, 2, 4, 8, 16, 32, 64]
 OUTCOMES = ["compare: 0", "compare: 2", "repairs of wrong rows in a pause", "rows repaired"]
@@ -299,7 +300,7 @@ OUTCOMES = ["compare: 0", "compare: 2", "repairs of wrong rows in a pause", "row
 def draw_round(draw):
     changes = draw.choices(draw.choice([CHANGES, CHANGES, DELETES]), k=draw.choice([0, 1, 5, 30]))
     options = draw.choice([[], ["--delete"], ["--delete"], ["--delete", "--table", draw.choice(list(KEYS))]])
-    return Round(draw.choice(DRIFTS), draw.random() < 0.4, changes, options)
+    return Round(draw.choice(DRIFTS), draw.random() < 0.25, changes, options)
 
 
 class PausingScene(Scene):
@@ -423,12 +424,13 @@ class PausingScene(Scene):
 
 def test_equal_is_true_and_repair_does_no_harm_though_the_connector_pauses(connect, logical_postgres, postgres, tmp_path):
     seed, counts = new_seed(), collections.Counter()
-    until = time.monotonic() + 60 * MINUTES
-    while not counts or FULL and time.monotonic() < until:
+    until = time.monotonic() + (60 * MINUTES if FULL else 0)
+    while not counts or time.monotonic() < until:
         print(f"\nONCESINK_SEED={seed}; its story is {tmp_path}/pauses{seed}.txt", flush=True)
         source, copy = (server.create(f"pauses{seed}") for server in (logical_postgres, postgres))
         with contextlib.closing(PausingScene(connect, source, copy, tmp_path, seed, counts)) as scene:
-            scene.run([*FIRST_ROUNDS, *(draw_round(scene.draw) for _ in range(RANDOM_ROUNDS if FULL else 0))])
+            drawn = (draw_round(scene.draw) for _ in range(RANDOM_ROUNDS) if time.monotonic() < until)
+            scene.run(itertools.chain(FIRST_ROUNDS, drawn))
         print(f"so far: {dict(sorted(counts.items()))}", flush=True)
         connect.topics("delete_topics", topics=list(scene.capture.ends()))
         seed += 1
