@@ -96,6 +96,9 @@ MUST_CHECK bool diff_list_partitions(struct diff *diff, struct err *err);
  * several, one that the job would read. NULL = they suggest none. The caller frees it. */
 char *diff_topic_of(const struct diff *diff, const char *schema, const char *table);
 
+/* Makes a table without a topic unproven, and chooses it if a side may have rows. */
+MUST_CHECK bool diff_choose_other(struct diff *diff, struct diff_table *table, struct err *err);
+
 /* ---- diff_scan.c ---- */
 
 /* Sets `rows`, and adds to the list each row that differed. In a table without a key these have

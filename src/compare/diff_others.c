@@ -73,16 +73,13 @@ char *diff_topic_of(const struct diff *diff, const char *schema, const char *tab
 
 /* *has_rows_out: also if the table can't be read. That is no error, since the job doesn't fill
  * it. */
-static bool table_ask_rows(struct diff *diff, struct diff_table *table, enum table_side side,
+static bool table_ask_rows(struct diff *diff, const struct diff_table *table, enum table_side side,
                            bool *has_rows_out, struct err *err)
 {
     struct postgres *postgres = diff->servers[side];
-    struct relation *relation = &table->relations[side];
+    const struct relation *relation = &table->relations[side];
     struct err unread;
 
-    if (!relations_ask(postgres, &table->sql_names[side], 1, relation, err)) {
-        return diff_wrap_error(side, err);
-    }
     *has_rows_out = relation->id != 0;
     if (relation->id == 0) {
         return true;
@@ -99,11 +96,23 @@ static bool table_ask_rows(struct diff *diff, struct diff_table *table, enum tab
     return diff_reach(diff, err);
 }
 
+bool diff_choose_other(struct diff *diff, struct diff_table *table, struct err *err)
+{
+    table->source_table = NULL;
+    table->not_compared = "it has no topic. Let Debezium capture it, or put its topic's name into "
+                          "input.topics.exclude";
+    for (enum table_side side = 0; !table->is_chosen && side < TABLE_SIDES; side++) {
+        if (!table_ask_rows(diff, table, side, &table->is_chosen, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool diff_add_other(struct diff *diff, const char *schema, const char *name, struct err *err)
 {
     char *topic = diff_topic_of(diff, schema, name);
     struct diff_table *table;
-    bool has_rows = false;
 
     if (topic == NULL || !config_inputs_has(diff->config, topic)) {
         free(topic);
@@ -111,14 +120,11 @@ static bool diff_add_other(struct diff *diff, const char *schema, const char *na
     }
     table = diff_add_table(diff, topic, schema, name);
     free(topic);
-    table->not_compared = "it has no topic. Let Debezium capture it, or put its topic's name into "
-                          "input.topics.exclude";
-    for (enum table_side side = 0; !has_rows && side < TABLE_SIDES; side++) {
-        if (!table_ask_rows(diff, table, side, &has_rows, err)) {
-            return false;
-        }
+    table->is_chosen = false;
+    if (!diff_list_relations(diff, diff->count - 1, err) || !diff_choose_other(diff, table, err)) {
+        return false;
     }
-    if (!has_rows) {
+    if (!table->is_chosen) {
         diff_table_deinit(&diff->tables[--diff->count]);
     }
     return true;

@@ -5,6 +5,7 @@
  *     in the source      in the copy
  *     a partition        a partition             compared, also before its topic exists
  *     a partition        a table of its own      differs: ATTACH
+ *     a partition        nothing, and no topic   unproven, if it has rows
  *     a table of its own a partition             differs: DETACH
  *     nothing            a partition with rows   differs: DETACH
  *
@@ -420,6 +421,12 @@ static bool partitions_compare(const struct partitions *all, enum table_side sid
         if (is_outside && (part->key[0] == '\0' || partition_has_topic(all, part)) &&
             !partition_advise(all, side, part, err)) {
             return false;
+        }
+        if (side == IN_SOURCE && !part->table->is_chosen && partition_is_filled(all, part)) {
+            part->table->is_chosen = !part->is_readable;
+            if (!diff_choose_other(all->diff, part->table, err)) {
+                return false;
+            }
         }
     }
     return true;

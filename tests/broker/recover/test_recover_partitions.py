@@ -78,3 +78,12 @@ def test_a_partition_without_a_topic_needs_no_grant(parted, name):
     parted.source.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT SELECT ON t1, t2 TO {name}")
     parted.set(source__database=parted.source.address_for(f"{name}:p"))
     assert parted.ask("compare", code=0)["t3"]["verdict"] == "unproven"
+
+
+def test_a_root_is_unproven_while_a_partition_has_rows_but_no_topic_and_no_copy(parted):
+    fill(parted)
+    parted.source.run(partition(4))
+    parted.ask("compare", "--strict", "--table", "t", code=0)
+    parted.source.run("INSERT INTO t VALUES (40, 'd')")
+    for options in ["--table", "t"], []:
+        assert parted.ask("compare", "--strict", *options, code=3)["t4"]["verdict"] == "unproven"
