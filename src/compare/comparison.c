@@ -45,6 +45,16 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     return field->is_masked ? MASKED : NULL;
 }
 
+/* PostgreSQL keeps the source's column from Debezium. */
+static bool column_is_unpublished(const struct comparison *comparison, const struct column *column)
+{
+    const char *unlisted = comparison->facts.relations[IN_SOURCE]->unlisted;
+    size_t index = (size_t)(column - comparison->facts.defs[IN_SOURCE]->columns);
+
+    return column->generation == GENERATED_STORED ||
+           (index < strlen(unlisted) && unlisted[index] == 't');
+}
+
 static void comparison_leave_out(struct comparison *comparison, const struct column_pair *pair,
                                  const char *why)
 {
@@ -58,8 +68,8 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
         return;
     }
     strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
-    if (why == UNSENT && pair->source->generation == GENERATED_STORED) {
-        return; /* PostgreSQL's log lacks it, so an event's row would, too */
+    if (why == UNSENT && column_is_unpublished(comparison, pair->source)) {
+        return; /* an event's row would lack it, too */
     }
     if (holds_field && comparison->insert_refusal == NULL) {
         comparison->insert_refusal = mem_print("a new row would lack %s (%s). %s. If its default "

@@ -61,6 +61,7 @@ void relation_deinit(struct relation *relation)
 {
     free(relation->fingerprint);
     free(relation->enums);
+    free(relation->unlisted);
     free(relation->unfiltered_in);
     *relation = (struct relation){0};
 }
@@ -72,6 +73,7 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
         ID,
         FINGERPRINT,
         ENUMS,
+        UNLISTED,
         IS_TABLE,
         IS_PARTITIONED,
         TRIGGERS,
@@ -97,6 +99,7 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
             .id = postgres_number(postgres, row, ID),
             .fingerprint = mem_text(postgres_text(postgres, row, FINGERPRINT)),
             .enums = mem_text(postgres_text(postgres, row, ENUMS)),
+            .unlisted = mem_text(postgres_text(postgres, row, UNLISTED)),
             .is_table = postgres_is_true(postgres, row, IS_TABLE),
             .is_partitioned = postgres_is_true(postgres, row, IS_PARTITIONED),
             .has_triggers = postgres_is_true(postgres, row, TRIGGERS),

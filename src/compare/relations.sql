@@ -26,6 +26,14 @@ SELECT c.oid AS id,
         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
        ) AS enums,
+       -- The column prattrs is there from PostgreSQL 15 on.
+       (SELECT string_agg(left(EXISTS (
+                   SELECT FROM pg_publication_rel p
+                   WHERE prrelid = c.oid AND NOT nullif(to_jsonb(p) -> 'prattrs', 'null')
+                                                 @> to_jsonb(attnum))::text, 1), '' ORDER BY attnum)
+        FROM pg_attribute
+        WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+       ) AS unlisted,
        NOT EXISTS (SELECT FROM pg_class WHERE oid = ANY (tree) AND relkind NOT IN ('r', 'p')
        ) AS is_table,
        c.relkind = 'p' AS is_partitioned,

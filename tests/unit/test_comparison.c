@@ -71,7 +71,7 @@ static struct scene *scene_new(const char *source, const char *copy, const char 
     }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         facts.defs[side] = scene->defs[side] = def_of(side == IN_COPY ? copy : source);
-        scene->relations[side].enums = "";
+        scene->relations[side].enums = scene->relations[side].unlisted = "";
         facts.relations[side] = &scene->relations[side];
     }
     comparison_init(&scene->comparison, &facts);
