@@ -1,0 +1,79 @@
+#include "config/config_mapping.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/config_table.h"
+
+#include <string.h>
+
+struct strlist config_mapping_entries(const char *list)
+{
+    struct strlist entries = {0};
+
+    while (list != NULL) {
+        const char *begin = list;
+        const char *end = list + strcspn(list, ",");
+
+        list = *end == ',' ? end + 1 : NULL;
+        text_trim(&begin, &end);
+        strlist_add(&entries, mem_print("%.*s", (int)(end - begin), begin));
+    }
+    return entries;
+}
+
+const char *config_mapping_cut(char *entry)
+{
+    const char *colon = strrchr(entry, ':');
+    const char *begin = entry;
+    const char *end = colon;
+
+    if (colon == NULL) {
+        return NULL;
+    }
+    text_trim(&begin, &end);
+    entry[end - entry] = '\0';
+    return colon + 1 + strspn(colon + 1, " \t");
+}
+
+static bool check_entries(const struct config *config, const char *name, const char *list,
+                          struct err *err)
+{
+    struct strlist entries = config_mapping_entries(list);
+    bool is_rename = list == config->table.rename;
+    const char *why = NULL;
+
+    for (size_t i = 0; why == NULL && i < entries.count; i++) {
+        const struct strlist earlier = {.items = entries.items, .count = i};
+        char *entry = entries.items[i];
+        const char *column = is_rename ? config_mapping_cut(entry) : entry;
+
+        if (config->output_table == NULL) {
+            why = "needs output.table";
+        } else if (column == NULL || column[0] == '\0' || entry[0] == '\0') {
+            why = is_rename ? "must have FIELD:COLUMN, with commas between" : "has an empty entry";
+        } else if (strpbrk(entry, "*\\") != NULL) { /* as a name, it would exclude nothing */
+            why = "takes FIELD or TABLE.FIELD, and no patterns";
+        } else if (strlist_has(&earlier, entry)) {
+            why = "names a field twice";
+        }
+    }
+    strlist_deinit(&entries);
+    return why == NULL ||
+           err_set(err, ERR_SETTINGS, 0, "%s: %s %s", config_row_origin(config, name), name, why);
+}
+
+bool config_mapping_check(const struct config *config, struct err *err)
+{
+    const struct table_settings *table = &config->table;
+
+    if (table->key_fields != NULL && table->key != TABLE_KEY_KEY && table->key != TABLE_KEY_VALUE) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: output.table.key.fields needs output.table.key = key or value, which "
+                       "says where these fields are",
+                       config_row_origin(config, "output.table.key.fields"));
+    }
+    return check_entries(config, "output.table.rename", table->rename, err) &&
+           check_entries(config, "output.table.exclude", table->exclude, err) &&
+           check_entries(config, "output.table.include", table->include, err) &&
+           check_entries(config, "output.table.key.fields", table->key_fields, err);
+}

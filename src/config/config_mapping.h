@@ -1,0 +1,17 @@
+/* The lists of output.table.rename, exclude, include and key.fields, as texts. table/mapping.h says
+ * what their entries mean. Main thread. */
+#ifndef CONFIG_MAPPING_H
+#define CONFIG_MAPPING_H
+
+#include "config/config.h"
+
+/* The entries of a list, without blanks around them. Accepts NULL. */
+struct strlist config_mapping_entries(const char *list);
+
+/* Cuts an entry OLD:NEW down to OLD, and returns NEW. NULL: it has no colon. */
+const char *config_mapping_cut(char *entry);
+
+/* For config_finish. */
+MUST_CHECK bool config_mapping_check(const struct config *config, struct err *err);
+
+#endif

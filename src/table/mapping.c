@@ -1,0 +1,159 @@
+#include "table/mapping.h"
+
+#include "base/mem.h"
+#include "config/config_mapping.h"
+
+#include <ctype.h>
+#include <string.h>
+
+bool mapping_is_set(const struct table_settings *settings)
+{
+    return settings->names != TABLE_NAMES_EXACT || settings->rename != NULL ||
+           settings->exclude != NULL || settings->include != NULL || settings->key_fields != NULL;
+}
+
+/* ---- names ---- */
+
+/* As in firstName, line2Text and HTTPServer. `at` isn't the first letter. */
+static bool letter_begins_word(const unsigned char *at)
+{
+    return isupper(at[0]) && (islower(at[-1]) || isdigit(at[-1]) || at[-1] > 127 ||
+                              (isupper(at[-1]) && islower(at[1])));
+}
+
+char *mapping_name(enum table_names_setting names, const char *name)
+{
+    const unsigned char *letters = (const unsigned char *)name;
+    char *spelled = mem_zero(2 * strlen(name) + 1);
+    char *next = spelled;
+
+    for (size_t i = 0; letters[i] != '\0'; i++) {
+        if (names == TABLE_NAMES_SNAKE && i > 0 && letter_begins_word(&letters[i])) {
+            *next++ = '_';
+        }
+        *next++ = (char)(names == TABLE_NAMES_EXACT ? letters[i] : tolower(letters[i]));
+    }
+    return spelled;
+}
+
+char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic)
+{
+    char *spelled = mapping_name(names, topic);
+    char *whole = mem_text(spelled);
+    char *rest;
+    char *table;
+
+    for (char *dot = whole; names != TABLE_NAMES_EXACT && (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '_';
+    }
+    rest = config_topic_name(pattern, whole);
+    table = config_table_name(rest, spelled);
+    free(rest);
+    free(whole);
+    free(spelled);
+    return table;
+}
+
+/* ---- entries ---- */
+
+/* The FIELD of an entry whose TABLE is `name`, or its end behind a dot; else NULL. */
+static const char *entry_behind(const char *entry, const char *name)
+{
+    for (;;) {
+        size_t size = strlen(name);
+
+        if (strncmp(entry, name, size) == 0 && entry[size] == '.') {
+            return entry + size + 1;
+        }
+        name = strchr(name, '.');
+        if (name == NULL) {
+            return NULL;
+        }
+        name++;
+    }
+}
+
+/* The entry without its TABLE, if that is the topic's; else the whole entry. */
+static const char *entry_field(const struct config *config, const char *topic, const char *entry)
+{
+    char *table = mapping_table(config->table.names, config->output_table, topic);
+    const char *field = entry_behind(entry, topic);
+
+    if (field == NULL) {
+        field = entry_behind(entry, table);
+    }
+    free(table);
+    return field != NULL ? field : entry;
+}
+
+/* A field's own name may have a dot, too. */
+static bool entry_names(const struct config *config, const char *topic, const char *entry,
+                        const char *field)
+{
+    return strstr(entry, field) != NULL &&
+           (strcmp(entry, field) == 0 || strcmp(entry_field(config, topic, entry), field) == 0);
+}
+
+static bool list_names(const struct config *config, const char *topic, const char *list,
+                       const char *field)
+{
+    struct strlist entries = config_mapping_entries(list);
+    bool is_named = false;
+
+    for (size_t i = 0; !is_named && i < entries.count; i++) {
+        is_named = entry_names(config, topic, entries.items[i], field);
+    }
+    strlist_deinit(&entries);
+    return is_named;
+}
+
+/* ---- fields ---- */
+
+char *mapping_column(const struct config *config, const char *topic, const char *field)
+{
+    struct strlist entries = config_mapping_entries(config->table.rename);
+    const char *renamed = NULL;
+    size_t longest = 0;
+    char *column;
+
+    for (size_t i = 0; i < entries.count; i++) {
+        char *entry = entries.items[i];
+        const char *name = config_mapping_cut(entry);
+
+        if (strlen(entry) > longest && entry_names(config, topic, entry, field)) {
+            longest = strlen(entry);
+            renamed = name;
+        }
+    }
+    column = renamed != NULL ? mem_text(renamed) : mapping_name(config->table.names, field);
+    strlist_deinit(&entries);
+    return column;
+}
+
+bool mapping_excludes(const struct config *config, const char *topic, const char *field)
+{
+    const struct table_settings *settings = &config->table;
+
+    return list_names(config, topic, settings->exclude, field) ||
+           (settings->include != NULL && !list_names(config, topic, settings->include, field));
+}
+
+struct strlist mapping_key_fields(const struct config *config, const char *topic)
+{
+    struct strlist entries = config_mapping_entries(config->table.key_fields);
+    struct strlist own = {0};
+    struct strlist common = {0};
+
+    for (size_t i = 0; i < entries.count; i++) {
+        const char *field = entry_field(config, topic, entries.items[i]);
+
+        if (field != entries.items[i]) {
+            strlist_add(&own, mem_text(field));
+        } else if (strchr(field, '.') == NULL) {
+            strlist_add(&common, mem_text(field));
+        }
+    }
+    strlist_deinit(&entries);
+    strlist_deinit(own.count > 0 ? &common : &own);
+    return own.count > 0 ? own : common;
+}

@@ -1,0 +1,33 @@
+/* The *mapping* turns a topic and its fields into a table and its columns: output.table.names,
+ * rename, exclude, include and key.fields.
+ *
+ * An entry of these lists is FIELD or TABLE.FIELD, as the records spell them. TABLE is the topic's
+ * name or the name of the table that it fills, or the end of either behind a dot. An entry with a
+ * table wins over one without.
+ *
+ * Of `config`, only output_table and table are read. The functions parse the lists, so don't call
+ * them for each record. The caller frees what they return. Any thread. */
+#ifndef MAPPING_H
+#define MAPPING_H
+
+#include "config/config.h"
+
+/* False: each field has the column of its own name. */
+bool mapping_is_set(const struct table_settings *settings);
+
+/* The name as output.table.names spells it. Only ASCII letters change, as in PostgreSQL. */
+char *mapping_name(enum table_names_setting names, const char *name);
+
+/* As config_table_name, for output.table or a part of it. What the pattern spells out stays. */
+char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic);
+
+/* The name of the field's column, also if the field is excluded. It isn't truncated. */
+char *mapping_column(const struct config *config, const char *topic, const char *field);
+
+/* True: `exclude` names the field, or `include` doesn't. */
+bool mapping_excludes(const struct config *config, const char *topic, const char *field);
+
+/* The fields that output.table.key.fields names for the topic; there may be none. */
+struct strlist mapping_key_fields(const struct config *config, const char *topic);
+
+#endif
