@@ -16,7 +16,6 @@ First each set of tables has four runs that aren't counted, as the broker compil
 
 Rate and CPU time count from the first row in a table to the last one. The CPU times show who holds the rate; that of
 the bench is for its proxy and its looks at the tables. Memory is the sink's peak. Exit 1 when a goal is missed.
-The row `jdbc` needs `tools/setup bench`.
 """
 
 import argparse

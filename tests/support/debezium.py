@@ -31,7 +31,7 @@ MARK = "debezium_mark"  # a table in each source. It tells how far Debezium has 
 
 # The target of tools/setup that fetches each profile of debezium-pom.xml.
 TARGETS = {"worker": "test", "postgres": "test", "registry": "test", "mariadb": "full", "avro": "full",
-           "mysql": "record", "jdbc": "bench"}
+           "mysql": "record", "jdbc": "test"}
 
 JSON_CONVERTER = "org.apache.kafka.connect.json.JsonConverter"
 AVRO_CONVERTER = "io.apicurio.registry.utils.converter.AvroConverter"
