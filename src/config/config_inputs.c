@@ -4,7 +4,6 @@
 #include "base/text.h"
 #include "config/config_list.h"
 
-#include <regex.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,7 +29,7 @@ static const char *posix_class(const char *at, bool in_brackets)
 
 /* People write \d for a digit and [\w-] for a letter, as nearly everywhere. For POSIX the first is
  * the letter d, and the second a backslash or a w. */
-static int compile(const char *pattern, regex_t *regex_out)
+int config_inputs_compile(const char *pattern, int flags, regex_t *regex_out)
 {
     char *posix = mem_zero(strlen(pattern) * strlen("[:alnum:]_") + 1);
     const char *bracket = NULL; /* behind the one that is open */
@@ -51,7 +50,7 @@ static int compile(const char *pattern, regex_t *regex_out)
         to = class != NULL ? stpcpy(to, class) : mempcpy(to, at, size);
         at += size;
     }
-    code = regcomp(regex_out, posix, REG_EXTENDED | REG_NOSUB);
+    code = regcomp(regex_out, posix, REG_EXTENDED | flags);
     free(posix);
     return code;
 }
@@ -61,7 +60,7 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
     char shown[TEXT_SHOWN_SIZE];
     char why[TEXT_SHOWN_SIZE];
     regex_t regex;
-    int code = compile(pattern, &regex);
+    int code = config_inputs_compile(pattern, REG_NOSUB, &regex);
 
     if (code == 0) {
         regfree(&regex);
@@ -98,7 +97,7 @@ static void mark(const struct strlist *entries, const struct strlist *topics, bo
         bool is_pattern = entry[0] == '^';
         regex_t regex;
 
-        if (is_pattern && compile(entry, &regex) != 0) {
+        if (is_pattern && config_inputs_compile(entry, REG_NOSUB, &regex) != 0) {
             continue; /* it was checked when it was read */
         }
         for (size_t t = 0; t < topics->count; t++) {

@@ -1,0 +1,65 @@
+/* A JDBC sink while connect.c translates it: its settings, and what has become of them.
+ * Main thread. */
+#ifndef SINK_H
+#define SINK_H
+
+#include "base/buffer.h"
+#include "config/config.h"
+#include "connect/connect_file.h"
+#include "connect/connect_table.h"
+
+#define SINK_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+enum sink_kind { SINK_BOTH, SINK_CONFLUENT, SINK_DEBEZIUM };
+
+struct sink {
+    const char *path;
+    struct connect_file file;
+    enum sink_kind kind;
+    struct connect_table table;
+    struct strlist renames; /* of ReplaceField: an old name, then its new one */
+    struct buffer excluded; /* the fields of all lists that exclude some */
+    bool replaces_fields, is_flattened, drops_deletes, marks_deletes; /* by its transforms */
+
+    struct config *config; /* checks each of our values */
+    struct strlist lines, notes, refused;
+    struct buffer todo;
+    struct strlist texts; /* of sink_keep */
+};
+
+void sink_deinit(struct sink *sink);
+
+/* Takes the text, which may be NULL, and returns it. It lasts until sink_deinit. */
+char *sink_keep(struct sink *sink, char *text);
+
+/* The next item of a list, trimmed; NULL = there is none. */
+char *sink_item(struct sink *sink, const char **at, const char *separator);
+
+/* A name of a table or column, as the database gets it. */
+char *sink_fold(const struct sink *sink, char *name);
+
+/* What the user must add or know. */
+void sink_note(struct sink *sink, const char *note);
+void sink_ask_secret(struct sink *sink, const char *ours);
+
+/* Their setting `name` has no translation. Only its first reason is kept. */
+void sink_refuse(struct sink *sink, const char *name, const char *reason);
+
+/* Sets `ours`, for their setting `from`. */
+void sink_set(struct sink *sink, const char *from, const char *ours, const char *value);
+
+/* Marks their setting as translated, and returns its value; "" = it isn't set. */
+const char *sink_take(struct sink *sink, const char *name);
+
+/* Looks the setting's value up in `words`, as in connect_names.h. An entry " =OURS" is the default.
+ * A value without an entry is refused, and gives "". */
+const char *sink_word(struct sink *sink, const char *name, const char *words);
+bool sink_is_on(struct sink *sink, const char *name);
+
+/* This sink's name of a setting. */
+const char *sink_either(const struct sink *sink, const char *confluent, const char *debezium);
+
+/* Prints notes, settings and refusals. Fails as connect_translate does. */
+MUST_CHECK bool sink_print(struct sink *sink, FILE *out, struct err *err);
+
+#endif
