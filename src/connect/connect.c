@@ -191,9 +191,9 @@ static void translate_replace_field(struct sink *sink, const char *alias)
         sink_set(sink, from, "output.table.rename", list.at);
     }
     if (!sink->is_flattened && sink->kind == SINK_DEBEZIUM) {
-        sink_note(
-            sink,
-            "ReplaceField doesn't reach the row inside a change event, but the job's settings do");
+        sink_refuse(sink, transform_setting(sink, alias, "type"),
+                    "its translation is right only for flat records; in a change event it doesn't "
+                    "reach the row");
     }
     sink->replaces_fields = true;
     free(list.at);
@@ -348,8 +348,9 @@ static void translate_deletes(struct sink *sink)
     if (deletes) {
         sink_set(sink, FROM, "output.table.deletes", "apply");
         if (sink->marks_deletes) {
-            sink_note(sink,
-                      "The job doesn't fill the column __deleted: give it the default 'false'");
+            sink_refuse(
+                sink, FROM,
+                "a job that deletes leaves __deleted empty; give that column the default 'false'");
         }
     } else if (sink->marks_deletes) {
         sink_set(sink, FROM, "output.table.deletes", "mark");
