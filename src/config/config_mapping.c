@@ -62,6 +62,37 @@ static bool check_entries(const struct config *config, const char *name, const c
            err_set(err, ERR_SETTINGS, 0, "%s: %s %s", config_row_origin(config, name), name, why);
 }
 
+static bool check_deletes(const struct config *config, struct err *err)
+{
+    const struct table_settings *table = &config->table;
+    const char *column = table->deleted_column;
+    const char *other = NULL;
+
+    if (column != NULL && table->deletes != TABLE_DELETES_MARK) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: output.table.deleted.column needs output.table.deletes = mark",
+                       config_row_origin(config, "output.table.deleted.column"));
+    }
+    if (column != NULL && table->version != NULL && strcmp(column, table->version) == 0) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s: output.table.deleted.column can't be the column of output.table.version",
+            config_row_origin(config, "output.table.deleted.column"));
+    }
+    if (table->version != NULL) {
+        other = "output.table.version";
+    } else if (table->deletes == TABLE_DELETES_MARK) {
+        other = "output.table.deletes = mark";
+    } else if (config->source_database != NULL) {
+        other = "source.database";
+    }
+    return table->upsert != TABLE_UPSERT_IGNORE || other == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s: output.table.upsert = ignore can't go with %s, since no row is ever "
+                   "updated. Leave one of them out",
+                   config_row_origin(config, "output.table.upsert"), other);
+}
+
 bool config_mapping_check(const struct config *config, struct err *err)
 {
     const struct table_settings *table = &config->table;
@@ -72,7 +103,8 @@ bool config_mapping_check(const struct config *config, struct err *err)
                        "says where these fields are",
                        config_row_origin(config, "output.table.key.fields"));
     }
-    return check_entries(config, "output.table.rename", table->rename, err) &&
+    return check_deletes(config, err) &&
+           check_entries(config, "output.table.rename", table->rename, err) &&
            check_entries(config, "output.table.exclude", table->exclude, err) &&
            check_entries(config, "output.table.include", table->include, err) &&
            check_entries(config, "output.table.key.fields", table->key_fields, err);

@@ -106,8 +106,14 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
                                   const struct change *change)
 {
     const struct row *row = &table_run->row;
+    const struct table_settings *settings = &table_run->targets->config->table;
 
-    if (!table_run->targets->config->table.create_columns || !compat_opens_envelopes(target->def)) {
+    if (settings->deletes == TABLE_DELETES_MARK && target->def->parts[FROM_DELETED] == NULL) {
+        /* target_check has found that the column may be added. */
+        (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (!settings->create_columns || !compat_opens_envelopes(target->def)) {
         return;
     }
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {

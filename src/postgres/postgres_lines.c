@@ -104,7 +104,8 @@ static bool writer_find_wider_key(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    if (def->order != ORDER_FREE || !def->takes_copy || !def->shows_xmin) {
+    if (def->order != ORDER_FREE || !def->takes_copy || !def->shows_xmin ||
+        writer->from->rows->conflict == ROWS_FIRST_STAYS) {
         return false;
     }
     for (struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
@@ -147,10 +148,11 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
     for (size_t i = 0; i < writer->width; i++) {
         const char *name = rows->columns[i];
         struct column *column = table_def_column(writer->def, name, strlen(name), i);
-        bool is_key = rows->roles != NULL && rows->roles[i] == ROWS_KEY;
+        enum rows_role role = rows->roles != NULL ? (enum rows_role)rows->roles[i] : ROWS_VALUE;
+        bool is_key = role == ROWS_KEY;
 
         /* A table that follows a topic gets only the columns that it still has. */
-        if (column == NULL && (is_key || !rows_have_op_column(rows))) {
+        if (column == NULL && (is_key || role == ROWS_MARK || !rows_have_op_column(rows))) {
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writer->def->name, name);
         }
@@ -159,11 +161,13 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         writer->maps[i].skips_coercion = column == NULL || !coerce_applies_to(column);
         has_key |= is_key;
         has_column |= column != NULL;
-        if (column != NULL && column->source != FROM_FIELD && rows_have_op_column(rows) &&
-            (rows->roles == NULL || rows->roles[i] != ROWS_FIELD)) {
-            writer->guard.parts[column->source] = column;
+        if (column != NULL && role != ROWS_FIELD) {
+            writer->maps[i].source = role == ROWS_MARK ? FROM_DELETED : column->source;
         }
-        if (rows->roles != NULL && rows->roles[i] == ROWS_VERSION) {
+        if (writer->maps[i].source != FROM_FIELD && rows_have_op_column(rows)) {
+            writer->guard.parts[writer->maps[i].source] = column;
+        }
+        if (role == ROWS_VERSION) {
             writer->guard.version = column;
         }
     }
@@ -353,7 +357,8 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
         planned->key.at = arena_copy(&writer->keys, writer->unescaped.at, writer->unescaped.size);
         planned->key.size = (int64_t)writer->unescaped.size;
     }
-    planned->has_rank &= !writer->guard.is_retry;
+    planned->has_rank &=
+        !writer->guard.is_retry && writer->from->rows->conflict != ROWS_FIRST_STAYS;
     planned->erases =
         is_plain_delete && !writer->guard.is_retry && writer->guard.parts[FROM_DELETED] == NULL;
     planned->statement = STATEMENT_WRITE;
@@ -514,7 +519,8 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
 bool postgres_writer_send(struct postgres_writer *writer, enum statement statement, struct err *err)
 {
     struct arrays *arrays = &writer->arrays;
-    size_t count = postgres_writer_array_count(writer) * (statement == STATEMENT_MOVE ? 2 : 1);
+    size_t count = postgres_writer_array_count(writer) *
+                   (statement == STATEMENT_MOVE || statement == STATEMENT_FREE_KEY ? 2 : 1);
 
     assert(statement < STATEMENTS);
     if (writer->statements[statement] == NULL) {

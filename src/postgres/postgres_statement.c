@@ -22,6 +22,7 @@ struct lists {
     struct buffer excluded, updates, equal, deleted, filled, copied, from_copy;
     struct buffer same_wider_key; /* same_key, and the columns that widen it */
     bool overrides;               /* an identity gets values */
+    bool may_update;
 };
 
 /* `at`: the number in the value's name, as in c1. For an `interval day`, 3 is three days. A cast
@@ -84,7 +85,7 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
         value = mem_print("s.%s", name);
     }
     strbuf_list(&lists->values, ", ", "%s", value);
-    if (column->generation != GENERATED_ALWAYS) { /* it can't be updated */
+    if (lists->may_update && column->generation != GENERATED_ALWAYS) {
         strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         strbuf_list(&lists->from_copy, ", ", "%s = s.%s", name, name);
         if (map->is_kept) {
@@ -96,9 +97,9 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
             strbuf_list(&lists->updates, ", ", "%s = %s", name, value);
         }
     }
-    if (column->source == FROM_FIELD) {
+    if (map->source == FROM_FIELD) {
         lists_add_equal(lists, column, at);
-    } else if (column->source != FROM_KEY && column->source != FROM_VALUE) {
+    } else if (map->source != FROM_KEY && map->source != FROM_VALUE) {
         strbuf_list(&lists->deleted, ", ", "%s = s.%s", name, name);
     }
     free(value);
@@ -106,7 +107,7 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
 
 static void lists_init(struct lists *lists, const struct postgres_writer *writer)
 {
-    *lists = (struct lists){0};
+    *lists = (struct lists){.may_update = writer->from->rows->conflict != ROWS_FIRST_STAYS};
     for (size_t i = 0; i < writer->width; i++) {
         const struct column_map *map = &writer->maps[i];
         const char *name = map->column == NULL ? NULL : map->column->sql_name;
@@ -120,8 +121,7 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
                     "coalesce(1 + (pg_column_size(t.%s) >= %d OR octet_length(t.%s::text) >= %d)"
                     "::int, 0)::text",
                     name, ROW_LARGE_BYTES, name, ROW_LARGE_BYTES);
-        if (map->is_key ||
-            (map->column->source != FROM_FIELD && map->column->source != FROM_VALUE)) {
+        if (map->is_key || (map->source != FROM_FIELD && map->source != FROM_VALUE)) {
             strbuf_list(&lists->copied, ", ", "n.%s", name);
         } else {
             strbuf_list(&lists->copied, ", ", "t.%s", name);
@@ -344,6 +344,17 @@ static void add_move(struct buffer *text, const struct postgres_writer *writer,
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
 }
 
+/* Only if there is a row to move: the move may be a repeat. */
+static void add_freeing_of_key(struct buffer *text, const struct postgres_writer *writer,
+                               const struct lists *lists)
+{
+    strbuf_add(text, "DELETE FROM %s o USING %s t, ", writer->def->name, writer->def->name);
+    add_source(text, writer, 1);
+    strbuf_add(text, " s, ");
+    add_source(text, writer, 1 + postgres_writer_array_count(writer));
+    strbuf_add(text, " n WHERE %s AND %s", lists->same_key.at, lists->has_new_key.at);
+}
+
 /* A move in a table with kafka_deleted. The copy is a deleted row until its insert comes. */
 static void add_copy_of_row(struct buffer *text, const struct postgres_writer *writer,
                             const struct lists *lists)
@@ -478,6 +489,9 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         } else {
             add_move(&text, writer, &lists);
         }
+        break;
+    case STATEMENT_FREE_KEY:
+        add_freeing_of_key(&text, writer, &lists);
         break;
     case STATEMENT_TRUNCATE:
         add_deletion_or_refusal(&text, writer, &lists, ROWS_TRUNCATE);

@@ -130,6 +130,14 @@ static bool chunk_send_and_undo(struct chunk *chunk, enum statement statement,
     return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
 }
 
+static bool chunk_send_move(struct chunk *chunk, enum statement statement,
+                            const struct round_row *planned, struct bytes others, struct err *err)
+{
+    postgres_writer_add_to_arrays(chunk->writer, chunk->writer->lines[planned->row], false);
+    postgres_writer_add_to_arrays(chunk->writer, others, true);
+    return chunk_send(chunk, statement, planned, err);
+}
+
 /* A truncate, a move to another key, or a row that replaces another one. */
 static bool chunk_send_special(struct chunk *chunk, const struct round_row *planned,
                                enum rows_op op, struct err *err)
@@ -147,9 +155,12 @@ static bool chunk_send_special(struct chunk *chunk, const struct round_row *plan
     rows_others(line, &text);
     others = (struct bytes){.at = text.at, .size = (int64_t)text.size};
     if (op == ROWS_MOVE) {
-        postgres_writer_add_to_arrays(writer, line, false);
-        postgres_writer_add_to_arrays(writer, others, true);
-        ok = chunk_send(chunk, STATEMENT_MOVE, planned, err);
+        /* In a retry, the row with the new key may be the newer one. */
+        bool replaces =
+            writer->from->rows->conflict == ROWS_MOVE_REPLACES && !writer->guard.is_retry;
+
+        ok = (!replaces || chunk_send_move(chunk, STATEMENT_FREE_KEY, planned, others, err)) &&
+             chunk_send_move(chunk, STATEMENT_MOVE, planned, others, err);
     } else {
         postgres_writer_add_to_arrays(writer, others, false);
         ok = chunk_send(chunk, STATEMENT_DELETE, planned, err);
@@ -395,7 +406,8 @@ static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
 static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
-    bool deletes = writer_has_key(writer) && rows_have_op_column(writer->from->rows);
+    bool deletes = writer_has_key(writer) && rows_have_op_column(writer->from->rows) &&
+                   !writer->from->rows->never_deletes;
 
     return postgres_writer_send(
                writer, writer_needs_merge(writer) ? STATEMENT_MERGE : STATEMENT_WRITE, err) &&

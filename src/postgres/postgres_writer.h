@@ -41,6 +41,7 @@ enum statement {
     STATEMENT_INSERT, /* the same without ON CONFLICT */
     STATEMENT_MERGE,  /* UPDATE, and INSERT where there is no row */
     STATEMENT_MOVE,
+    STATEMENT_FREE_KEY, /* before it, for ROWS_MOVE_REPLACES: deletes the row with the new key */
     STATEMENT_TRUNCATE,
     STATEMENT_OLD_VALUES, /* for each column of an old row: 0 NULL, 2 a large value, else 1 */
     /* The numbers of some of the rows, from 1 on: see postgres_partitions.c. */
@@ -74,8 +75,9 @@ enum {
 
 /* One column of the staged rows, and the table's column that it goes to. */
 struct column_map {
-    struct column *column; /* NULL = the table doesn't have it any more */
-    int64_t size_max;      /* a longer text may be refused */
+    struct column *column;     /* NULL = the table doesn't have it any more */
+    int64_t size_max;          /* a longer text may be refused */
+    enum column_source source; /* the column's, unless its rows_role says otherwise */
     bool is_key;
     bool widens_key;     /* a partition column that the table's key has, and the rows' key lacks */
     bool is_unique;      /* it is in a unique index, and round_row.unique is wanted */

@@ -402,11 +402,20 @@ static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
     buffer_put(out, table->is_retry ? "1" : "0", 1);
     buffer_put(out, table->is_one_partition ? "1" : "0", 1);
     buffer_put(out, table->roles, strlen(table->roles));
+    if (table->conflict != ROWS_UPSERT) {
+        buffer_put(out, &(char){(char)table->conflict}, 1);
+    }
 }
 
 /* `rest`: behind the flag. */
 static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
 {
+    int last = rest.size > 0 ? (uint8_t)rest.at[rest.size - 1] : 0;
+
+    if (last == ROWS_FIRST_STAYS || last == ROWS_MOVE_REPLACES) {
+        table->conflict = (enum rows_conflict)last;
+        rest.size--;
+    }
     if (table->column_count == 0 || (size_t)rest.size != 2 + table->column_count - 1) {
         return false;
     }

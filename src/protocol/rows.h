@@ -14,7 +14,7 @@
  *     one line     The table's name as PostgreSQL reads it, then the names of the columns.
  *                  output.table adds one value: \R; 1 for a retry, 2 for one that wins ties, else
  *                  0; 1 or 0 for a table that one partition fills; and for each column but the last
- *                  k (key), v (version) or -.
+ *                  a rows_role. A rows_conflict may follow.
  *     each row     The record: index of its input topic in the batch's definition, partition and
  *                  offset, with blanks between them. Then one value for each column.
  *     empty line
@@ -77,6 +77,14 @@ enum rows_role {
     ROWS_KEY = 'k',
     ROWS_VERSION = 'v',
     ROWS_FIELD = 'f', /* a value, though its column is named kafka_deleted (table/compat.h) */
+    ROWS_MARK = 'd',  /* a delete sets it, and keeps the row */
+};
+
+/* What a row does if the table has its key already. */
+enum rows_conflict {
+    ROWS_UPSERT = 0,
+    ROWS_FIRST_STAYS = 'i',   /* a write does nothing: output.table.upsert = ignore */
+    ROWS_MOVE_REPLACES = 'o', /* a move replaces that row, too: output.table.deletes = ignore */
 };
 
 /* The rows of one INSERT, or rows of output.table that have the same columns and the same key. */
@@ -87,9 +95,10 @@ struct rows_table {
     /* A rows_role for each column but the last. NULL: the rows are SQL's, or 0.3 has made
      * them. Then the primary key tells a row, and beside ROWS_DELETES a null is the default. */
     char *roles;
+    enum rows_conflict conflict;
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
-    bool never_deletes;    /* only in the shape of SQL: it gives ROWS_DELETES the constant 0 */
+    bool never_deletes;    /* of a shape: by output.table.deletes, or SQL's ROWS_DELETES is 0 */
     struct buffer lines;
     size_t count;
 

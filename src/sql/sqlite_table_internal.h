@@ -9,7 +9,8 @@ enum table_statement {
     TABLE_WRITE, /* an upsert, or without a key an insert */
     TABLE_UPDATE,
     TABLE_EXISTS,
-    TABLE_MOVE, /* with kafka_deleted it copies the row */
+    TABLE_MOVE,     /* with kafka_deleted it copies the row */
+    TABLE_FREE_KEY, /* deletes the row with the new key, if there is a row to move */
     TABLE_DELETE,
     TABLE_TRUNCATE,
     TABLE_STATEMENTS,

@@ -10,6 +10,7 @@
 
 #include "base/strbuf.h"
 #include "table/compat.h"
+#include "table/soft_delete.h"
 #include "table/version_guard.h"
 
 #include <search.h>
@@ -160,13 +161,19 @@ static void statement_write(struct buffer *text, const struct sqlite_writer *wri
 
     strbuf_add(text, "INSERT INTO %s AS t (%s) VALUES (%s)", writer->def->name, lists->names.at,
                lists->values.at);
-    if (writer->table->key != NULL && lists->excluded.size == 0) {
+    if (writer->table->key != NULL &&
+        (lists->excluded.size == 0 || writer->settings->upsert == TABLE_UPSERT_IGNORE)) {
         strbuf_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
     } else if (writer->table->key != NULL) {
         strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s", lists->keys.at,
                    lists->excluded.at, condition != NULL ? condition : "true");
     }
     free(condition);
+}
+
+static const char *deleted_literal(const struct column *deleted)
+{
+    return soft_delete_is_text(deleted) ? "'true'" : "1";
 }
 
 /* With the column kafka_deleted, a delete is a soft delete: an UPDATE. */
@@ -176,8 +183,9 @@ static void statement_delete(struct buffer *text, const struct sqlite_writer *wr
 {
     const char *table = writer->def->name;
     const struct column *deleted = writer->def->parts[FROM_DELETED];
-    char *is_alive =
-        deleted == NULL ? mem_text("true") : mem_print("%s IS NOT 1", deleted->sql_name);
+    char *is_alive = deleted == NULL
+                         ? mem_text("true")
+                         : mem_print("%s IS NOT %s", deleted->sql_name, deleted_literal(deleted));
 
     if (deleted != NULL) {
         strbuf_add(text, "UPDATE %s AS t SET %s WHERE %s", table, lists->deleted.at, is_alive);
@@ -206,9 +214,9 @@ static void statement_move(struct buffer *text, const struct table_def *def,
             text, "UPDATE %s AS t SET %s WHERE %s AND NOT EXISTS (SELECT 1 FROM %s WHERE %s)",
             def->name, lists->new_key.at, lists->same_key.at, def->name, lists->has_new_key.at);
     } else {
-        strbuf_add(text, "INSERT INTO %s AS t (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT 1",
+        strbuf_add(text, "INSERT INTO %s AS t (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT %s",
                    def->name, lists->names.at, lists->copied.at, def->name, lists->same_key.at,
-                   deleted->sql_name);
+                   deleted->sql_name, deleted_literal(deleted));
     }
     statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
     if (deleted != NULL) {
@@ -218,8 +226,9 @@ static void statement_move(struct buffer *text, const struct table_def *def,
 
         of_new_key.is_own_row = is_own_row;
         condition = version_guard_for_delete(&of_new_key, "excluded");
-        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS 1 AND %s", lists->keys.at,
-                   lists->excluded.at, deleted->sql_name, condition != NULL ? condition : "true");
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS %s AND %s", lists->keys.at,
+                   lists->excluded.at, deleted->sql_name, deleted_literal(deleted),
+                   condition != NULL ? condition : "true");
         free(condition);
         free(is_own_row);
     }
@@ -254,6 +263,10 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
         break;
     case TABLE_MOVE:
         statement_move(&text, def, &lists, &guard);
+        break;
+    case TABLE_FREE_KEY:
+        strbuf_add(&text, "DELETE FROM %s WHERE %s AND EXISTS (SELECT 1 FROM %s WHERE %s)",
+                   def->name, lists.has_new_key.at, def->name, lists.same_key.at);
         break;
     case TABLE_DELETE:
     case TABLE_TRUNCATE:
@@ -506,6 +519,9 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         }
         return true;
     }
+    if (is_partial && is_there && writer->settings->upsert == TABLE_UPSERT_IGNORE) {
+        return true;
+    }
     if (expects_row && !is_there) {
         row_warn_of_no_row(writer->def);
     }
@@ -559,7 +575,9 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
     case ROW_TRUNCATE:
         return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err);
     case ROW_MOVE:
-        return writer_run(&writer, TABLE_MOVE, row->cells, row->others, err) &&
+        return (writer.settings->deletes != TABLE_DELETES_IGNORE ||
+                writer_run(&writer, TABLE_FREE_KEY, row->cells, row->others, err)) &&
+               writer_run(&writer, TABLE_MOVE, row->cells, row->others, err) &&
                writer_delete(&writer, row, row->cells, err);
     case ROW_REPLACE:
         if (!writer_delete(&writer, row, row->others, err)) {

@@ -3,6 +3,7 @@
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "table/cell.h"
+#include "table/soft_delete.h"
 
 #include <yyjson.h>
 
@@ -197,6 +198,25 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     return column != NULL && column->kind != FIELD_ANY;
 }
 
+/* The default is for the rows that are there. A JDBC sink writes texts to __deleted. */
+bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                     const struct table_settings *settings)
+{
+    const char *name = soft_delete_name(settings);
+    bool is_text = strcmp(name, CHANGE_DELETED_FIELD) == 0;
+    struct ddl_column *column;
+
+    ddl->taken = def == NULL ? 0 : def->count + def->dropped_count;
+    ddl->is_for_columns = def != NULL;
+    column = ddl_find(ddl, name, strlen(name), dialect);
+    if (column != NULL && !column->is_key) {
+        *column = (struct ddl_column){.name = column->name,
+                                      .kind = is_text ? FIELD_TEXT : FIELD_BOOLEAN,
+                                      .default_expr = is_text ? "'false'" : "false"};
+    }
+    return column != NULL;
+}
+
 void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
                     const struct table_settings *settings, const struct change *change)
 {
@@ -211,6 +231,9 @@ void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
         if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD)) {
             (void)ddl_add(ddl, dialect, change, &change->row, name);
         }
+    }
+    if (settings->deletes == TABLE_DELETES_MARK && ddl_has_columns(ddl)) {
+        (void)ddl_add_deleted(ddl, NULL, dialect, settings); /* target_check notices a failure */
     }
     /* The first record's key becomes the primary key. */
     if (ddl->has_record || !has_key) {
@@ -261,6 +284,9 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         } else if (is_known) {
             strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
                         is_partition ? def->root_name : name, dialect->add_column, quoted, type);
+        }
+        if (column->default_expr != NULL) {
+            strbuf_add(&list, " DEFAULT %s", column->default_expr);
         }
         if (is_known && column->is_key) {
             strbuf_list(&key, ", ", "%s", quoted);

@@ -15,6 +15,7 @@ struct ddl_column {
     bool is_list; /* an array of `kind` */
     bool is_guessed;
     bool is_key;
+    const char *default_expr; /* NULL = none */
     /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
     const char *extension_type;
     bool is_extension_list; /* an array of that type */
@@ -44,6 +45,11 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
 /* Adds the fields and the key of a change whose table is missing. */
 void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
                     const struct table_settings *settings, const struct change *change);
+
+/* Adds the column of output.table.deletes = mark. `def`: NULL = the table is missing. False: it
+ * can't have that column. */
+bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                     const struct table_settings *settings);
 
 /* Some column's type is known. */
 bool ddl_has_columns(const struct ddl *ddl);

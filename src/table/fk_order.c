@@ -153,7 +153,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
                                                     .rank = target->rank,
                                                     .target = target->index,
                                                     .index = index};
-    return row_line_add_table(fk_order->rows, target, roles);
+    return row_line_add_table(fk_order->rows, target, fk_order->settings, roles);
 }
 
 void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,

@@ -107,7 +107,7 @@ void later_events_note(struct later_events *later, const struct change *change,
     if (is_own) {
         later->events[own].is_in_log = true;
     }
-    if (change->op == CHANGE_TRUNCATE) {
+    if (change->op == CHANGE_TRUNCATE && !row->is_ignored) {
         /* A truncate that the job refuses may not have deleted the retried rows. */
         history = history_find(later, history_name(record->range, NULL, NULL));
         *(fits ? &history->deleted : &history->patched) = record->offset;

@@ -83,27 +83,54 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
 
 /* ---- what happens to the row ---- */
 
-/* Turns a flattened event with __deleted into a delete, unless the table has a column __deleted,
- * and so keeps deleted rows. Debezium writes the string "true". A boolean may be any producer's
- * field, so it counts only in a record of Debezium's. */
+/* Turns a flattened event with __deleted into a delete, unless a column gets that field, and so
+ * keeps deleted rows. Debezium writes the string "true". A boolean may be any producer's field, so
+ * it counts only in a record of Debezium's. */
 static void row_builder_read_flat_delete(struct row_builder *builder)
 {
+    const struct column *mark = builder->def->parts[FROM_DELETED];
     struct change *change = builder->change;
+    struct row *row = builder->row;
+    yyjson_val *value = NULL;
 
-    for (size_t i = 0; builder->finding != FIND_NOTHING && i < builder->row->extra_count; i++) {
-        yyjson_val *value = yyjson_obj_iter_get_val(builder->row->extras[i]);
-
-        if (!yyjson_equals_str(builder->row->extras[i], CHANGE_DELETED_FIELD)) {
-            continue;
-        }
-        builder->row->extras[i] = builder->row->extras[--builder->row->extra_count];
-        if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
-            change->op = CHANGE_DELETE;
-            change->before = change->row;
-            change->row = (struct change_part){.text.size = -1};
-        }
+    if (builder->finding == FIND_NOTHING &&
+        builder->source->settings->deletes != TABLE_DELETES_MARK) {
         return;
     }
+    if (mark != NULL && strcmp(mark->name, CHANGE_DELETED_FIELD) == 0) {
+        value = row->fields[mark - builder->def->columns].json;
+    }
+    for (size_t i = 0; value == NULL && i < row->extra_count; i++) {
+        if (yyjson_equals_str(row->extras[i], CHANGE_DELETED_FIELD)) {
+            value = yyjson_obj_iter_get_val(row->extras[i]);
+            row->extras[i] = row->extras[--row->extra_count];
+        }
+    }
+    if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
+        change->op = CHANGE_DELETE;
+        change->before = change->row;
+        if (builder->finding != FIND_NOTHING) { /* a new row needs the values */
+            change->row = (struct change_part){.text.size = -1};
+        }
+    }
+}
+
+/* True: output.table.deletes = ignore leaves the record out, even if its key doesn't fit. The
+ * delete of a change of a key still moves its row. */
+static bool make_ignored(struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    struct row *row = builder->row;
+
+    row->is_ignored = builder->source->settings->deletes == TABLE_DELETES_IGNORE &&
+                      !change_writes_row(change) &&
+                      (change->new_key.json == NULL || builder->finding == FIND_NOTHING);
+    if (row->is_ignored) {
+        row->op = ROW_SKIP;
+        row->key = NULL;
+        row->fault[0] = '\0';
+    }
+    return row->is_ignored;
 }
 
 static bool table_is_log(const struct table_def *def)
@@ -283,10 +310,19 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         row_builder_match(&builder, &change->row);
     }
     if (!row_builder_choose_key(&builder)) {
-        return false;
+        return make_ignored(&builder);
     }
     if (change->event == NULL && compat_opens_envelopes(def)) {
         row_builder_read_flat_delete(&builder);
+    }
+    if (make_ignored(&builder)) {
+        return true;
+    }
+    if (source->settings->upsert == TABLE_UPSERT_IGNORE && row->key == NULL &&
+        change_writes_row(change) && warn_once(&def->warned, WARN_OF_NO_KEY)) {
+        log_warning("%s: output.table.upsert = ignore leaves no duplicate out, since no key finds "
+                    "a record's row. Give the table a primary key, and set output.table.key",
+                    def->name);
     }
     if (builder.finding == FIND_NOTHING) {
         return make_new_row(&builder);

@@ -10,12 +10,14 @@
 #include "table/cell.h"
 
 enum row_op {
-    ROW_SKIP,     /* a tombstone whose key identifies no row */
+    ROW_SKIP,     /* a tombstone whose key identifies no row, or an ignored delete */
     ROW_WRITE,    /* an upsert; without a key a new row */
     ROW_DELETE,   /* without a key, of one row that equals the cells */
     ROW_TRUNCATE, /* all rows are deleted, but those with another kafka_topic */
     /* The row gets the key in `others`; if that key exists, the row is deleted. With kafka_deleted
-     * the row stays, and a deleted copy of it gets that key, unless a living row has it. */
+     * the row stays, and a deleted copy of it gets that key, unless a living row has it. With
+     * output.table.deletes = ignore, it replaces a row with that key: the source has deleted that
+     * one. */
     ROW_MOVE,
     ROW_REPLACE, /* the row that `others` identify is deleted, then this one is written */
 };
@@ -59,6 +61,7 @@ struct row {
     bool has_usual_fields;       /* as source->is_matched */
     bool is_insert;              /* the source had no row with its key before */
     bool may_have_new_key;       /* an update may hide a change of key: warn if it finds no row */
+    bool is_ignored;             /* a ROW_SKIP for output.table.deletes = ignore */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 

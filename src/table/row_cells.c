@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "table/compat.h"
+#include "table/soft_delete.h"
 
 #include <yyjson.h>
 
@@ -42,7 +43,8 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
             row->fields[near] =
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
         }
-        if (column->source != FROM_FIELD && warn_once(&column->warned, WARN_OF_NAME)) {
+        if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
+            warn_once(&column->warned, WARN_OF_NAME)) {
             copy_warning_add(
                 builder->def->warnings, COPY_NAME_CLASH,
                 "%s: the column %s gets a part of the record itself, and not the field of "
@@ -100,11 +102,23 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
     return true;
 }
 
+static void cell_fill_deleted(struct cell *cell, const struct column *column, bool is_deleted)
+{
+    const char *word = is_deleted ? "true" : "false";
+
+    if (soft_delete_is_text(column)) {
+        cell->kind = CELL_TEXT;
+        cell->text = (struct bytes){.at = word, .size = (int64_t)strlen(word)};
+    } else {
+        cell_fill_integer(cell, is_deleted ? 1 : 0);
+    }
+}
+
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key)
 {
     struct change *change = builder->change;
-    const char *name = column->name + strlen("kafka_");
+    const char *name;
     struct bytes text = change->record->key;
     const char *fault;
 
@@ -118,8 +132,10 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     case FROM_TIMESTAMP:
         cell_fill_integer(cell, change->record->timestamp_ms);
         return true;
-    case FROM_DELETED: /* 1 and 0 suit a column of numbers, too */
-        cell_fill_integer(cell, 0);
+    case FROM_DELETED: /* in an append-only table, a delete is a row of its own */
+        cell_fill_deleted(cell, column,
+                          builder->finding == FIND_NOTHING && !change_writes_row(change) &&
+                              builder->source->settings->deletes == TABLE_DELETES_MARK);
         return true;
     case FROM_TOPIC:
         text = (struct bytes){.at = change->topic, .size = (int64_t)strlen(change->topic)};
@@ -132,6 +148,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     case COLUMN_SOURCES:
         break;
     }
+    name = column->name + strlen("kafka_");
     if (text.size < 0) {
         bool is_needed = in_key || (!builder->def->dialect->checks_values && column->is_required &&
                                     column->default_expr == NULL && builder->row->op == ROW_WRITE);
@@ -239,7 +256,7 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
         return CELL_KEPT;
     }
-    return CELL_MISSING;
+    return builder->source->settings->upsert == TABLE_UPSERT_IGNORE ? CELL_DEFAULT : CELL_MISSING;
 }
 
 static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
@@ -259,7 +276,8 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
-        cell->may_be_unchanged_toast = row_builder_null_may_be_toast(builder, column, field.type);
+        cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
+                                       row_builder_null_may_be_toast(builder, column, field.type);
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }
@@ -325,7 +343,7 @@ static bool row_builder_fill_kafka_columns(struct row_builder *builder, struct c
             continue;
         }
         if (column->source == FROM_DELETED) {
-            cell_fill_integer(&cells[i], 1);
+            cell_fill_deleted(&cells[i], column, true);
         } else if (column->source != FROM_FIELD && column->source <= FROM_KEY) {
             ok = row_builder_fill_part(builder, &cells[i], column, false);
         }

@@ -229,6 +229,14 @@ bool row_builder_can_move(const struct row_builder *builder, const struct change
     if (!builder->source->is_one_partition && !builder->source->is_paired) {
         return false;
     }
+    /* The insert is the new key's first record: it must not find a row. */
+    if (builder->source->settings->upsert == TABLE_UPSERT_IGNORE) {
+        return false;
+    }
+    /* The move would replace a row with the new key, which may be newer than a retried record. */
+    if (builder->source->settings->deletes == TABLE_DELETES_IGNORE && builder->source->is_retry) {
+        return false;
+    }
     /* A soft delete leaves the old row, so its copy would break any other unique index. */
     if (builder->def->parts[FROM_DELETED] != NULL && builder->def->key_count > 1) {
         return false;
@@ -237,16 +245,18 @@ bool row_builder_can_move(const struct row_builder *builder, const struct change
            !key_is_generated(builder->def, key) && key_fits(builder, key, new_key);
 }
 
-/* With kafka_deleted, the insert of a change of a key would find the values of a deleted row that
- * has had the new key. */
+/* Where deleted rows stay, the insert of a change of a key would find the values of a deleted row
+ * that has had the new key. */
 bool row_builder_lacks_old_row(const struct row_builder *builder)
 {
     const struct change *change = builder->change;
+    bool keeps_deleted = builder->def->parts[FROM_DELETED] != NULL ||
+                         builder->source->settings->deletes == TABLE_DELETES_IGNORE;
 
     if (builder->row->key == NULL || builder->row->op == ROW_REPLACE) {
         return true;
     }
-    return builder->def->parts[FROM_DELETED] != NULL && change_old_key(change->record).size >= 0 &&
+    return keeps_deleted && change_old_key(change->record).size >= 0 &&
            !row_builder_can_move(builder, &change->key);
 }
 

@@ -16,14 +16,24 @@ static char role_of(const struct table_def *def, const struct table_key *key,
         strcasecmp(def->columns[index].name, "kafka_deleted") == 0) {
         return ROWS_FIELD;
     }
+    if (settings->deletes == TABLE_DELETES_MARK && def->columns[index].source == FROM_DELETED) {
+        return ROWS_MARK;
+    }
     return ROWS_VALUE;
 }
 
 struct rows_table *row_line_add_table(struct rows *rows, const struct target *target,
-                                      const char *roles)
+                                      const struct table_settings *settings, const char *roles)
 {
     struct rows_table *table = rows_add_table(rows, mem_text(target->name));
 
+    if (settings->upsert == TABLE_UPSERT_IGNORE) {
+        table->conflict = ROWS_FIRST_STAYS;
+    } else if (settings->deletes == TABLE_DELETES_IGNORE) {
+        table->conflict = ROWS_MOVE_REPLACES;
+    }
+    table->never_deletes =
+        settings->deletes != TABLE_DELETES_APPLY && target->def->parts[FROM_DELETED] == NULL;
     table->are_plain = table->are_inserts = true;
     table->roles = mem_zero(target->def->count + 1);
     for (size_t i = 0; i < target->def->count; i++) {
@@ -61,7 +71,7 @@ void row_line_add_shape(struct rows *rows, const struct target *target,
             roles[i] = ROLE_ABSENT;
         }
     }
-    (void)row_line_add_table(rows, target, roles);
+    (void)row_line_add_table(rows, target, settings, roles);
     free(roles);
 }
 

@@ -14,7 +14,7 @@ void row_line_roles(const struct row *row, const struct table_def *def,
 
 /* Adds a rows_table without rows. */
 struct rows_table *row_line_add_table(struct rows *rows, const struct target *target,
-                                      const char *roles);
+                                      const struct table_settings *settings, const char *roles);
 
 /* Adds a rows_table without rows, with the columns and the key that most rows would have. */
 void row_line_add_shape(struct rows *rows, const struct target *target,

@@ -111,7 +111,6 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     static const char *const ORDERS[] = {[ORDER_KEPT] = "kept", [ORDER_SINGLE] = "single"};
     yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
     yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
-    const char *limited = member_text(root, "limited"); /* letters of pg_policy.polcmd */
     const char *root_name = member_text(root, "root");
     const char *primary_table = member_text(root, "primary_table");
 
@@ -154,9 +153,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
         }
     }
     def->dropped_count = yyjson_get_uint(yyjson_obj_get(root, "dropped"));
-    /* A delete must see its row. A soft delete is an update. */
-    def->hides_rows =
-        limited != NULL && strpbrk(limited, def->parts[FROM_DELETED] != NULL ? "rw" : "rd") != NULL;
+    def->limited = member_text(root, "limited");
     return def->name != NULL;
 }
 

@@ -155,7 +155,7 @@ struct table_def {
     bool has_children;    /* other tables inherit from it, and aren't its partitions */
     bool shows_xmin;      /* it has this system column, and the job may read it */
     bool is_utc;          /* the session's time zone is UTC */
-    bool hides_rows;      /* row security may keep a row from the job's delete */
+    const char *limited;  /* commands that row security limits, as in pg_policy.polcmd; or NULL */
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;
     const char *primary_name;    /* of the primary key's constraint; NULL = unknown */
@@ -202,6 +202,7 @@ enum warning {
     WARN_OF_GUESS,       /* a type that may be guessed changes a value */
     WARN_OF_RETRY,       /* the topic no longer has a retried event */
     WARN_OF_NO_ROW,      /* an update has found no row */
+    WARN_OF_NO_KEY,      /* output.table.upsert = ignore can tell no duplicate */
 };
 
 static inline bool was_warned(unsigned warned, enum warning warning)

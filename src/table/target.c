@@ -6,6 +6,7 @@
 #include "base/strlist.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
+#include "table/soft_delete.h"
 
 #include <ctype.h>
 #include <yyjson.h>
@@ -257,6 +258,9 @@ bool target_define(struct targets *targets, struct target *target, struct table_
             targets_find_topic(targets, target->topics.items[i])->is_published = false;
         }
     }
+    if (def != NULL) {
+        soft_delete_define(def, &targets->config->table);
+    }
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);
     table_def_free(target->def);
@@ -309,6 +313,9 @@ bool target_check(const struct targets *targets, struct target *target, struct e
                        "output.table: the job needs the name " ROWS_DELETES " for itself: rename "
                        "that column of the table %s",
                        def->name);
+    }
+    if (!soft_delete_check(def, settings, err)) {
+        return false;
     }
     if (settings->version != NULL &&
         table_def_column(def, settings->version, strlen(settings->version), 0) == NULL) {

@@ -107,7 +107,7 @@ static void warnings_extras(struct target *target, const struct change *change,
 void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
                          size_t index)
 {
-    if (row->op == ROW_SKIP) {
+    if (row->op == ROW_SKIP && !row->is_ignored) {
         target->warnings.new_tombstones++;
     }
     if (change->has_lost_types && warn_once(&target->def->warned, WARN_OF_FORM)) {

@@ -6,13 +6,17 @@
 /* ---- the tables as they are ---- */
 
 /* PostgreSQL refuses a write that a policy forbids, but a delete just finds no row. */
-static void columns_warn_of_policies(struct table_def *def)
+static void columns_warn_of_policies(struct table_def *def, bool marks)
 {
-    if (def->hides_rows && warn_once(&def->warned, WARN_OF_POLICY)) {
+    bool is_soft = marks || def->parts[FROM_DELETED] != NULL;
+
+    /* A delete must see its row. A soft delete is an update. */
+    if (def->limited != NULL && strpbrk(def->limited, is_soft ? "rw" : "rd") != NULL &&
+        warn_once(&def->warned, WARN_OF_POLICY)) {
         log_warning("%s has row security, and its policies don't let the job's role see and %s "
                     "every row. A delete of such a row does nothing, without an error. If records "
                     "may delete any row, give the role policies with USING (true)",
-                    def->name, def->parts[FROM_DELETED] != NULL ? "update" : "delete");
+                    def->name, is_soft ? "update" : "delete");
     }
 }
 
@@ -25,7 +29,7 @@ static bool columns_define_target(const struct database_columns *columns, struct
     struct table_def *def = postgres_tables_peek(columns->tables, target->name);
 
     if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
-        columns_warn_of_policies(def);
+        columns_warn_of_policies(def, settings->deletes == TABLE_DELETES_MARK);
     }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
         table_def_differs(def, target->def)) {
@@ -131,7 +135,7 @@ bool database_columns_load(const struct database_columns *columns, const struct 
         ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
                          : postgres_table_refuse_missing(columns->postgres, names[i], err);
         if (ok && def != NULL && rows_have_op_column(&shape->tables[i])) {
-            columns_warn_of_policies(def);
+            columns_warn_of_policies(def, false);
         }
     }
     free((void *)names);
