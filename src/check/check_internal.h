@@ -23,6 +23,7 @@ struct check {
     char codec[CODEC_SIZE];       /* the ledger's, or that of a new one */
     struct listed_offset fullest; /* the end of the input partition with the most offsets, */
     int64_t fullest_offsets;      /* … and how many it has; 0 = all are empty */
+    bool has_shared_offsets;      /* the database of a shared job has some */
     unsigned faults;
 };
 

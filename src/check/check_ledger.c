@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "core/ownership.h"
 #include "kafka/group_offsets.h"
+#include "kafka/start_group.h"
 #include "ledger/ledger.h"
 #include "parts/clusters/clusters.h"
 #include "protocol/shared_offsets.h"
@@ -42,15 +43,19 @@ static bool read_marks(const struct check *check, struct group_offset **items_ou
                               OFFSETS_AS_THEY_ARE, items, count, &check->patience, err);
 }
 
-/* The newest mark that the group has for the inputs; its batch is −1 if there is none. */
-static bool find_mark(const struct check *check, struct mark_text *mark_out, struct err *err)
+/* The newest mark that the group has for the inputs; its batch is −1 if there is none.
+ * *foreign_out: how many offsets have no mark. */
+static bool find_mark(const struct check *check, struct mark_text *mark_out, size_t *foreign_out,
+                      struct err *err)
 {
     struct group_offset *items;
     size_t count;
     bool ok = read_marks(check, &items, &count, err);
 
     *mark_out = (struct mark_text){.batch = -1};
+    *foreign_out = 0;
     for (size_t i = 0; ok && i < count; i++) {
+        *foreign_out += items[i].offset >= 0 && !items[i].ours;
         if (items[i].ours && items[i].text.batch > mark_out->batch) {
             *mark_out = items[i].text;
         }
@@ -119,6 +124,7 @@ void check_shared_offsets(struct check *check, const struct shared_offsets *offs
     struct err err;
     bool ok = read_marks(check, &items, &count, &err);
 
+    check->has_shared_offsets = offsets->count > 0;
     for (size_t i = 0; ok && i < count; i++) {
         if (strcmp(items[i].topic, told) != 0 && check_shared_offset(check, offsets, &items[i])) {
             told = items[i].topic;
@@ -182,16 +188,76 @@ static void check_first_start(struct check *check)
                advice_command("reconcile --yes").text);
 }
 
+/* The next start chooses the job's first offsets. */
+static bool check_is_new(const struct check *check, const struct mark_text *mark)
+{
+    struct ledger *ledger;
+    struct ledger_inputs inputs = {0};
+    struct err err;
+    bool is_new;
+
+    if (check->config->group_share || mark->batch > MARK_BATCH_NONE) {
+        return mark->batch < 0 && !check->has_shared_offsets;
+    }
+    ledger = check_open_ledger(check->config);
+    is_new = ledger == NULL || (ledger_inputs_load(ledger, &inputs, &err) && inputs.count == 0);
+    ledger_inputs_deinit(&inputs);
+    ledger_close(ledger);
+    return is_new;
+}
+
+static void check_foreign_offsets(struct check *check, size_t count, bool is_new)
+{
+    struct err err;
+
+    check_say(check, "group", check->config->group_id,
+              "has another program's offsets for %zu input partitions", count);
+    if (check->config->group_share) {
+        check_fault(check, "a shared job stops at them. Give it another group.id, or see: %s",
+                    advice_command("reconcile").text);
+    } else if (is_new && !start_group_check_foreign(check->config, &err)) {
+        check_fault(check, "%s", err.text);
+    } else if (is_new) {
+        check_warn(check, "the job begins where input.start says, and overwrites them");
+    }
+}
+
+/* I6, another group's offsets. */
+static void check_start_group(struct check *check, bool is_new)
+{
+    const char *group = check->config->start_group;
+    struct group_offset *items = NULL;
+    size_t count;
+    struct err err;
+
+    if (!is_new) {
+        check_say(check, "start", group, "no longer counts: the job has its own offsets");
+    } else if (read_marks(check, &items, &count, &err) &&
+               start_group_read(check->admin[SIDE_INPUTS], check->config, items, count,
+                                &check->patience, &err)) {
+        check_say(check, "start", group, "has no members: the job begins at its offsets");
+    } else {
+        check_say(check, "start", group, "can't be used");
+        check_fault(check, "%s", err.text);
+    }
+    free(items);
+}
+
 void check_ledger(struct check *check)
 {
     struct ledger *ledger = NULL;
     struct mark_text mark;
     struct err err;
-    bool is_told = find_mark(check, &mark, &err);
+    size_t foreign;
+    bool is_told = find_mark(check, &mark, &foreign, &err);
+    bool has_run_alone = is_told && mark.batch >= 0 && !verdict_mark_says_nothing(&mark) &&
+                         !check->config->group_share;
 
     if (!is_told) {
         check_say(check, "group", check->config->group_id, "can't be read");
         check_fault(check, "%s", err.text);
+    } else if (foreign > 0) {
+        check_foreign_offsets(check, foreign, check_is_new(check, &mark));
     } else if (mark.batch < 0) {
         check_say(check, "group", check->config->group_id, "has no offsets of these inputs yet");
         check_first_start(check);
@@ -199,9 +265,12 @@ void check_ledger(struct check *check)
         check_say(check, "group", check->config->group_id, "has the offsets of batch %" PRId64,
                   mark.batch);
     }
+    if (is_told && check->config->start_group != NULL) {
+        check_start_group(check, check_is_new(check, &mark));
+    }
     if (access(check->config->ledger_path, F_OK) != 0) {
         check_folder(check, true);
-        if (is_told && mark.batch >= 0 && !check->config->group_share) {
+        if (has_run_alone) {
             check_fault(
                 check,
                 "the job has run with another ledger: use that one (ledger.path), or, if "
@@ -220,15 +289,16 @@ void check_ledger(struct check *check)
     }
     check_say(check, "ledger", check->config->ledger_path, "has settled batch %" PRId64,
               ledger_identity(ledger)->settled);
-    if (is_told && mark.batch >= 0 && !check->config->group_share &&
-        strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
+    if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
                     ownership_use_that(check->config), ownership_command(check->config).text);
     }
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||
         !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
-        !check_read_inputs(check, ledger, &err) || !check_losses(check, ledger, &err)) {
+        !check_read_inputs(check, ledger, &err) || !check_losses(check, ledger, &err) ||
+        (!check->config->group_share &&
+         !start_group_check_ledger(check->admin[SIDE_INPUTS], check->config, ledger, &err))) {
         check_fault(check, "%s", err.text);
     }
     ledger_close(ledger);

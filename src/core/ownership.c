@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/keeper.h"
+#include "kafka/start_group.h"
 #include "parts/members/members.h"
 
 #include <inttypes.h>
@@ -167,6 +168,10 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
     case MARK_BEHIND:
         return true;
     case MARK_FOREIGN_TEXT:
+        if (recovery->topics->inputs.count == 0 &&
+            !start_group_check_foreign(recovery->runtime->config, err)) {
+            return false;
+        }
         if (!recovery->topics->keeper->reads_outputs) {
             return true; /* judged once more when nothing is pending: there it stops the job */
         }
@@ -212,5 +217,7 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
     free(items);
-    return ok;
+    return ok &&
+           start_group_check_ledger(recovery->runtime->admin[SIDE_INPUTS],
+                                    recovery->runtime->config, recovery->runtime->ledger, err);
 }

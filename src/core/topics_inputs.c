@@ -10,7 +10,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
+#include "core/keeper.h"
 #include "kafka/list_offsets.h"
+#include "kafka/start_group.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
 
@@ -141,12 +143,63 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
     return topics_inputs_load(topics, err);
 }
 
+bool topics_inputs_ask_group(const struct topics *topics, struct group_offset *items, size_t count,
+                             struct err *err)
+{
+    struct runtime *runtime = topics->runtime;
+    const struct config *config = runtime->config;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        const char *topic = config->input_topics.items[i];
+
+        if (definition_find_input(&topics->definition, topic) < 0) {
+            return err_set(err, ERR_DECISION, 0,
+                           "input.start: the first start takes the offsets of all inputs from "
+                           "group '%s', but '%s' can't be read now. To see why: %s",
+                           config->start_group, topic, advice_command("--check=brokers").text);
+        }
+    }
+    if (!start_group_read(runtime->admin[SIDE_INPUTS], config, items, count, &patience, err)) {
+        return false;
+    }
+    log_notice("beginning at the offsets of group '%s'", config->start_group);
+    return true;
+}
+
+/* I6, another group's offsets. */
+static bool inputs_begin_at_group(struct topics *topics, struct err *err)
+{
+    struct new_inputs added = inputs_list_new(topics, false, false);
+    struct group_offset *items = mem_array(added.count, sizeof(*items));
+    bool ok;
+
+    for (size_t i = 0; i < added.count; i++) {
+        items[i] = (struct group_offset){.topic = added.items[i].topic,
+                                         .partition = added.items[i].partition};
+    }
+    ok = topics_inputs_ask_group(topics, items, added.count, err);
+    for (size_t i = 0; i < added.count; i++) {
+        added.items[i].offset = items[i].offset;
+    }
+    ok = ok && runtime_transaction(topics->runtime, inputs_put_new, &added, err) &&
+         failpoint("first-input-after-commit", err) && topics_inputs_load(topics, err);
+    free(items);
+    free(added.items);
+    return ok;
+}
+
 bool topics_inputs_take_up(struct topics *topics, struct err *err)
 {
     bool found_late = topics->inputs.count > 0;
     bool ok = found_late || topics->runtime->config->input_patterns.count == 0 ||
               patterns_have_looked(topics, &found_late, err);
 
+    /* A member's new ledger doesn't mean that the job is new. */
+    if (topics->runtime->config->start_group != NULL && topics->inputs.count == 0 &&
+        !topics->keeper->shares_inputs) {
+        return ok && inputs_begin_at_group(topics, err);
+    }
     for (int from_beginning = 1; ok && from_beginning >= 0; from_beginning--) {
         struct new_inputs added = inputs_list_new(topics, from_beginning, found_late);
         enum offset_kind from =

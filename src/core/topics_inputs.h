@@ -4,6 +4,7 @@
 #define TOPICS_INPUTS_H
 
 #include "core/topics.h"
+#include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 
 /* Reads them from the ledger. */
@@ -16,6 +17,11 @@ const struct ledger_input *topics_inputs_find(const struct topics *topics, const
 /* Where a topic begins that the ledger doesn't know: auto.offset.reset. OFFSET_AT_TIME: at
  * config->start_ms. */
 enum offset_kind topics_inputs_first(const struct config *config);
+
+/* start_group_read for the job's first start. ERR_DECISION also if an input is left out now: it
+ * would begin later, at its oldest record. */
+MUST_CHECK bool topics_inputs_ask_group(const struct topics *topics, struct group_offset *items,
+                                        size_t count, struct err *err);
 
 /* Partitions that the ledger doesn't know get their first offset, durable before anything is read.
  * A new topic begins where auto.offset.reset says. Partitions that were added to a known one, and

@@ -50,6 +50,12 @@ bool group_members_are_settled(const rd_kafka_event_t *event)
            RD_KAFKA_CONSUMER_GROUP_STATE_STABLE;
 }
 
+bool group_members_are_gone(const rd_kafka_event_t *event)
+{
+    return rd_kafka_ConsumerGroupDescription_state(description_of(event)) ==
+           RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY;
+}
+
 size_t group_members_count(const rd_kafka_event_t *event)
 {
     return rd_kafka_ConsumerGroupDescription_member_count(description_of(event));

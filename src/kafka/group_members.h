@@ -15,6 +15,9 @@ MUST_CHECK bool group_members_ask(rd_kafka_t *admin, const char *group,
 /* The group isn't dealing partitions out now: it knows who has which. */
 bool group_members_are_settled(const rd_kafka_event_t *event);
 
+/* The group exists, and has no member. */
+bool group_members_are_gone(const rd_kafka_event_t *event);
+
 size_t group_members_count(const rd_kafka_event_t *event);
 
 /* Borrowed from the event. */

@@ -160,6 +160,12 @@ static void tell_inputs_and_tables(const struct restarting *it)
                        partition->to);
         }
     }
+    if (it->survey->config->start_group != NULL) {
+        answer_add(&it->survey->answer,
+                   "The job begins at the oldest records, not at the offsets of group '%s'. So it "
+                   "also reads what that group has read.",
+                   it->survey->config->start_group);
+    }
     if (it->survey->config->start == CONFIG_START_LATEST) {
         answer_add(&it->survey->answer,
                    "auto.offset.reset is latest, so the job reads no record that its inputs have "

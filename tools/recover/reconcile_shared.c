@@ -25,7 +25,6 @@
 #include "core/transaction.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
-#include "core/topics_inputs.h"
 #include "parts/members/last_copies.h"
 #include "recover/shared_database.h"
 #include "runtime/runtime.h"
@@ -243,7 +242,9 @@ static bool prove_copies(struct last_search *it, struct err *err)
         input->to = copy->next;
         if (input->to < 0 && input->input != NULL && !input->is_other) {
             input->to = input->input->next_offset;
-            is_new = input->to == input->input->first_offset;
+            /* A member's ledger doesn't have the first offsets that came from another group. */
+            is_new =
+                input->to == input->input->first_offset && it->survey->config->start_group == NULL;
         }
         if (!is_new) {
             input->from =
@@ -352,6 +353,20 @@ static bool is_unmarked(const void *arg, const struct survey_partition *partitio
                : survey->line.to_last_copied || config_stages_batches(survey->config);
 }
 
+/* The group has no mark at all, and lacks some offset. */
+static bool needs_first_offsets(const struct survey *survey)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_mark = false;
+    bool lacks = false;
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        has_mark |= inputs->items[i].mark.ours;
+        lacks |= inputs->items[i].mark.offset < 0;
+    }
+    return lacks && !has_mark;
+}
+
 /* What becomes of the input. `untold`: why nothing tells where it was. */
 static void tell_input(const struct survey_partition *partition, const char *untold,
                        struct answer *answer, bool last_copied)
@@ -386,29 +401,26 @@ static void tell_input(const struct survey_partition *partition, const char *unt
 }
 
 /* Chooses where each input goes on. Those that nothing tells of are left out, and counted. */
-static bool choose_offsets(struct survey *survey, size_t *count_out, size_t *untold_out,
-                           struct err *err)
+static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out,
+                           size_t *untold_out, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool last_copied = survey->line.to_last_copied;
     char **doubts = mem_array(inputs->count, sizeof(*doubts));
-    enum offset_kind first = topics_inputs_first(survey->config);
     bool ok = true;
 
-    survey->time_ms = survey->config->start_ms;
     if (inputs->count > 0) {
         ok = last_copied ? find_last_copied(survey, doubts, err)
-                         : survey_ask_log(survey, SIDE_INPUTS, first, err);
+                         : survey_ask_first(survey, is_new, err);
     }
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
         if (!last_copied) {
-            partition->to =
-                partition->mark.offset >= 0 ? partition->mark.offset : partition->log[first];
+            partition->to = partition->mark.offset >= 0 ? partition->mark.offset : partition->began;
         } else if (partition->to < 0 && doubts[i] == NULL) {
-            if (partition->mark.offset < 0) {
+            if (partition->mark.offset < 0 && survey->config->start_group == NULL) {
                 continue; /* nobody has read it yet */
             }
             doubts[i] = mem_text("it wasn't, and there is no ledger that has its beginning");
@@ -496,8 +508,10 @@ bool reconcile_shared(struct survey *survey, struct err *err)
     if (config_shares_database(survey->config)) {
         ok = shared_reconcile(survey, &count, err);
     } else {
+        bool is_new = needs_first_offsets(survey);
+
         survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
-        ok = choose_offsets(survey, &count, &untold, err);
+        ok = choose_offsets(survey, is_new, &count, &untold, err);
     }
     if (!ok || (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
         return false;

@@ -1,7 +1,6 @@
 #include "recover/shared_database.h"
 
 #include "base/advice.h"
-#include "core/topics_inputs.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -225,9 +224,8 @@ static int64_t database_offset(const struct survey *survey,
     if (row != NULL) {
         return row->next_offset;
     }
-    return partition->log[shared_offsets_have_topic(rows, partition->topic)
-                              ? OFFSET_LOG_START
-                              : topics_inputs_first(survey->config)];
+    return shared_offsets_have_topic(rows, partition->topic) ? partition->log[OFFSET_LOG_START]
+                                                             : partition->began;
 }
 
 static void reconcile_tell(struct survey *survey, const struct survey_partition *partition,
@@ -288,18 +286,32 @@ static bool reconcile_check(const struct survey *survey, struct err *err)
     return true;
 }
 
+/* I6, another group's offsets: the command writes the job's first rows, and not all of them with
+ * the offsets of the job's own group. */
+static bool reconcile_begins_at_group(const struct survey *survey)
+{
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    size_t offsets = 0;
+
+    for (size_t i = 0; i < partitions->count; i++) {
+        offsets += partitions->items[i].mark.offset >= 0;
+    }
+    return survey->config->start_group != NULL && survey->shared.offsets.count == 0 &&
+           offsets > 0 && (survey->line.to_last_copied || offsets < partitions->count);
+}
+
 /* The database comes first. If we are killed before the marks are written, the same command does
  * the rest. */
 bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     struct shared_offsets moved = {0};
+    bool is_first;
     bool ok;
 
-    survey->time_ms = survey->config->start_ms;
     if (!survey_ask_shared(survey, err) || !reconcile_check(survey, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, topics_inputs_first(survey->config), err)) {
+        !survey_ask_first(survey, reconcile_begins_at_group(survey), err)) {
         return false;
     }
     for (size_t i = 0; i < partitions->count; i++) {
@@ -307,6 +319,15 @@ bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
             reconcile_partition(survey, &partitions->items[i], &moved);
             survey->must_decide = true;
             ++*count_out;
+        }
+    }
+    /* These are the job's first rows: a partition without one would begin at its oldest record. */
+    is_first = reconcile_begins_at_group(survey);
+    for (size_t i = 0; is_first && i < partitions->count; i++) {
+        if (partitions->items[i].mark.offset < 0) {
+            struct shared_offset row = row_at(&partitions->items[i], partitions->items[i].began);
+
+            (void)shared_offsets_put(&moved, &row);
         }
     }
     ok = !survey->line.yes || moved.count == 0 ||

@@ -41,7 +41,7 @@ struct survey_partition {
     struct group_offset mark;        /* survey_ask_marks */
     int64_t from, until;             /* the records to read: survey_read */
     int64_t to;    /* the next offset that the command gives to the input; −1 = none */
-    int64_t began; /* survey_follow_database: as began_offset of the ledger's input */
+    int64_t began; /* survey_follow_database, survey_ask_first: as the ledger's began_offset */
     void *own;     /* the command's; NULL at first */
 };
 
@@ -201,6 +201,10 @@ void survey_settle(const struct survey *survey);
 /* Fills log[kind] of each partition that is there. */
 MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind,
                                struct err *err);
+
+/* Sets each input's `began` to where auto.offset.reset says. `is_new`: the job has no offsets, so
+ * group:NAME counts (I6, another group's offsets). */
+MUST_CHECK bool survey_ask_first(struct survey *survey, bool is_new, struct err *err);
 
 /* Fills where the outputs' logs begin and end, and returns when no transaction is open below these
  * ends: so all committed records can be read. */

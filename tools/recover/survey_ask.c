@@ -4,8 +4,10 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/output_reader.h"
+#include "core/topics_inputs.h"
 #include "kafka/group_members.h"
 #include "kafka/record_headers.h"
+#include "kafka/start_group.h"
 #include "recover/consumer_group.h"
 
 #include <inttypes.h>
@@ -201,6 +203,33 @@ bool survey_ask_members(const struct survey *survey, enum side side, const char 
     *count_out = group_members_count(event);
     rd_kafka_event_destroy(event);
     return true;
+}
+
+bool survey_ask_first(struct survey *survey, bool is_new, struct err *err)
+{
+    const struct config *config = survey->config;
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct group_offset *items = mem_array(inputs->count, sizeof(*items));
+    enum offset_kind first = topics_inputs_first(config);
+    bool ok;
+
+    survey->time_ms = config->start_ms;
+    ok = survey_ask_log(survey, SIDE_INPUTS, first, err);
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+
+        items[i] = (struct group_offset){
+            .topic = input->topic, .partition = input->partition, .offset = input->log[first]};
+    }
+    if (ok && is_new && config->start_group != NULL) {
+        ok = start_group_read(survey->admin[SIDE_INPUTS], config, items, inputs->count,
+                              &survey->patience, err);
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        inputs->items[i].began = items[i].offset;
+    }
+    free(items);
+    return ok;
 }
 
 bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading, struct err *err)

@@ -30,6 +30,7 @@ struct sharing_start {
     const struct ledger_input **inputs;
     struct group_offset *marks;
     struct listed_offset *starts;
+    struct group_offset *firsts; /* I6, another group's offsets; NULL = they weren't asked for */
     size_t count;
 
     struct postgres_job job;
@@ -143,7 +144,12 @@ static bool sharing_start_choose(const struct database *database, struct sharing
     case BEGIN_AT_START:
         sharing_start_add(start, input, log_start);
         return true;
-    case BEGIN_AT_RESET: /* as it was when this ledger learnt of the topic */
+    case BEGIN_AT_RESET:
+        if (start->firsts != NULL) {
+            sharing_start_add(start, input, start->firsts[index].offset);
+            return true;
+        }
+        /* As it was when this ledger learnt of the topic. */
         sharing_start_add(start, input,
                           input->first_offset > log_start ? input->first_offset : log_start);
         return true;
@@ -222,6 +228,23 @@ static bool sharing_start_is_needed(const struct sharing_start *start)
     return false;
 }
 
+/* The job is new if neither the database nor its own group has an offset. */
+static bool sharing_start_ask_group(struct sharing_start *start, const struct topics *topics,
+                                    struct err *err)
+{
+    bool is_new = start->found.count == 0;
+
+    for (size_t i = 0; i < start->count; i++) {
+        is_new &= start->marks[i].offset < 0;
+    }
+    if (!is_new || topics->config->start_group == NULL) {
+        return true;
+    }
+    start->firsts = mem_array(start->count, sizeof(*start->firsts));
+    memcpy(start->firsts, start->marks, start->count * sizeof(*start->firsts));
+    return topics_inputs_ask_group(topics, start->firsts, start->count, err);
+}
+
 bool database_begin_inputs(struct database *database, struct err *err)
 {
     struct runtime *runtime = &database->job->runtime;
@@ -236,6 +259,7 @@ bool database_begin_inputs(struct database *database, struct err *err)
         ok = runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, start.marks, start.count, err) &&
              runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, start.starts, start.count,
                                   err) &&
+             sharing_start_ask_group(&start, &database->job->topics, err) &&
              database_keep_trying(database, sharing_start_attempt, &start, &patience, err);
     }
     if (ok && start.alone.count > 0) {
@@ -248,6 +272,7 @@ bool database_begin_inputs(struct database *database, struct err *err)
     free((void *)start.inputs);
     free(start.marks);
     free(start.starts);
+    free(start.firsts);
     return ok;
 }
 

@@ -14,8 +14,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
+#include "core/topics_inputs.h"
 #include "parts/members/copied_tails.h"
 #include "parts/members/shared_group.h"
+#include "parts/members/takeover_lone.h"
 #include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
@@ -129,6 +131,25 @@ static bool unmarked_ask_copies(struct unmarked *unmarked, struct err *err)
     return ok;
 }
 
+static bool unmarked_ask(struct unmarked *unmarked, struct err *err)
+{
+    bool ok = unmarked->recovery->pipeline != NULL ? unmarked_ask_sql(unmarked, err)
+                                                   : unmarked_ask_copies(unmarked, err);
+
+    return ok && unmarked_ask_group(unmarked, err);
+}
+
+/* Neither the outputs nor this ledger show that the item's partition was read. */
+static bool unmarked_is_new(const struct unmarked *unmarked, size_t item)
+{
+    size_t index = unmarked->inputs[item];
+    const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
+    const struct last_copies *last = &unmarked->copied.last;
+
+    return input->next_offset == input->first_offset &&
+           (last->count == 0 || last->inputs[index].next < 0);
+}
+
 /* ---- what follows ---- */
 
 static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger_input *input,
@@ -237,7 +258,7 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
         if (!takeover_begin(&found, &unmarked->items[i].offset)) {
             return unmarked_refuse(unmarked, input, err);
         }
-        if (found.copied >= 0 || found.next != found.first) {
+        if (!unmarked_is_new(unmarked, i)) {
             last_copied = input;
             copied_count++;
         } else {
@@ -255,23 +276,86 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
                unmarked->forgotten && skips_nothing ? 0 : new_count, last_new, err);
 }
 
+/* ---- I6, another group's offsets ---- */
+
+static bool unmarked_move_new(struct unmarked *all, struct err *err)
+{
+    struct group_offset *firsts = mem_array(all->count, sizeof(*firsts));
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < all->count; i++) {
+        if (unmarked_is_new(all, i)) {
+            firsts[count++] = all->items[i];
+        }
+    }
+    ok = count == 0 || topics_inputs_ask_group(all->recovery->topics, firsts, count, err);
+    for (size_t i = 0, next = 0; ok && i < all->count; i++) {
+        if (unmarked_is_new(all, i)) {
+            all->items[i] = firsts[next++];
+        }
+    }
+    free(firsts);
+    return ok;
+}
+
+/* If the job's group has no offset at all, gives it those of all inputs, also of other members'. */
+static bool unmarked_begin_all(struct recovery *recovery, struct err *err)
+{
+    const struct topics *topics = recovery->topics;
+    size_t *inputs = mem_array(topics->inputs.count, sizeof(*inputs));
+    struct unmarked all = {.recovery = recovery,
+                           .items = mem_array(topics->inputs.count, sizeof(*all.items)),
+                           .inputs = inputs};
+    bool ok;
+
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (definition_find_input(&topics->definition, input->topic) >= 0 &&
+            topics_has_input(topics, input) && !topics_inputs_is_other(topics, input)) {
+            all.items[all.count] = (struct group_offset){
+                .topic = input->topic, .partition = input->partition, .offset = -1};
+            inputs[all.count++] = i;
+        }
+    }
+    ok = unmarked_ask_group(&all, err) && (!all.forgotten || unmarked_ask(&all, err));
+    if (ok && all.forgotten) {
+        ok = unmarked_begin(&all, err) && unmarked_move_new(&all, err) &&
+             takeover_lone_commit_first(recovery, all.items, all.count, err);
+    }
+    copied_tails_deinit(&all.copied);
+    free(all.items);
+    free(inputs);
+    return ok;
+}
+
+/* ---- the call ---- */
+
+static bool unmarked_lacks_offset(const struct unmarked *unmarked)
+{
+    bool lacks = false;
+
+    for (size_t i = 0; i < unmarked->count; i++) {
+        lacks |= unmarked->items[i].offset < 0;
+    }
+    return lacks;
+}
+
 bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,
                         size_t count, struct err *err)
 {
     struct unmarked unmarked = {
         .recovery = recovery, .items = items, .inputs = inputs, .count = count};
-    bool is_needed = false;
-    bool ok;
+    bool ok = true;
 
-    for (size_t i = 0; i < count; i++) {
-        is_needed |= items[i].offset < 0;
+    if (recovery->runtime->config->start_group != NULL && unmarked_lacks_offset(&unmarked)) {
+        ok = unmarked_begin_all(recovery, err) &&
+             runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err);
     }
-    if (!is_needed) {
-        return true;
+    if (ok && unmarked_lacks_offset(&unmarked)) {
+        ok = unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
     }
-    ok = recovery->pipeline != NULL ? unmarked_ask_sql(&unmarked, err)
-                                    : unmarked_ask_copies(&unmarked, err);
-    ok = ok && unmarked_ask_group(&unmarked, err) && unmarked_begin(&unmarked, err);
     copied_tails_deinit(&unmarked.copied);
     return ok;
 }

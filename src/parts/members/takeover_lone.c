@@ -47,9 +47,20 @@ static bool any_of_lone_process(const struct group_offset *items, size_t count)
     return false;
 }
 
-/* Commits the lone process' offsets with our mark. */
+static bool any_with_offset(const struct group_offset *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].offset >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Commits offsets with our mark: the lone process', or `firsts` if the group has none. */
 static bool mark_free(struct recovery *recovery, struct transaction *transaction,
-                      const struct group_offset *items, size_t count, struct err *err)
+                      const struct group_offset *items, const struct group_offset *firsts,
+                      size_t count, struct err *err)
 {
     const struct runtime *runtime = recovery->runtime;
     struct patience patience = loop_patience(&recovery->runtime->loop, -1);
@@ -57,13 +68,14 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
         .batch = runtime->identity->settled, .slice = 1, .slices = 1, .hold = MARK_FREE};
     struct group_offset *freed = mem_array(count, sizeof(*freed));
     size_t freed_count = 0;
+    bool is_first = firsts != NULL && !any_with_offset(items, count);
     bool ok;
 
     memcpy(mark.uuid, runtime->identity->uuid, UUID_SIZE);
     memcpy(mark.incarnation, runtime->incarnation, INCARNATION_SIZE);
     for (size_t i = 0; i < count; i++) {
-        if (is_of_lone_process(&items[i])) {
-            freed[freed_count] = items[i];
+        if (is_first || is_of_lone_process(&items[i])) {
+            freed[freed_count] = is_first ? firsts[i] : items[i];
             freed[freed_count++].text.records = 0;
         }
     }
@@ -90,8 +102,8 @@ static bool check_whole(const struct recovery *recovery, const struct group_offs
     return true;
 }
 
-static bool try_to_end(struct recovery *recovery, struct group_offset *items, size_t count,
-                       struct err *err)
+static bool try_to_end(struct recovery *recovery, struct group_offset *items,
+                       const struct group_offset *firsts, size_t count, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
     struct patience patience = loop_patience(&recovery->runtime->loop, -1);
@@ -108,7 +120,7 @@ static bool try_to_end(struct recovery *recovery, struct group_offset *items, si
     ok = transaction_init(transaction, &patience, err) &&
          runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err) &&
          check_whole(recovery, items, count, err) &&
-         mark_free(recovery, transaction, items, count, err);
+         mark_free(recovery, transaction, items, firsts, count, err);
     transaction_free(transaction);
     producer_free(producer);
     return ok;
@@ -127,7 +139,8 @@ bool takeover_lone_end(struct recovery *recovery, struct group_offset *items, si
             return false;
         }
         /* If the other process has fenced us, the marks tell whether to try again. */
-        if (!try_to_end(recovery, items, count, err) && err_action(err->kind) != ERR_REPLACE) {
+        if (!try_to_end(recovery, items, NULL, count, err) &&
+            err_action(err->kind) != ERR_REPLACE) {
             return false;
         }
         if (!runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err)) {
@@ -135,6 +148,24 @@ bool takeover_lone_end(struct recovery *recovery, struct group_offset *items, si
         }
     }
     return true;
+}
+
+/* All members use the lone process' transactional.id for this, so the later one fences the earlier
+ * one, or finds its offsets. */
+bool takeover_lone_commit_first(struct recovery *recovery, const struct group_offset *firsts,
+                                size_t count, struct err *err)
+{
+    struct group_offset *items = mem_array(count, sizeof(*items));
+    int64_t failures = 0;
+    bool ok;
+
+    memcpy(items, firsts, count * sizeof(*items));
+    do {
+        ok = loop_back_off(&recovery->runtime->loop, failures++, err) &&
+             try_to_end(recovery, items, firsts, count, err);
+    } while (!ok && err_action(err->kind) == ERR_REPLACE);
+    free(items);
+    return ok;
 }
 
 /* Tries until it succeeds: another process that ends the same transaction at the same time may

@@ -11,6 +11,12 @@
 MUST_CHECK bool takeover_lone_end(struct recovery *recovery, struct group_offset *items,
                                   size_t count, char uuid_out[UUID_SIZE], struct err *err);
 
+/* I6, another group's offsets: commits the first offsets of all inputs in one transaction, unless
+ * the job's group has an offset by then. */
+MUST_CHECK bool takeover_lone_commit_first(struct recovery *recovery,
+                                           const struct group_offset *firsts, size_t count,
+                                           struct err *err);
+
 /* [txn] The partition goes on at `offset`: up to there it was read by `reader`, as the event says.
  * The ledger only; the caller changes or loads `inputs`. */
 MUST_CHECK bool takeover_lone_follow_input(struct runtime *runtime,

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/topics_inputs.h"
+#include "kafka/start_group.h"
 #include "parts/database/database.h"
 #include "parts/members/takeover_lone.h"
 #include "parts/members/start_offsets.h"
@@ -174,11 +175,18 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
 static bool find_start_offsets(struct takeover_run *run, struct err *err)
 {
     struct recovery *recovery = run->recovery;
+    const struct runtime *runtime = recovery->runtime;
+    struct err why;
+    bool ok = recovery->database != NULL
+                  ? database_acquire(recovery->database, run->items, run->count, err)
+                  : start_offsets_find(recovery, run->items, run->inputs, run->count, err);
 
-    if (recovery->database != NULL) {
-        return database_acquire(recovery->database, run->items, run->count, err);
+    if (ok && runtime->config->start_group != NULL &&
+        start_group_is_ahead(runtime->admin[SIDE_INPUTS], runtime->config, run->items, run->count,
+                             &why)) {
+        log_warning("%s", why.text);
     }
-    return start_offsets_find(recovery, run->items, run->inputs, run->count, err);
+    return ok;
 }
 
 /* ---- G4, the claim ---- */
