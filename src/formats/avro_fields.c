@@ -99,6 +99,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
     type->is_required = !has_null;
     type->is_masked = from->logical_type.is_masked;
     type->shows_masks = from->logical_type.shows_masks;
+    type->has_unusable_scale = from->logical_type.has_unusable_scale;
     type->labels = mem_text(from->logical_type.labels);
     if (from->logical_type.kind != FIELD_ANY) {
         type->kind = from->logical_type.kind;

@@ -134,6 +134,8 @@ void field_type_make_decimal(struct field_type *type, const char *scale, const c
     if (field_parameter(scale, -FIELD_SIZE_MAX, FIELD_SIZE_MAX, &type->digits)) {
         type->kind = FIELD_DECIMAL;
         (void)field_parameter(precision, 1, FIELD_SIZE_MAX, &type->precision);
+    } else {
+        type->has_unusable_scale = scale != NULL;
     }
 }
 

@@ -272,6 +272,23 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
     }
 }
 
+/* Debezium takes the scale of a numeric(5,-2) for 2046. */
+static void warn_of_scale(const struct table_def *def, struct column *column,
+                          const struct field_type *type)
+{
+    if (field_type_item(type) != NULL) {
+        type = field_type_item(type);
+    }
+    if (type != NULL && type->has_unusable_scale && type->kind == FIELD_BYTES &&
+        warn_once(&column->warned, WARN_OF_FORM)) {
+        copy_warning_add(def->warnings, COPY_AMBIGUOUS_VALUE,
+                         "%s: the column %s gets a decimal's bytes, not its number, since the "
+                         "scale is out of range. Debezium sends that for a negative scale. Set "
+                         "decimal.handling.mode=string, and fill a new table with a numeric column",
+                         def->name, column->name);
+    }
+}
+
 /* ---- a guessed type ---- */
 
 /* A column of numbers takes the string, and gives back another one. */
@@ -450,6 +467,7 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
     if (!compat_takes_types(rules->def, column, in_key, rules->settings)) {
         type = NULL;
     }
+    warn_of_scale(rules->def, column, field.type);
     if (column->kind == COLUMN_BYTES && rules->change->is_debezium) {
         warn_of_encoding(rules->def, column, field);
     }
