@@ -49,19 +49,16 @@ static void repair_add_text(struct buffer *sql, const char *text, const char *af
 }
 
 /* The rows, as the table `k`. */
-static char *repair_rows(const struct repair_row *rows, size_t count)
+static void repair_add_rows(struct buffer *sql, const struct repair_row *rows, size_t count)
 {
-    struct buffer sql = {0};
-
-    strbuf_add(&sql, "(SELECT key::text[], v::text[], changed::text FROM (VALUES ");
+    strbuf_add(sql, "(SELECT key::text[], v::text[], changed::text FROM (VALUES ");
     for (size_t i = 0; i < count; i++) {
-        strbuf_add(&sql, "%s(", i == 0 ? "" : ", ");
-        repair_add_text(&sql, rows[i].tid, ", ");
-        repair_add_text(&sql, rows[i].values, ", ");
-        repair_add_text(&sql, rows[i].changed, ")");
+        strbuf_add(sql, "%s(", i == 0 ? "" : ", ");
+        repair_add_text(sql, rows[i].tid, ", ");
+        repair_add_text(sql, rows[i].values, ", ");
+        repair_add_text(sql, rows[i].changed, ")");
     }
-    strbuf_add(&sql, ") u (key, v, changed) OFFSET 0) k");
-    return strbuf_take(&sql);
+    strbuf_add(sql, ") u (key, v, changed) OFFSET 0) k");
 }
 
 static void repair_add_update(struct buffer *sql, const struct side_scan *copy,
@@ -122,7 +119,6 @@ static char *repair_statement(const struct side_scan *copy, enum repair_op op,
 {
     const struct column *deleted = copy->comparison->deleted;
     char *table = side_scan_table(copy);
-    char *given = repair_rows(rows, count);
     struct buffer sql = {0};
 
     strbuf_add(&sql, "SAVEPOINT repair; WITH written (hash) AS (");
@@ -137,9 +133,9 @@ static char *repair_statement(const struct side_scan *copy, enum repair_op op,
     } else {
         strbuf_add(&sql, "DELETE FROM %s t", table);
     }
-    strbuf_add(&sql, " %s %s WHERE %s RETURNING 0::bigint",
-               op == REPAIR_DELETE && deleted == NULL ? "USING" : "FROM", given,
-               op == REPAIR_INSERT ? "true" : SCAN_AT_TID);
+    strbuf_add(&sql, " %s ", op == REPAIR_DELETE && deleted == NULL ? "USING" : "FROM");
+    repair_add_rows(&sql, rows, count);
+    strbuf_add(&sql, " WHERE %s RETURNING 0::bigint", op == REPAIR_INSERT ? "true" : SCAN_AT_TID);
     for (size_t i = 0; i < copy->comparison->count; i++) {
         if (repair_writes(copy, op, i)) {
             char *hash = side_scan_column_hash(copy, i);
@@ -149,9 +145,8 @@ static char *repair_statement(const struct side_scan *copy, enum repair_op op,
         }
     }
     strbuf_add(&sql, ") SELECT count(*), sum(hash) FROM written");
-    free(given);
     free(table);
-    return strbuf_take(&sql);
+    return sql.at; /* strbuf_take would copy a large row once more */
 }
 
 /* ---- writing ---- */
