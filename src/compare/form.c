@@ -24,21 +24,32 @@ static const char ROUNDED[] =
     "OR @::numeric = 0 THEN @::numeric::float8::text ELSE @::numeric::text END";
 static const char DIGITS[] = "@::numeric::text";
 
+/* Outside of its strings, the document has an exponent beyond those of a numeric, and so of
+ * jsonb. */
+#define OVERFLOWS(doc)                                                                             \
+    "(" doc " ~ $$[eE][-+]?[0-9]{5,}\\s*(?:[]},]|\\Z)$$ AND EXISTS (SELECT FROM regexp_matches("   \
+    "regexp_replace(" doc ", $$\"(?:[^\"\\\\]|\\\\.)*\"$$, '', 'g'), "                             \
+    "'([0-9]+)[.]?([0-9]*)e([-+]?[0-9]+)', 'gi') number (m) "                                      \
+    "WHERE m[3]::numeric NOT BETWEEN length(m[2]) - 16383 AND 131072 - length(m[1])))"
+#define VALUE_OVERFLOWS OVERFLOWS("@::text")
+#define DOC_OVERFLOWS   OVERFLOWS("doc")
+
 /* jsonb has no place for a zero byte, or for half of a surrogate pair. */
 static const char DOCUMENT[] =
     "CASE WHEN strpos(@::text, $$\\u$$) > 0 AND regexp_replace(@::text, "
     "$$\\\\\\\\|\\\\ud[89ab]..\\\\ud[c-f]$$, '', 'gi') ~* $$\\\\u(0000|d[89a-f])$$ "
-    "THEN @::text ELSE @::jsonb::text END";
+    "OR " VALUE_OVERFLOWS " THEN @::text ELSE @::jsonb::text END";
 /* The server's encoding may lack an escaped character, too. Two json have the same escapes. */
-static const char ESCAPED_DOCUMENT[] =
-    "CASE WHEN strpos(@::text, $$\\u$$) > 0 THEN @::text ELSE @::jsonb::text END";
+static const char ESCAPED_DOCUMENT[] = "CASE WHEN strpos(@::text, $$\\u$$) > 0 OR " VALUE_OVERFLOWS
+                                       " THEN @::text ELSE @::jsonb::text END";
 static const char HSTORE[] = "to_jsonb(@)::text";
 
 /* jsonb and hstore sort their keys by the length in bytes, which depends on the encoding. So this
  * lists each value with its path. Here @ is a document's form. One that jsonb may refuse stays. */
 static const char SORTED[] =
     "(SELECT CASE WHEN doc ~ '^[ -~]*$' OR replace(doc, $$\\\\$$, '') ~ $$\\\\u(0000|(?!00[01]))$$ "
-    "THEN doc ELSE (WITH RECURSIVE node (path, j) AS (SELECT '{}'::text[], doc::jsonb UNION ALL "
+    "OR " DOC_OVERFLOWS " THEN doc "
+    "ELSE (WITH RECURSIVE node (path, j) AS (SELECT '{}'::text[], doc::jsonb UNION ALL "
     "SELECT path || key, value FROM node, LATERAL ("
     "SELECT * FROM jsonb_each(CASE jsonb_typeof(j) WHEN 'object' THEN j END) UNION ALL "
     "SELECT ordinality::text, value FROM "

@@ -1,5 +1,7 @@
 """`repair` writes only what an event would, and `compare` knows the types that the job creates."""
 
+import base64
+
 import pytest
 from comparing import counts
 from debezium import LOGICAL, MARK
@@ -65,15 +67,15 @@ def test_an_exclusion_that_matches_nothing_unmasks_nothing(drift):
 
 
 def test_a_json_that_is_no_jsonb_is_judged(drift):
-    good = r"""(1, '{"a":"\\u0000 \\ud83d \uD83D\ude00"}')"""
-    bad = r"""(2, '"\ud83d"'), (3, '"\\\ude00"'), (4, '"\u0000"')"""
+    good = r"""(1, '{"a":"\\u0000 \\ud83d \uD83D\ude00"}'), (5, '["\"1e999999,",1e131071,1e-16383]')"""
+    bad = r"""(2, '"\ud83d"'), (3, '"\\\ude00"'), (4, '"\u0000"'), (6, '1e999999'), (7, '["\\",1.5E-16383 ]')"""
     drift.create("own", "id int PRIMARY KEY, v json", "(0, NULL)")
     drift.create("t", "id int PRIMARY KEY, v json", "(0, NULL)", in_copy="id int PRIMARY KEY, v jsonb")
     drift.run_job()
     drift.source.run(f"INSERT INTO own VALUES {good}, {bad}; INSERT INTO t VALUES {good}, {bad}")
     drift.copy.run(f"INSERT INTO own VALUES {good}, {bad}; INSERT INTO t VALUES {good}")
     found = drift.ask("compare", code=2)
-    assert (found["own"]["result"], counts(found["t"])) == ("equal", (3, 0, 0))
+    assert (found["own"]["result"], counts(found["t"])) == ("equal", (5, 0, 0))
 
 
 @pytest.mark.parametrize("encoding", ["UTF8", "LATIN1"])
@@ -83,11 +85,11 @@ def test_documents_and_the_widest_table_are_compared_in_each_encoding(drift, pos
     drift.set(output__database=drift.copy.address)
     for database in drift.source, drift.copy:
         database.run("CREATE EXTENSION hstore")
-    drift.create("t", "id int PRIMARY KEY, doc jsonb, pairs hstore", "(0)")
+    drift.create("t", "id int PRIMARY KEY, doc jsonb, pairs hstore, huge json", "(0)")
     drift.create("wide", "id int PRIMARY KEY" + "".join(f", c{i} int" for i in range(1500)), "(1), (2)")
     drift.run_job()
     for database in drift.source, drift.copy:
-        database.run(r"""INSERT INTO t VALUES (1, '[{"größe": [1, 2], "preise": "\u0001"}]', 'größe=>1, preise=>2')""")
+        database.run(r"""INSERT INTO t VALUES (1, '[{"größe": [1, 2], "preise": "\u0001"}]', 'größe=>1, preise=>2', '["ö", 1e999999]')""")
     drift.ask("compare", code=0)
     drift.copy.run("UPDATE t SET doc = jsonb_set(doc, '{0,größe}', '[2, 1]'); UPDATE wide SET c1499 = 1; DELETE FROM wide WHERE id = 2")
     found = drift.ask("repair", "--yes", code=0)
@@ -184,3 +186,16 @@ def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, n
         copy.target.run("DELETE FROM t WHERE id = 0; UPDATE t SET id = 0 WHERE id = 1")
         assert ask("repair", "--yes")["differ_in"] == list(types)
         ask("compare")
+
+
+def test_a_decimal_that_becomes_bytes_gets_a_warning_and_is_unproven(drift):
+    """As Debezium sends a numeric(5,-2)."""
+    schema = {"type": "struct", "fields": [
+        {"field": "id", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2046"}}]}
+    row = {"schema": schema, "payload": {"id": base64.b64encode((1200 * 10**2046).to_bytes(852)).decode()}}
+    drift.source.run("CREATE TABLE t (id numeric(5,-2) PRIMARY KEY); INSERT INTO t VALUES (1200)")
+    drift.set(output__create__tables="true")
+    drift.produce("t", [(row, row)])
+    drift.run_job()
+    assert "the column id gets a decimal's bytes" in drift.service.log()
+    drift.ask("compare", "--strict", code=3)
