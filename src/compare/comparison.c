@@ -304,7 +304,12 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
         return "its events have no schema that tells which columns the connector masks. "
                "Name them in source.exclude.columns; if there are none, set it to nothing";
     }
-    if (!facts_show_masks(facts) && facts->has_stray_exclusion) {
+    if (facts->has_borrowed_fields && facts->config->source_excluded == NULL) {
+        return "only other partitions' events have shown some of its columns. Wait for its next "
+               "event, or name all that the connector masks or excludes in source.exclude.columns; "
+               "if there are none, set it to nothing";
+    }
+    if ((!facts_show_masks(facts) || facts->has_borrowed_fields) && facts->has_stray_exclusion) {
         return "its events can't show masks, and an entry of source.exclude.columns matches "
                "nothing. Correct that entry";
     }

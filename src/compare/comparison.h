@@ -32,6 +32,7 @@ struct comparison_facts {
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];
     bool has_stray_exclusion; /* an entry of source.exclude.columns matches nothing */
+    bool has_borrowed_fields; /* only another partition's events have shown some of them */
     bool encodings_differ;    /* or they may */
 };
 

@@ -9,7 +9,7 @@
 #include "postgres/postgres_table.h"
 #include "table/target.h"
 
-void diff_table_deinit(struct diff_table *table)
+static void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
@@ -192,10 +192,23 @@ struct diff_table *diff_add_table(struct diff *diff, const char *topic, const ch
         .name = mem_print("%s.%s", schema, name),
         .sql_names = {mem_text(targets_find(targets, topic)->name),
                       target_name_in_database(schema, name)},
-        .is_chosen = true,
     };
     targets_free(targets);
     return &diff->tables[diff->count++];
+}
+
+void diff_keep_chosen(struct diff *diff, size_t first)
+{
+    size_t kept = first;
+
+    for (size_t i = first; i < diff->count; i++) {
+        if (diff->tables[i].is_chosen) {
+            diff->tables[kept++] = diff->tables[i];
+        } else {
+            diff_table_deinit(&diff->tables[i]);
+        }
+    }
+    diff->count = kept;
 }
 
 static void diff_list_topics(struct diff *diff)
@@ -351,6 +364,7 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
                                      .ancestors = table->ancestors,
                                      .source_table = table->source_table,
                                      .has_stray_exclusion = diff->has_stray_exclusion,
+                                     .has_borrowed_fields = table->has_borrowed_fields,
                                      .encodings_differ = diff->uses_md5};
 
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {

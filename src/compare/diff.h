@@ -64,6 +64,8 @@ struct diff_table {
 
     /* Private. */
     const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
+    bool has_borrowed_fields;                /* as in struct comparison_facts */
+    bool has_unknown_topic;                  /* `topic` is only its own name */
     struct relation relations[TABLE_SIDES];
     struct table_def *defs[TABLE_SIDES];
     struct candidate_list candidates;
@@ -112,7 +114,7 @@ void diff_free(struct diff *diff); /* accepts NULL */
  * ERR_SETTINGS: the events aren't PostgreSQL's. ERR_DECISION: the source is the copy itself. */
 MUST_CHECK bool diff_list(struct diff *diff, struct err *err);
 
-/* Adds the names of the source's tables that aren't in the list. If the job would read such a
+/* Adds the names of the source's tables that aren't in the list. If the job may read such a
  * table's topic, and a side has rows, the table joins the list as unproven. */
 MUST_CHECK bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err);
 

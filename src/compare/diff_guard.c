@@ -226,8 +226,7 @@ bool diff_check_exclusions(struct diff *diff, struct buffer *strays, struct err 
     buffer_deinit(&given);
     free(setting);
     if (!ok) {
-        diff_disconnect(diff);
-        return diff_wrap_error(IN_SOURCE, err);
+        return diff_fail(diff, IN_SOURCE, err);
     }
     strbuf_add(strays, "%s", postgres_text(source, 0, 0));
     diff->has_stray_exclusion = strays->size > 0;

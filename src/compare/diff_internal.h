@@ -47,10 +47,12 @@ MUST_CHECK bool diff_file_take(FILE *file, struct buffer *room, struct candidate
 /* Before PostgreSQL 14 a table is read by one statement. A dead server is noticed much sooner. */
 enum { DIFF_ANSWER_MS = 3600 * 1000 };
 
-/* Appends a table of the source that has no topic yet. The other tables may move. */
+/* Appends a table of the source that has no topic yet. It isn't chosen. The others may move. */
 struct diff_table *diff_add_table(struct diff *diff, const char *topic, const char *schema,
                                   const char *name);
-void diff_table_deinit(struct diff_table *table);
+
+/* Removes the tables from that index on that aren't chosen. */
+void diff_keep_chosen(struct diff *diff, size_t first);
 
 /* Sets `relations` of the tables from that index on. */
 MUST_CHECK bool diff_list_relations(struct diff *diff, size_t first, struct err *err);

@@ -55,7 +55,7 @@ char *diff_topic_of(const struct diff *diff, const char *schema, const char *tab
         if (topic == NULL && strncmp(known->name, name, schema_size) == 0) {
             topic = topic_replace_ending(known->topic, known->name + schema_size, table);
         }
-        if (topic == NULL || strlist_has(&tried, topic)) {
+        if (topic == NULL || known->has_unknown_topic || strlist_has(&tried, topic)) {
             free(topic);
         } else if (config_inputs_has(diff->config, topic)) {
             found = topic;
@@ -99,8 +99,12 @@ static bool table_ask_rows(struct diff *diff, const struct diff_table *table, en
 bool diff_choose_other(struct diff *diff, struct diff_table *table, struct err *err)
 {
     table->source_table = NULL;
-    table->not_compared = "it has no topic. Let Debezium capture it, or put its topic's name into "
-                          "input.topics.exclude";
+    table->not_compared =
+        table->has_unknown_topic
+            ? "it has no topic, and the job's topics don't tell what that would be called. Let "
+              "Debezium capture it, or put SCHEMA.TABLE into input.topics.exclude"
+            : "it has no topic. Let Debezium capture it, or put its topic's name into "
+              "input.topics.exclude";
     for (enum table_side side = 0; !table->is_chosen && side < TABLE_SIDES; side++) {
         if (!table_ask_rows(diff, table, side, &table->is_chosen, err)) {
             return false;
@@ -109,30 +113,43 @@ bool diff_choose_other(struct diff *diff, struct diff_table *table, struct err *
     return true;
 }
 
-static bool diff_add_other(struct diff *diff, const char *schema, const char *name, struct err *err)
+/* Any pattern may choose a topic whose name is unknown. Only input.topics.exclude can deny that,
+ * and there the table's name stands for it. */
+static bool topic_may_be_input(const struct config *config, const char *table)
+{
+    char any[] = "^.*";
+    char *patterns[] = {any};
+    struct config widest = *config;
+
+    widest.input_patterns = (struct strlist){.items = patterns, .count = 1};
+    return config->input_patterns.count > 0 && config_inputs_has(&widest, table);
+}
+
+static void diff_add_other(struct diff *diff, const char *schema, const char *name)
 {
     char *topic = diff_topic_of(diff, schema, name);
-    struct diff_table *table;
+    bool is_unknown = topic == NULL;
 
-    if (topic == NULL || !config_inputs_has(diff->config, topic)) {
-        free(topic);
-        return true;
+    if (is_unknown) {
+        char *whole = mem_print("%s.%s", schema, name);
+
+        topic = topic_spelling(whole);
+        free(whole);
     }
-    table = diff_add_table(diff, topic, schema, name);
+    if (is_unknown ? topic_may_be_input(diff->config, topic)
+                   : config_inputs_has(diff->config, topic)) {
+        struct diff_table *table = diff_add_table(diff, topic, schema, name);
+
+        table->has_unknown_topic = is_unknown;
+        table->signature = mem_text("");
+    }
     free(topic);
-    table->is_chosen = false;
-    if (!diff_list_relations(diff, diff->count - 1, err) || !diff_choose_other(diff, table, err)) {
-        return false;
-    }
-    if (!table->is_chosen) {
-        diff_table_deinit(&diff->tables[--diff->count]);
-    }
-    return true;
 }
 
 bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
 {
     struct other_tables others = {.ordinary = names};
+    const size_t first = diff->count;
     struct buffer ids = {0};
     bool ok;
 
@@ -141,10 +158,15 @@ bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
     }
     ok = diff_reach(diff, err) &&
          (relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), &others, err) ||
-          diff_wrap_error(IN_SOURCE, err));
+          diff_fail(diff, IN_SOURCE, err));
     for (size_t i = 0; ok && i < others.names.count; i++) {
-        ok = diff_add_other(diff, others.schemas.items[i], others.names.items[i], err);
+        diff_add_other(diff, others.schemas.items[i], others.names.items[i]);
     }
+    ok = ok && diff_list_relations(diff, first, err);
+    for (size_t i = first; ok && i < diff->count; i++) {
+        ok = diff_choose_other(diff, &diff->tables[i], err);
+    }
+    diff_keep_chosen(diff, first);
     strlist_deinit(&others.schemas);
     strlist_deinit(&others.names);
     buffer_deinit(&ids);

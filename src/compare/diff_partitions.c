@@ -220,6 +220,7 @@ static void partition_learn_fields(const struct partition *part, struct source_t
             own->fields[own->count] = *field;
             own->fields[own->count].labels = NULL;
             own->fields[own->count++].name = mem_text(field->name);
+            part->table->has_borrowed_fields |= !field->is_masked;
         } else if (known != NULL && known >= own->fields + own_count) {
             own->fields[known - own->fields].is_masked |= field->is_masked;
         }
@@ -258,6 +259,7 @@ static void partition_learn(const struct partitions *all, const struct partition
                    (table->source_table == NULL ||
                     source_count_clear(other) < source_count_clear(table->source_table))) {
             table->source_table = other;
+            table->has_borrowed_fields = true;
         }
     }
 }
@@ -435,25 +437,14 @@ static bool partitions_compare(const struct partitions *all, enum table_side sid
 bool diff_list_partitions(struct diff *diff, struct err *err)
 {
     struct partitions all = {.diff = diff, .topic_count = diff->count};
-    size_t kept = diff->count;
     bool ok = partitions_read(&all, IN_SOURCE, err);
 
     if (ok && all.counts[IN_SOURCE] > 0) {
         ok = partitions_read(&all, IN_COPY, err) && partitions_list(&all, IN_SOURCE, err) &&
              partitions_list(&all, IN_COPY, err);
     }
-    for (size_t i = all.topic_count; i < diff->count; i++) {
-        diff->tables[i].is_chosen = false; /* until there is a reason to keep it */
-    }
     ok = ok && partitions_compare(&all, IN_COPY, err) && partitions_compare(&all, IN_SOURCE, err);
-    for (size_t i = all.topic_count; i < diff->count; i++) {
-        if (diff->tables[i].is_chosen) {
-            diff->tables[kept++] = diff->tables[i];
-        } else {
-            diff_table_deinit(&diff->tables[i]);
-        }
-    }
-    diff->count = kept;
+    diff_keep_chosen(diff, all.topic_count);
     free(all.items[IN_COPY]);
     free(all.items[IN_SOURCE]);
     arena_free(&all.texts);

@@ -1,4 +1,4 @@
--- Each user's table, unless it has one of these oids, or is a partition or the root of one that has.
+-- Each user's table, except those with these oids, their partitions and their roots.
 --
 --     psql -v ids="0" -f other_tables.sql
 SELECT nspname, relname, relkind = 'r' AND relpersistence = 'p' AS is_ordinary

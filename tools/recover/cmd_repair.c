@@ -23,6 +23,18 @@ enum {
     REPAIR_PAUSE_MS = 60 * 1000, /* after the second repair in a row; it doubles up to a day */
 };
 
+/* Tables without a topic can't be repaired, so only the metrics are worth their queries. */
+static bool watch_list(struct compare *compare, struct err *err)
+{
+    const struct command_line *line = &compare->survey->line;
+    struct strlist others = {0};
+    bool ok = compare_list(compare, err) && (line->metrics == NULL || line->table_count > 0 ||
+                                             diff_list_others(compare->diff, &others, err));
+
+    strlist_deinit(&others);
+    return ok;
+}
+
 /* Chooses the tables that are due. False: there is none. */
 static bool watch_choose(struct compare *compare)
 {
@@ -30,7 +42,7 @@ static bool watch_choose(struct compare *compare)
 
     for (size_t i = 0; i < compare->diff->count; i++) {
         struct diff_table *table = &compare->diff->tables[i];
-        const struct watch_state *state = watch_state_of(compare, table->topic);
+        const struct watch_state *state = watch_state_of(compare, table);
 
         table->is_chosen &= state->signature == NULL || clock_monotonic_ms() >= state->due_ms ||
                             strcmp(state->signature, table->signature) != 0;
@@ -63,7 +75,7 @@ static void watch_schedule(struct compare *compare, bool has_failed)
 {
     for (size_t i = 0; i < compare->diff->count; i++) {
         const struct diff_table *table = &compare->diff->tables[i];
-        struct watch_state *state = watch_state_of(compare, table->topic);
+        struct watch_state *state = watch_state_of(compare, table);
         bool is_first;
 
         if (!table->is_chosen) {
@@ -125,8 +137,9 @@ static bool watch(struct compare *compare, struct err *err)
     signal(SIGTERM, watch_on_signal);
     signal(SIGINT, watch_on_signal);
     for (bool was_listed = true;; sleep(POLL_S)) {
+        size_t count_before = compare->diff->count;
         bool is_listed =
-            (has_begun || compare_ask_topics(compare, err)) && compare_list(compare, err);
+            (has_begun || compare_ask_topics(compare, err)) && watch_list(compare, err);
         bool is_due = is_listed && watch_choose(compare);
 
         if (!is_listed && !has_begun && err->kind != ERR_TEMPORARY) {
@@ -139,8 +152,8 @@ static bool watch(struct compare *compare, struct err *err)
             told = *err;
             fprintf(stderr, "oncesink-recover: %s; --watch goes on\n", err->text);
         }
-        /* The metrics also tell that a server is away, and that it is back. */
-        if ((is_due || is_listed != was_listed) &&
+        /* The metrics also tell that a server is away or back, and that a table has gone. */
+        if ((is_due || is_listed != was_listed || compare->diff->count != count_before) &&
             !compare_write_metrics(compare,
                                    is_listed ? compare->survey->code : err_exit_code(err->kind),
                                    &unwritten)) {

@@ -67,6 +67,7 @@ void compare_deinit(struct compare *compare)
 {
     for (size_t i = 0; i < compare->state_count; i++) {
         free(compare->states[i].topic);
+        free(compare->states[i].name);
         free(compare->states[i].signature);
     }
     free(compare->states);
@@ -76,17 +77,19 @@ void compare_deinit(struct compare *compare)
     diff_free(compare->diff);
 }
 
-struct watch_state *watch_state_of(struct compare *compare, const char *topic)
+struct watch_state *watch_state_of(struct compare *compare, const struct diff_table *table)
 {
     size_t at = 0;
 
-    while (at < compare->state_count && strcmp(compare->states[at].topic, topic) != 0) {
+    while (at < compare->state_count && (strcmp(compare->states[at].topic, table->topic) != 0 ||
+                                         strcmp(compare->states[at].name, table->name) != 0)) {
         at++;
     }
     if (at == compare->state_count) {
         compare->states =
             mem_grow(compare->states, ++compare->state_count, sizeof(*compare->states));
-        compare->states[at] = (struct watch_state){.topic = mem_text(topic)};
+        compare->states[at] =
+            (struct watch_state){.topic = mem_text(table->topic), .name = mem_text(table->name)};
     }
     return &compare->states[at];
 }
@@ -202,8 +205,8 @@ bool compare_judge(struct compare *compare, struct err *err)
 
     compare->told_ms = clock_monotonic_ms();
     compare->diff->is_caught_up = false;
-    if (!compare_check_slot(compare, err) || !compare_count_records(compare, -1, err) ||
-        !compare_check_exclusions(compare, err) ||
+    if (!compare_check_slot(compare, err) || !compare_await_commit(compare, err) ||
+        !compare_count_records(compare, -1, err) || !compare_check_exclusions(compare, err) ||
         !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }

@@ -12,7 +12,7 @@
 
 /* What the last run with a table has found. It outlasts the run, for --watch and its metrics. */
 struct watch_state {
-    char *topic;
+    char *topic, *name; /* two names may give one topic */
     bool is_reported, is_compared;
     enum verdict verdict;
     int64_t rows, unjudged;
@@ -57,8 +57,8 @@ MUST_CHECK bool compare_judge(struct compare *compare, struct err *err);
 /* All of one run, with its answer. Sets the survey's exit code. */
 MUST_CHECK bool compare_run(struct survey *survey, bool is_repair, struct err *err);
 
-/* The topic's, which is added if it is new. Valid until the next call. */
-struct watch_state *watch_state_of(struct compare *compare, const char *topic);
+/* The table's, which is added if it is new. Valid until the next call. */
+struct watch_state *watch_state_of(struct compare *compare, const struct diff_table *table);
 
 /* Shows the line on stderr, unless progress was shown a few seconds ago. */
 void compare_tell(struct compare *compare, const char *format, ...)
@@ -73,6 +73,10 @@ MUST_CHECK bool compare_await_debezium(struct compare *compare, struct err *err)
 
 /* V4, the wait for the job. */
 MUST_CHECK bool compare_await_job(struct compare *compare, struct err *err);
+
+/* Before the scan. A stale standby may equal a stale copy, so all tables are unproven unless it
+ * replays a commit from after the source's facts were asked for. Returns at once for a primary. */
+MUST_CHECK bool compare_await_commit(struct compare *compare, struct err *err);
 
 /* V5, the standby. Returns at once for a primary. `arg` is the struct compare. */
 MUST_CHECK bool compare_await_replay(void *arg, struct err *err);

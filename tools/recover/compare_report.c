@@ -357,7 +357,7 @@ static void report_json(const struct compare *compare, int code)
 
 static void report_remember(struct compare *compare, const struct diff_table *table)
 {
-    struct watch_state *state = watch_state_of(compare, table->topic);
+    struct watch_state *state = watch_state_of(compare, table);
 
     state->is_reported = true;
     state->verdict = verdict_of(table);
@@ -469,7 +469,7 @@ static void metric_add(struct buffer *text, const char *job, const struct diff_t
 static void metrics_add_table(struct buffer *text, struct compare *compare,
                               const struct diff_table *table, enum table_metric metric)
 {
-    const struct watch_state *state = watch_state_of(compare, table->topic);
+    const struct watch_state *state = watch_state_of(compare, table);
     const char *job = compare->survey->config->job_name;
     const int64_t values[METRICS] = {
         state->verdict, state->is_compared ? 1 : 0, state->rows, state->unjudged, 0,

@@ -5,6 +5,7 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
+#include "base/strbuf.h"
 #include "change/change.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/serde/serde.h"
@@ -380,6 +381,30 @@ bool compare_await_job(struct compare *compare, struct err *err)
 }
 
 /* ---- V5, the standby ---- */
+
+bool compare_await_commit(struct compare *compare, struct err *err)
+{
+    struct diff *diff = compare->diff;
+    int64_t asked_ms = diff->source.now_ms;
+    int64_t wait_ms = compare->survey->line.wait_ms == 0 ? 0 : compare_stall_ms(compare);
+    int64_t until_ms = clock_monotonic_ms() + wait_ms;
+
+    while (diff->source.is_standby && diff->source.replay_ms < asked_ms) {
+        if (clock_monotonic_ms() >= until_ms) {
+            for (size_t i = 0; i < diff->count; i++) {
+                strbuf_list(&diff->tables[i].unproven, "; ",
+                            "the standby has replayed no new commit, and may be behind");
+            }
+            break;
+        }
+        compare_tell(compare, "waiting for the standby to replay a new commit");
+        compare_sleep(SERVER_POLL_MS);
+        if (!diff_ask_source(diff, err)) {
+            return false;
+        }
+    }
+    return true;
+}
 
 static void newest_note(void *arg, struct survey_partition *partition, const struct change *change)
 {

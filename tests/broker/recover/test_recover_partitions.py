@@ -36,6 +36,8 @@ def test_partitions_without_a_topic_count_unless_they_are_excluded(parted):
     parted.set(input__topics__exclude=rf"^{parted.name}\.public\.t[34]")
     assert set(parted.ask("compare", "--strict", code=0)) == {"t1", "t2"}
     parted.set(input__topics__exclude=None)
+    assert parted.ask("repair", "--yes", "--table", "t3", code=77)["t3"]["inserted"] == 0
+    parted.set(source__exclude__columns="")
     assert parted.ask("repair", "--yes", "--table", "t3", code=0)["t3"]["inserted"] == 1
 
 
@@ -69,6 +71,11 @@ def test_what_one_partition_hides_is_not_repaired_from_the_events_of_another(par
     parted.source.run("UPDATE t SET iban = 'secret', more = 'm'")
     parted.send("t2", masked=["iban"])
     parted.run_job()
+    for excluded in None, "public.t1.moer":     # the connector may exclude `more` in t1 alone
+        parted.set(source__exclude__columns=excluded)
+        assert "source.exclude.columns" in parted.ask("repair", "--yes", code=77)["t1"]["refusal"]
+        assert parted.copy.rows("SELECT more FROM t1") == [(None,)]
+    parted.set(source__exclude__columns="")
     parted.ask("repair", "--yes", code=0)
     assert parted.copy.rows("SELECT v, iban, more FROM t1") == [(None, None, "m")]
 

@@ -3,6 +3,8 @@
 import subprocess
 
 import prometheus_text
+from comparing import await_true
+from postgres import Postgres
 
 PLAIN = "id int PRIMARY KEY, v text"
 TWO = "(1, 'a'), (2, 'b')"
@@ -102,3 +104,47 @@ def test_only_the_row_filter_of_the_named_publication_counts(drift):
     drift.set(source__publication="all_rows")
     assert verdicts(drift, code=2) == {"t": "differs"}
     assert drift.ask("repair", "--yes", code=0)["t"]["inserted"] == 1
+
+
+def test_tables_without_a_topic_are_unproven_if_its_name_can_t_be_inferred(drift):
+    drift.create("t", PLAIN, TWO, topic="routed")
+    drift.run_job()
+    drift.source.run("CREATE TABLE a AS TABLE t; CREATE TABLE b AS TABLE t; CREATE TABLE empty (id int)")
+    assert verdicts(drift, code=3) == {"t": "equal", "a": "unproven", "b": "unproven"}
+    drift.set(input__topics__exclude="public.a, ^public.b")
+    assert verdicts(drift, code=0) == {"t": "equal"}
+    drift.set(input__topics=f"{drift.name}.public.routed", input__topics__exclude=None)
+    assert verdicts(drift, code=0) == {"t": "equal"}
+
+
+def test_the_metrics_of_watch_show_a_table_without_a_topic_until_it_goes(drift, tmp_path):
+    metrics = tmp_path / "compare.prom"
+    drift.create("a_b", PLAIN, TWO)
+    drift.run_job()
+    drift.source.run('CREATE TABLE "a b" AS TABLE a_b')     # its topic would have the same name
+    watching = drift.start("repair", "--wait", 0, "--watch", "--metrics", metrics)
+    await_true(metrics.exists, watching)
+    samples = prometheus_text.parse(metrics.read_text())
+    assert [prometheus_text.value(samples, "oncesink_compare_verdict", job_name=drift.name, table=table,
+                                  topic=f"{drift.name}.public.a_b") for table in ("public.a_b", "public.a b")] == [0, 1]
+    drift.source.run('DROP TABLE "a b"')
+    await_true(lambda: "public.a b" not in metrics.read_text(), watching)
+
+
+def test_a_standby_proves_nothing_until_it_replays_a_new_commit(drift, logical_postgres):
+    drift.create("t", PLAIN, TWO)
+    drift.run_job()
+    drift.stop_slot()       # the new server expects to be the only reader of the log
+    with Postgres(standby_of=logical_postgres) as standby:
+        logical_postgres.admin.run("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
+        drift.set(source__database=f"postgresql://owner@127.0.0.1:{standby.port}/{drift.source.name}")
+        standby.admin.run("SELECT pg_wal_replay_pause()")
+        standby.admin.await_rows("SELECT pg_get_wal_replay_pause_state()", [("paused",)])
+        drift.source.run("INSERT INTO t VALUES (3, 'c')")
+        assert verdicts(drift, code=3) == {"t": "unproven"}
+        assert drift.ask("compare", code=0)["t"]["result"] == "equal"
+        comparing = drift.start("compare", "--strict", "--wait", 100)
+        assert "a new commit" in comparing.stderr.readline()
+        drift.source.run("DELETE FROM t WHERE id = 3")
+        standby.admin.run("SELECT pg_wal_replay_resume()")
+        assert drift.finish(comparing).code == 0

@@ -66,6 +66,7 @@ def test_a_partitioned_table_is_followed_through_its_life(source, new_capture, d
     change(f"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {name}_reader")
     assert_equal()
 
+    job.settings["source.exclude.columns"] = ""
     change(MIGRATION)
     ask("repair", "--yes", codes=[0])
     assert_equal()
