@@ -97,6 +97,8 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         .definition = {.inputs = &input, .input_count = 1}, .ranges = &range, .range_count = 1};
     struct table_sample sample = {.check = check};
     struct row refused = {0};
+    struct field_map *map;
+    bool agrees = true;
     struct listed_offset end;
     int64_t offsets = input.topic == NULL ? 0 : table_sample_find(check, input.topic, &end);
     struct err err;
@@ -105,18 +107,30 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         check_read_newest(check, &end, offsets < TABLE_RECORDS ? offsets : TABLE_RECORDS,
                           table_sample_take, &sample);
     }
-    for (size_t i = 0; i < sample.records.count; i++) {
+    map = offsets > 0 ? field_map_new(check->config, &DIALECT_POSTGRES, input.topic) : NULL;
+    for (size_t i = 0; agrees && i < sample.records.count; i++) {
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
         if (target_takes_form(target, &check->config->table, &change, &refused)) {
-            ddl_add_change(&target->ddl, &DIALECT_POSTGRES, &check->config->table, &change);
+            const char *missing = ddl_add_change(&target->ddl, &DIALECT_POSTGRES, map,
+                                                 &check->config->table, &change);
+
+            if (missing != NULL) {
+                row_refuse(&refused, missing, "missing");
+            }
+            agrees = map == NULL || field_map_check_record(map, &change, &err);
         }
         change_deinit(&change);
     }
     if (refused.fault[0] != '\0') {
         check_warn(check, "the topic '%s' has bad records: %s", input.topic, refused.fault);
     }
+    if (!agrees) {
+        check_fault(check, "%s", err.text);
+        ddl_deinit(&target->ddl);
+    }
+    field_map_free(map);
     records_deinit(&sample.records);
     serde_close(sample.serde);
 }

@@ -77,7 +77,12 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
 
 static void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
 {
-    change_read(change, target_schemas(table_run_target(table_run, record)), table_run->run->batch,
+    const struct topic_target *topic = table_run_topic(table_run, record);
+
+    if (topic->target->def != NULL) {
+        topic->target->def->map = topic->map;
+    }
+    change_read(change, target_schemas(topic->target), table_run->run->batch,
                 table_run->run->records, record);
 }
 
@@ -119,7 +124,9 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
         /* The record may be refused for its capitals. Then the user renames the column. */
         if ((row->fault[0] == '\0' ||
-             table_def_column_alike(target->def, change_json_name(row->extras[i])) == NULL) &&
+             table_def_column_alike(
+                 target->def, field_map_column_name(target->def->map,
+                                                    change_json_name(row->extras[i]))) == NULL) &&
             ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
             table_run->needs_ddl = target->needs_ddl = true;
         }
@@ -132,8 +139,10 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
                                    const struct change *change, size_t record, struct err *err)
 {
     const struct config *config = table_run->targets->config;
+    const char *missing =
+        ddl_add_change(&target->ddl, table_run->targets->dialect,
+                       table_run_topic(table_run, record)->map, &config->table, change);
 
-    ddl_add_change(&target->ddl, table_run->targets->dialect, &config->table, change);
     if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
         table_run->needs_ddl = target->needs_ddl = true;
         return true;
@@ -141,9 +150,10 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
     if (!change_writes_row(change)) {
         return true;
     }
-    return table_run_set_aside(
-        table_run, record, "value: no JSON object with fields, of which a table could be created",
-        err);
+    row_refuse(&table_run->row, missing != NULL ? missing : "value",
+               missing != NULL ? "missing"
+                               : "no JSON object with fields, of which a table could be created");
+    return table_run_set_aside(table_run, record, table_run->row.fault, err);
 }
 
 /* ---- a key that has gained fields ---- */
@@ -431,11 +441,13 @@ bool table_run_take_some(struct table_run *table_run, size_t count_max, struct e
     bool ok = true;
 
     for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
+        struct field_map *map = table_run_topic(table_run, table_run->order[table_run->taken])->map;
         struct change change;
 
         table_run_prefetch(table_run);
         table_run_read(table_run, &change, table_run->order[table_run->taken]);
-        ok = table_run_take(table_run, &change, table_run->taken++, err);
+        ok = table_run_take(table_run, &change, table_run->taken++, err) &&
+             (map == NULL || field_map_check_record(map, &change, err));
         change_deinit(&change);
     }
     return ok;
@@ -461,6 +473,7 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
         return err_set(err, ERR_TEMPORARY, 0, "output.table: later events must be read first");
     }
     fk_order_finish(&table_run->fk_order);
+    targets_warn_of_entries(table_run->targets);
     run->outbox->rows = table_run->rows;
     table_run->rows = (struct rows){0};
     for (size_t i = 0; i < targets->count; i++) {
@@ -492,6 +505,9 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
         sqlite_tables_end_run(table->sqlite);
     } else if (ok) {
         ok = table_run_take_some(table->run, SIZE_MAX, err);
+    }
+    for (size_t i = 0; !ok && err->kind == ERR_DECISION && i < table->targets->count; i++) {
+        target_begin_run(table->targets->items[i]); /* the job stops, and runs no DDL first */
     }
     ok = ok && table_run_end(table->run, run, err);
     free(table->ends);

@@ -159,7 +159,7 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
     alter->checked_schema = change->value_schema;
     for (size_t i = 0; i < row->count && row->members[i].name != NULL; i++) {
         const char *name = row->members[i].name;
-        struct column *column = table_def_column(def, name, strlen(name), i);
+        struct column *column = table_def_field_column(def, name, strlen(name), i);
         const struct field_type *type = &row->members[i];
 
         if (column == NULL || column->source != FROM_FIELD ||
@@ -329,7 +329,7 @@ static size_t key_count_fields(const struct table_def *def, const struct table_k
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const struct column *column =
-            table_def_column(def, change_json_name(name), yyjson_get_len(name), 0);
+            table_def_field_column(def, change_json_name(name), yyjson_get_len(name), 0);
 
         if (column == NULL) {
             return SIZE_MAX;
@@ -348,7 +348,7 @@ static bool key_has_gained(const struct table_def *def, enum table_key_setting s
     bool has_joined = false;
 
     if (primary == NULL || size <= primary->count || def->primary_name == NULL ||
-        !change->is_debezium || change->key.type == NULL ||
+        field_map_key(def) != NULL || !change->is_debezium || change->key.type == NULL ||
         key_count_fields(def, primary, change) != primary->count) {
         return false;
     }
@@ -372,7 +372,7 @@ static struct alteration key_alteration(const struct table_def *def, const struc
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const struct column *column =
-            table_def_column(def, change_json_name(name), yyjson_get_len(name), 0);
+            table_def_field_column(def, change_json_name(name), yyjson_get_len(name), 0);
 
         strbuf_list(&list, ", ", "%s", column->sql_name);
         strlist_add(&item.key, mem_text(column->name));

@@ -126,15 +126,23 @@ static bool name_is_allowed(const struct dialect *dialect, const char *text, siz
             return false;
         }
     }
-    return size > 0 && strlen(text) == size && text_valid(text, size) == size;
+    return size > 0 && text_valid(text, size) == size;
+}
+
+/* The name of the field's column; "" if the field's name has a zero byte. */
+static const char *name_of_column(struct field_map *map, yyjson_val *name)
+{
+    const char *text = change_json_name(name);
+
+    return strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
 }
 
 bool ddl_may_add(const struct table_def *def, yyjson_val *name)
 {
-    const char *text = change_json_name(name);
+    const char *text = name_of_column(def->map, name);
 
     return def->count + def->dropped_count < def->dialect->columns_max &&
-           name_is_allowed(def->dialect, text, yyjson_get_len(name)) &&
+           name_is_allowed(def->dialect, text, strlen(text)) &&
            !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
 }
 
@@ -165,18 +173,18 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t siz
 }
 
 static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
-                                  const struct change *change, const struct change_part *part,
-                                  yyjson_val *name)
+                                  struct field_map *map, const struct change *change,
+                                  const struct change_part *part, yyjson_val *name)
 {
-    const char *text = change_json_name(name);
-    struct ddl_column *column = ddl_find(ddl, text, yyjson_get_len(name), dialect);
+    const char *text = name_of_column(map, name);
+    struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
         ddl->has_lost_types |=
             change->has_lost_types || (change->is_debezium && change->row.type == NULL);
         column_learn(column, change,
                      (struct field){.json = yyjson_obj_iter_get_val(name),
-                                    .type = field_type_member(part->type, text)});
+                                    .type = field_type_member(part->type, change_json_name(name))});
     }
     return column;
 }
@@ -194,7 +202,7 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     }
     ddl->taken = def->count + def->dropped_count;
     ddl->is_for_columns = true;
-    column = ddl_add(ddl, def->dialect, change, &change->row, name);
+    column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
     return column != NULL && column->kind != FIELD_ANY;
 }
 
@@ -217,19 +225,69 @@ bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct 
     return column != NULL;
 }
 
-void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
-                    const struct table_settings *settings, const struct change *change)
+/* Finds the value for a field of output.table.key.fields. False: the record has none. */
+static bool key_field_find(const struct field_map *map, const struct change *change,
+                           const char *name, struct field *field_out)
+{
+    static const struct field_type TEXT = {.kind = FIELD_TEXT};
+    const struct change_part *key = &change->key;
+    bool uses_key = map->config->table.key == TABLE_KEY_KEY && !change_part_is_null(key);
+    const struct change_part *part =
+        uses_key && yyjson_obj_get(key->json, name) != NULL ? key : &change->row;
+    yyjson_val *json = yyjson_obj_get(part->json, name);
+
+    if (json != NULL && !yyjson_is_null(json)) {
+        *field_out = (struct field){.json = json, .type = field_type_member(part->type, name)};
+        return true;
+    }
+    if (!uses_key || yyjson_is_obj(key->json) || map->key_fields.count > 1) {
+        return false;
+    }
+    *field_out = (struct field){
+        .type = key->type != NULL && key->type->kind != FIELD_ANY ? key->type : &TEXT};
+    return true;
+}
+
+/* These columns come first, so that the primary key has the setting's order. */
+static const char *ddl_add_key_fields(struct ddl *ddl, const struct dialect *dialect,
+                                      struct field_map *map, const struct change *change)
+{
+    const struct strlist *names = &map->key_fields;
+    struct field field;
+
+    for (size_t i = 0; i < names->count; i++) {
+        if (!key_field_find(map, change, names->items[i], &field)) {
+            return names->items[i];
+        }
+    }
+    for (size_t i = 0; i < names->count; i++) {
+        const char *name = field_map_column_name(map, names->items[i]);
+        struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
+
+        if (column != NULL && key_field_find(map, change, names->items[i], &field)) {
+            column_learn(column, change, field);
+            column->is_key = ddl->has_record = true;
+        }
+    }
+    return NULL;
+}
+
+const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
+                           const struct table_settings *settings, const struct change *change)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
     bool has_key = settings->key == TABLE_KEY_AUTO || settings->key == TABLE_KEY_KEY;
     struct ddl_column *column;
+    const char *missing =
+        names.max > 0 && map != NULL ? ddl_add_key_fields(ddl, dialect, map, change) : NULL;
 
-    if (names.max == 0) {
-        return;
+    if (names.max == 0 || missing != NULL) {
+        return missing;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD)) {
-            (void)ddl_add(ddl, dialect, change, &change->row, name);
+        if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD) &&
+            !field_map_excludes(map, change_json_name(name))) {
+            (void)ddl_add(ddl, dialect, map, change, &change->row, name);
         }
     }
     if (settings->deletes == TABLE_DELETES_MARK && ddl_has_columns(ddl)) {
@@ -237,12 +295,12 @@ void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
     }
     /* The first record's key becomes the primary key. */
     if (ddl->has_record || !has_key) {
-        return;
+        return NULL;
     }
     ddl->has_record = true;
     names = yyjson_obj_iter_with(change->key.json);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        column = ddl_add(ddl, dialect, change, &change->key, name);
+        column = ddl_add(ddl, dialect, map, change, &change->key, name);
         if (column != NULL) {
             column->is_key = true;
         }
@@ -251,6 +309,7 @@ void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
         (column = ddl_find(ddl, "kafka_key", strlen("kafka_key"), dialect)) != NULL) {
         *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_key = true};
     }
+    return NULL;
 }
 
 bool ddl_has_columns(const struct ddl *ddl)

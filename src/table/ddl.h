@@ -6,7 +6,7 @@
 
 #include "change/change.h"
 #include "config/config.h"
-#include "table/table_def.h"
+#include "table/field_map.h"
 
 struct ddl_column {
     char *name;
@@ -42,9 +42,10 @@ bool ddl_may_add(const struct table_def *def, struct yyjson_val *name);
 bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
                    struct yyjson_val *name);
 
-/* Adds the fields and the key of a change whose table is missing. */
-void ddl_add_change(struct ddl *ddl, const struct dialect *dialect,
-                    const struct table_settings *settings, const struct change *change);
+/* Adds the fields and the key of a change whose table is missing. `map` may be NULL. If the
+ * record lacks a field of output.table.key.fields, it adds nothing and returns that; else NULL. */
+const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
+                           const struct table_settings *settings, const struct change *change);
 
 /* Adds the column of output.table.deletes = mark. `def`: NULL = the table is missing. False: it
  * can't have that column. */

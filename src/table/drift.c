@@ -4,6 +4,7 @@
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "base/text.h"
+#include "table/field_map.h"
 
 #include <yyjson.h>
 
@@ -20,7 +21,7 @@ void drift_reset(struct drift *drift, const char *json)
 {
     source_table_deinit(&drift->source);
     strlist_deinit(&drift->signs);
-    *drift = (struct drift){.without_column = drift->without_column};
+    *drift = (struct drift){.map = drift->map, .without_column = drift->without_column};
     if (json != NULL && !source_table_read(json, &drift->source)) {
         drift->source = (struct source_table){0};
     }
@@ -140,6 +141,13 @@ static void names_add(struct buffer *names, const char *name)
     }
 }
 
+static void names_add_field(struct buffer *names, const struct drift *drift, const char *name)
+{
+    if (!field_map_excludes(drift->map, name)) {
+        names_add(names, name);
+    }
+}
+
 /* No sign if there are no names. Frees them. */
 static void drift_add_sign(struct drift *drift, const char *what, struct buffer *names,
                            const char *effect)
@@ -207,10 +215,10 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
                                      (before->is_required || before->has_become_optional);
         if (before == NULL) {
             if (field->is_required || field->has_default) {
-                names_add(&added, field->name);
+                names_add_field(&added, drift, field->name);
             }
         } else if (field_is_retyped(before, field)) {
-            names_add(&retyped, field->name);
+            names_add_field(&retyped, drift, field->name);
             field->old_kind = before->kind;
         } else {
             field->old_kind = before->old_kind;
@@ -218,7 +226,7 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
     }
     for (size_t i = 0; i < old->count; i++) {
         if (source_table_field(now, old->fields[i].name) == NULL) {
-            names_add(&gone, old->fields[i].name);
+            names_add_field(&gone, drift, old->fields[i].name);
         }
     }
     drift_add_new_fields(drift, &added);
@@ -255,13 +263,14 @@ static void drift_compare_columns(struct drift *drift, const struct source_table
     for (size_t i = 0; i < now->count; i++) {
         const struct source_field *field = &now->fields[i];
 
-        if (def != NULL && table_def_column(def, field->name, strlen(field->name), i) == NULL &&
+        if (def != NULL &&
+            table_def_field_column(def, field->name, strlen(field->name), i) == NULL &&
             !strlist_has(&drift->without_column, field->name)) {
             strlist_add(&drift->without_column, mem_text(field->name));
         }
         if ((field->is_required || field->has_default) &&
             strlist_has(&drift->without_column, field->name)) {
-            names_add(&added, field->name);
+            names_add_field(&added, drift, field->name);
         }
     }
     drift_add_new_fields(drift, &added);

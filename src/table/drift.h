@@ -17,6 +17,7 @@
 
 /* Of one topic. Zero at first. */
 struct drift {
+    struct field_map *map;      /* borrowed, or NULL: an excluded field gives no sign */
     struct source_table source; /* empty until drift_is_known */
     bool has_changed;           /* since drift_reset */
     struct strlist signs; /* since drift_reset; each says what happened, and what may differ */

@@ -1,10 +1,12 @@
 #include "table/mapping.h"
 
+#include "base/count.h"
 #include "base/mem.h"
 #include "config/config_mapping.h"
 
 #include <ctype.h>
 #include <string.h>
+#include <strings.h>
 
 bool mapping_is_set(const struct table_settings *settings)
 {
@@ -56,13 +58,15 @@ char *mapping_table(enum table_names_setting names, const char *pattern, const c
 
 /* ---- entries ---- */
 
+typedef int compare_names(const char *a, const char *b, size_t size);
+
 /* The FIELD of an entry whose TABLE is `name`, or its end behind a dot; else NULL. */
-static const char *entry_behind(const char *entry, const char *name)
+static const char *entry_behind(const char *entry, const char *name, compare_names *compare)
 {
     for (;;) {
         size_t size = strlen(name);
 
-        if (strncmp(entry, name, size) == 0 && entry[size] == '.') {
+        if (compare(entry, name, size) == 0 && entry[size] == '.') {
             return entry + size + 1;
         }
         name = strchr(name, '.');
@@ -74,15 +78,17 @@ static const char *entry_behind(const char *entry, const char *name)
 }
 
 /* The entry without its TABLE, if that is the topic's; else the whole entry. */
-static const char *entry_field(const struct config *config, const char *topic, const char *entry)
+static const char *entry_field(const struct config *config, const char *topic, const char *entry,
+                               compare_names *compare)
 {
-    char *table = mapping_table(config->table.names, config->output_table, topic);
-    const char *field = entry_behind(entry, topic);
+    const char *field = entry_behind(entry, topic, compare);
 
-    if (field == NULL) {
-        field = entry_behind(entry, table);
+    if (field == NULL && strchr(entry, '.') != NULL) {
+        char *table = mapping_table(config->table.names, config->output_table, topic);
+
+        field = entry_behind(entry, table, compare);
+        free(table);
     }
-    free(table);
     return field != NULL ? field : entry;
 }
 
@@ -91,13 +97,24 @@ static bool entry_names(const struct config *config, const char *topic, const ch
                         const char *field)
 {
     return strstr(entry, field) != NULL &&
-           (strcmp(entry, field) == 0 || strcmp(entry_field(config, topic, entry), field) == 0);
+           (strcmp(entry, field) == 0 ||
+            strcmp(entry_field(config, topic, entry, strncmp), field) == 0);
 }
 
-static bool list_names(const struct config *config, const char *topic, const char *list,
-                       const char *field)
+static struct strlist list_entries(const struct config *config, const char *list)
 {
     struct strlist entries = config_mapping_entries(list);
+
+    for (size_t i = 0; list == config->table.rename && i < entries.count; i++) {
+        (void)config_mapping_cut(entries.items[i]);
+    }
+    return entries;
+}
+
+bool mapping_lists(const struct config *config, const char *topic, const char *list,
+                   const char *field)
+{
+    struct strlist entries = list_entries(config, list);
     bool is_named = false;
 
     for (size_t i = 0; !is_named && i < entries.count; i++) {
@@ -105,6 +122,44 @@ static bool list_names(const struct config *config, const char *topic, const cha
     }
     strlist_deinit(&entries);
     return is_named;
+}
+
+struct strlist mapping_fields(const struct config *config, const char *topic, const char *list)
+{
+    struct strlist entries = list_entries(config, list);
+
+    for (size_t i = 0; i < entries.count; i++) {
+        const char *field = entry_field(config, topic, entries.items[i], strncmp);
+
+        memmove(entries.items[i], field, strlen(field) + 1);
+    }
+    return entries;
+}
+
+char *mapping_misspelt(const struct config *config, const char *topic, const char *field)
+{
+    const struct table_settings *settings = &config->table;
+    const char *lists[] = {settings->exclude, settings->include, settings->rename,
+                           settings->key_fields};
+    char *spelled = mapping_name(settings->names, field);
+    char *found = NULL;
+
+    for (size_t l = 0; l < COUNT(lists); l++) {
+        struct strlist entries = mapping_fields(config, topic, lists[l]);
+
+        for (size_t i = 0; found == NULL && i < entries.count; i++) {
+            const char *meant = entry_field(config, topic, entries.items[i], strncasecmp);
+
+            if ((strcasecmp(meant, field) == 0 || strcasecmp(meant, spelled) == 0) &&
+                !mapping_lists(config, topic, lists[l], field) &&
+                !mapping_lists(config, topic, settings->exclude, field)) {
+                found = mem_text(entries.items[i]);
+            }
+        }
+        strlist_deinit(&entries);
+    }
+    free(spelled);
+    return found;
 }
 
 /* ---- fields ---- */
@@ -134,8 +189,8 @@ bool mapping_excludes(const struct config *config, const char *topic, const char
 {
     const struct table_settings *settings = &config->table;
 
-    return list_names(config, topic, settings->exclude, field) ||
-           (settings->include != NULL && !list_names(config, topic, settings->include, field));
+    return mapping_lists(config, topic, settings->exclude, field) ||
+           (settings->include != NULL && !mapping_lists(config, topic, settings->include, field));
 }
 
 struct strlist mapping_key_fields(const struct config *config, const char *topic)
@@ -145,7 +200,7 @@ struct strlist mapping_key_fields(const struct config *config, const char *topic
     struct strlist common = {0};
 
     for (size_t i = 0; i < entries.count; i++) {
-        const char *field = entry_field(config, topic, entries.items[i]);
+        const char *field = entry_field(config, topic, entries.items[i], strncmp);
 
         if (field != entries.items[i]) {
             strlist_add(&own, mem_text(field));

@@ -24,10 +24,24 @@ char *mapping_table(enum table_names_setting names, const char *pattern, const c
 /* The name of the field's column, also if the field is excluded. It isn't truncated. */
 char *mapping_column(const struct config *config, const char *topic, const char *field);
 
-/* True: `exclude` names the field, or `include` doesn't. */
+/* True: `exclude` names the field, or `include` doesn't. But a table always gets its key, its
+ * version and the mark of a delete: `include` needn't name these. */
 bool mapping_excludes(const struct config *config, const char *topic, const char *field);
 
 /* The fields that output.table.key.fields names for the topic; there may be none. */
 struct strlist mapping_key_fields(const struct config *config, const char *topic);
+
+/* ---- `list` is one of the four in config->table, and may be NULL ---- */
+
+bool mapping_lists(const struct config *config, const char *topic, const char *list,
+                   const char *field);
+
+/* The list's entries in their order, without a new name, and without TABLE where that is the
+ * topic's. Other entries with a dot stay whole, as a field's own name may have one. */
+struct strlist mapping_fields(const struct config *config, const char *topic, const char *list);
+
+/* An entry, as mapping_fields gives it, that misses the field only by case, or is spelled as
+ * output.table.names spells the column. NULL = there is none. */
+char *mapping_misspelt(const struct config *config, const char *topic, const char *field);
 
 #endif

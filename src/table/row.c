@@ -97,7 +97,8 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
         builder->source->settings->deletes != TABLE_DELETES_MARK) {
         return;
     }
-    if (mark != NULL && strcmp(mark->name, CHANGE_DELETED_FIELD) == 0) {
+    if (mark != NULL && mark == table_def_field_column(builder->def, CHANGE_DELETED_FIELD,
+                                                       strlen(CHANGE_DELETED_FIELD), 0)) {
         value = row->fields[mark - builder->def->columns].json;
     }
     for (size_t i = 0; value == NULL && i < row->extra_count; i++) {
@@ -175,8 +176,8 @@ static bool row_builder_has_several_sources(const struct row_builder *builder)
     const struct source_table *source = builder->source->table;
 
     return (source != NULL && source->has_several_sources) ||
-           table_def_column(builder->def, CHANGE_ROUTER_FIELD, strlen(CHANGE_ROUTER_FIELD), 0) !=
-               NULL;
+           table_def_field_column(builder->def, CHANGE_ROUTER_FIELD, strlen(CHANGE_ROUTER_FIELD),
+                                  0) != NULL;
 }
 
 static bool make_truncation(struct row_builder *builder)

@@ -8,6 +8,7 @@
 
 #include "change/source_table.h"
 #include "table/cell.h"
+#include "table/field_map.h"
 
 enum row_op {
     ROW_SKIP,     /* a tombstone whose key identifies no row, or an ignored delete */
@@ -65,7 +66,7 @@ struct row {
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
-    /* The names of the record's fields that have no column. */
+    /* The names of the record's fields that have no column, and aren't excluded. */
     struct yyjson_val **extras;
     size_t extra_count;
 

@@ -79,9 +79,17 @@ void row_builder_warn_of_stand_in_key(struct row_builder *builder);
 
 /* ---- row_key.c ---- */
 
+/* The name of the part's field for that column; NULL = it is missing. */
+struct yyjson_val *row_part_name(const struct table_def *def, const struct change_part *part,
+                                 const struct column *column);
+
 /* The part's field for that column; its `json` is NULL if it is missing or null. */
 struct field row_part_field(const struct table_def *def, const struct change_part *part,
                             const struct column *column);
+
+/* What the topic's events have told of that column's field; NULL = nothing. */
+const struct source_field *row_builder_source_field(const struct row_builder *builder,
+                                                    const struct column *column);
 
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);

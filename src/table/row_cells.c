@@ -27,12 +27,15 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
     row_forget_fields(row, builder->def, names.max);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *text = change_json_name(name);
-        struct column *column = table_def_column(builder->def, text, yyjson_get_len(name), near);
+        struct column *column =
+            table_def_field_column(builder->def, text, yyjson_get_len(name), near);
         const struct field_type *member =
             type != NULL && names.idx <= type->count ? &type->members[names.idx - 1] : NULL;
 
         if (column == NULL) {
-            row->extras[row->extra_count++] = name;
+            if (!field_map_excludes(builder->def->map, text)) {
+                row->extras[row->extra_count++] = name;
+            }
             continue;
         }
         if (member == NULL || member->name == NULL || strcmp(member->name, text) != 0) {
@@ -64,6 +67,7 @@ void row_keep_usual(const struct row *row, struct table_def *def, const struct c
     bool may_keep = change->row.type == NULL;
 
     table_def_forget_usual(def);
+    def->usual_map = def->map;
     for (size_t i = 0; i < row->extra_count; i++) {
         may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i]));
     }
@@ -75,7 +79,8 @@ void row_keep_usual(const struct row *row, struct table_def *def, const struct c
         def->usual_fields[def->usual_count++] =
             (struct usual_field){.name = memcpy(mem_zero(size), text, size),
                                  .name_size = size,
-                                 .column = table_def_column(def, text, size, names.idx - 1)};
+                                 .is_excluded = field_map_excludes(def->map, text),
+                                 .column = table_def_field_column(def, text, size, names.idx - 1)};
     }
 }
 
@@ -84,7 +89,8 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
     yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
     const struct usual_field *usual = def->usual_fields;
 
-    if (names.max == 0 || names.max != def->usual_count || change->row.type != NULL) {
+    if (names.max == 0 || names.max != def->usual_count || change->row.type != NULL ||
+        def->usual_map != def->map) {
         return false;
     }
     row_reserve(row, def->count + 1);
@@ -94,7 +100,9 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
             return false;
         }
         if (usual->column == NULL) {
-            row->extras[row->extra_count++] = name;
+            if (!usual->is_excluded) {
+                row->extras[row->extra_count++] = name;
+            }
         } else if (row->fields[usual->column - def->columns].json == NULL) {
             row->fields[usual->column - def->columns].json = yyjson_obj_iter_get_val(name);
         }
@@ -171,7 +179,7 @@ static bool row_builder_is_copy(const struct row_builder *builder)
     return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
 }
 
-/* True: the column isn't written, because the database generates its value. */
+/* True: the column isn't written, because it is excluded or the database generates its value. */
 static bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
 {
     const struct column *column = &builder->def->columns[index];
@@ -179,6 +187,9 @@ static bool row_builder_leaves_out(const struct row_builder *builder, size_t ind
     yyjson_val *json = builder->row->fields[index].json;
     bool is_copy = row_builder_is_copy(builder);
 
+    if (json == NULL && field_map_spares(builder->def, index)) {
+        return true;
+    }
     if (column->generation == GENERATED_NEVER && column->default_expr == NULL) {
         return false;
     }
@@ -210,10 +221,10 @@ static bool row_builder_drops_not_null(const struct row_builder *builder,
 {
     const struct source_field *field;
 
-    if (!builder->source->may_alter || builder->source->table == NULL) {
+    if (!builder->source->may_alter) {
         return false;
     }
-    field = source_table_field(builder->source->table, column->name);
+    field = row_builder_source_field(builder, column);
     return field != NULL && field->has_become_optional;
 }
 
@@ -271,6 +282,12 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
         change_is_envelope_name(column->name, column->name_size)) {
         field.json = change_envelope_member(builder->change, column->name);
+        if (field.json != NULL && builder->def->map != NULL && builder->def->map->may_exclude &&
+            strcmp(column->name, "payload") == 0) {
+            return row_builder_refuse(
+                builder, column->name,
+                "this column would get the excluded fields, too: drop or rename it");
+        }
     }
     if (field.json == NULL) {
         cell->kind = row_builder_missing(builder);
@@ -355,8 +372,10 @@ bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells)
 {
     for (size_t i = 0; i < builder->def->count; i++) {
         if (!table_key_has(builder->row->key, i)) {
-            cells[i].kind =
-                builder->def->columns[i].generation == GENERATED_NEVER ? CELL_NULL : CELL_ABSENT;
+            cells[i].kind = builder->def->columns[i].generation == GENERATED_NEVER &&
+                                    !field_map_spares(builder->def, i)
+                                ? CELL_NULL
+                                : CELL_ABSENT;
         }
     }
     return row_builder_fill_kafka_columns(builder, cells);

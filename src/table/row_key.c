@@ -13,24 +13,53 @@
 
 /* ---- the key's columns ---- */
 
-struct field row_part_field(const struct table_def *def, const struct change_part *part,
-                            const struct column *column)
+static inline bool column_takes(const struct table_def *def, const struct column *column,
+                                const char *name, size_t size)
+{
+    if (def->map != NULL) {
+        return field_map_find(def->map, name, size)->column == column;
+    }
+    size = dialect_name_size(def->dialect, name, size);
+    return size == column->name_size && memcmp(name, column->name, size) == 0;
+}
+
+yyjson_val *row_part_name(const struct table_def *def, const struct change_part *part,
+                          const struct column *column)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        const char *text = change_json_name(name);
-        size_t size = yyjson_get_len(name);
-
-        size = dialect_name_size(def->dialect, text, size);
-        if (size == column->name_size && memcmp(text, column->name, size) == 0) {
-            yyjson_val *json = yyjson_obj_iter_get_val(name);
-
-            return (struct field){.json = yyjson_is_null(json) ? NULL : json,
-                                  .type = field_type_member(part->type, text)};
+        if (column_takes(def, column, change_json_name(name), yyjson_get_len(name))) {
+            return name;
         }
     }
-    return (struct field){0};
+    return NULL;
+}
+
+struct field row_part_field(const struct table_def *def, const struct change_part *part,
+                            const struct column *column)
+{
+    yyjson_val *name = row_part_name(def, part, column);
+    yyjson_val *json = yyjson_obj_iter_get_val(name);
+
+    return (struct field){
+        .json = yyjson_is_null(json) ? NULL : json,
+        .type = name == NULL ? NULL : field_type_member(part->type, change_json_name(name))};
+}
+
+const struct source_field *row_builder_source_field(const struct row_builder *builder,
+                                                    const struct column *column)
+{
+    const struct source_table *source = builder->source->table;
+
+    for (size_t i = 0; source != NULL && i < source->count; i++) {
+        const char *name = source->fields[i].name;
+
+        if (column_takes(builder->def, column, name, strlen(name))) {
+            return &source->fields[i];
+        }
+    }
+    return NULL;
 }
 
 static bool key_has_source(const struct table_def *def, const struct table_key *key,
@@ -74,8 +103,8 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
         return NULL;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        const struct column *column =
-            table_def_column(def, change_json_name(name), yyjson_get_len(name), key->columns[0]);
+        const struct column *column = table_def_field_column(def, change_json_name(name),
+                                                             yyjson_get_len(name), key->columns[0]);
 
         if (column == NULL || !table_key_has(key, (size_t)(column - def->columns))) {
             return change_json_name(name);
@@ -106,9 +135,12 @@ static void warn_of_surplus_field(const struct row_builder *builder, const struc
     }
 }
 
-/* The primary key, or else the only unique index; NULL = neither is there. */
+/* The key of output.table.key.fields, the primary key, or the only unique index; NULL = none. */
 static const struct table_key *key_only(const struct table_def *def)
 {
+    if (field_map_key(def) != NULL) {
+        return field_map_key(def);
+    }
     return table_def_primary(def) != NULL || def->key_count == 1 ? &def->keys[0] : NULL;
 }
 
@@ -132,7 +164,8 @@ static const struct table_key *key_of_a_record(const struct row_builder *builder
 static const char *surplus_advice(const struct row_builder *builder, const char *field)
 {
     const struct change *change = builder->change;
-    const struct column *alike = table_def_column_alike(builder->def, field);
+    const struct column *alike =
+        table_def_column_alike(builder->def, field_map_column_name(builder->def->map, field));
     yyjson_val *image = change->row.json != NULL ? change->row.json : change->before.json;
 
     if (alike != NULL &&
@@ -159,6 +192,10 @@ static bool choose_by_record_key(struct row_builder *builder)
         return true;
     }
     builder->finding = FIND_BY_KEY;
+    builder->row->key = field_map_key(def);
+    if (builder->row->key != NULL) {
+        return true; /* it may be a part of the record's key on purpose */
+    }
     for (size_t i = 0; def->key_count > 1 && i < def->key_count; i++) {
         if (key_fits(builder, &def->keys[i], &change->key)) {
             builder->row->key = &def->keys[i];
@@ -375,7 +412,9 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
                             const struct change_part *key, const struct change_part *value)
 {
     const struct table_def *def = builder->def;
-    bool is_only = builder->row->key->count == 1 && !change_part_is_null(key);
+    bool is_only =
+        builder->row->key->count == 1 && !change_part_is_null(key) &&
+        (field_map_key(def) == NULL || !yyjson_is_obj(key->json) || compat_keeps_whole_key(def));
     struct field field = {0};
     const char *fault;
 

@@ -67,7 +67,8 @@ void row_line_add_shape(struct rows *rows, const struct target *target,
 
     for (size_t i = 0; i < def->count; i++) {
         roles[i] = role_of(def, key, settings, i);
-        if (roles[i] != ROWS_KEY && def->columns[i].generation != GENERATED_NEVER) {
+        if (roles[i] != ROWS_KEY &&
+            (def->columns[i].generation != GENERATED_NEVER || field_map_spares(def, i))) {
             roles[i] = ROLE_ABSENT;
         }
     }

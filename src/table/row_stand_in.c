@@ -61,7 +61,7 @@ void row_builder_mark_toast_in_before(struct row_builder *builder)
 
         builder->row->cells[i].may_be_unchanged_toast =
             old.json == NULL && type_may_lack_placeholder(&def->columns[i], old.type) &&
-            yyjson_obj_get(builder->change->before.json, def->columns[i].name) != NULL;
+            row_part_name(def, &builder->change->before, &def->columns[i]) != NULL;
     }
 }
 
@@ -133,7 +133,7 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
     size_t size = yyjson_obj_size(builder->change->key.json);
     size_t found = 0;
 
-    if (key == NULL || size == 0 || size >= key->count ||
+    if (key == NULL || size == 0 || size >= key->count || key == field_map_key(def) ||
         !change_is_from_postgres(builder->change)) {
         return key;
     }
@@ -188,7 +188,6 @@ bool row_builder_check_key(struct row_builder *builder)
 {
     struct table_def *def = builder->def;
     const struct table_key *key = builder->row->key;
-    const struct source_table *source = builder->source->table;
     const struct change *change = builder->change;
 
     /* A single column that matches no field gets the record's whole key. */
@@ -205,7 +204,7 @@ bool row_builder_check_key(struct row_builder *builder)
             !change_is_from_postgres(change) || !builder_may_lack_old_value(builder, column)) {
             continue;
         }
-        field = source == NULL ? NULL : source_table_field(source, column->name);
+        field = row_builder_source_field(builder, column);
         /* A zero in an update's `before` is more likely true, from REPLICA IDENTITY FULL. */
         if (field != NULL && field->has_left_key &&
             builder->source->settings->key == TABLE_KEY_KEY &&

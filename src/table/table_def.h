@@ -128,6 +128,7 @@ struct usual_field {
     char *name;
     size_t name_size;
     const struct column *column; /* NULL = it has none */
+    bool is_excluded;
 };
 
 struct table_def {
@@ -175,6 +176,8 @@ struct table_def {
     struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
     struct usual_field *usual_fields;
     size_t usual_count;
+    struct field_map *map; /* of the topic whose record is read; NULL = there is no mapping */
+    const struct field_map *usual_map; /* the one that `usual_fields` hold for */
 };
 
 /* Warnings that are logged once for each column, or for each table. */
@@ -238,7 +241,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old);
  * one, only the columns' names and types count. */
 bool table_def_differs(const struct table_def *def, const struct table_def *old);
 
-/* The column for a field of that name; NULL = there is none. Case always counts here. The search
+/* The column of that name; NULL = there is none. Case always counts here. The search
  * begins at the index `near`. PostgreSQL truncates long names, so `name` is truncated too. */
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near);

@@ -46,8 +46,9 @@ static void target_name(struct target *target, const struct targets *targets, co
     bool is_ledger = targets->dialect->is_ledger;
     const char *dot = strchr(pattern, '.');
     char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
-    char *schema = config_table_name(before, topic);
-    char *table = config_table_name(dot == NULL ? pattern : dot + 1, topic);
+    char *schema = mapping_table(targets->config->table.names, before, topic);
+    char *table =
+        mapping_table(targets->config->table.names, dot == NULL ? pattern : dot + 1, topic);
     bool has_schema = schema[0] != '\0';
     char *quoted;
 
@@ -129,10 +130,12 @@ void targets_free(struct targets *targets)
         target_free(targets->items[i]);
     }
     for (size_t i = 0; i < targets->topic_count; i++) {
+        field_map_free(targets->topics[i]->map);
         drift_deinit(&targets->topics[i]->drift);
         repeats_reset(&targets->topics[i]->repeats, NULL);
         free(targets->topics[i]);
     }
+    strlist_deinit(&targets->judged_entries);
     free(targets->items);
     free(targets->topics);
     free(targets);
@@ -141,6 +144,7 @@ void targets_free(struct targets *targets)
 struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
 {
     struct target *target;
+    struct topic_target *added;
     struct search search = {.until = targets->topic_count};
 
     while (search_next(&search)) {
@@ -156,10 +160,12 @@ struct topic_target *targets_find_topic(struct targets *targets, const char *top
     targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
     memmove(&targets->topics[search.at + 1], &targets->topics[search.at],
             (targets->topic_count++ - search.at) * sizeof(*targets->topics));
-    targets->topics[search.at] = mem_zero(sizeof(**targets->topics));
-    targets->topics[search.at]->topic = target->topics.items[target->topics.count - 1];
-    targets->topics[search.at]->target = target;
-    return targets->topics[search.at];
+    added = targets->topics[search.at] = mem_zero(sizeof(*added));
+    added->topic = target->topics.items[target->topics.count - 1];
+    added->target = target;
+    added->map = added->drift.map = field_map_new(targets->config, targets->dialect, added->topic);
+    field_map_bind(added->map, target->def);
+    return added;
 }
 
 struct target *targets_find(struct targets *targets, const char *topic)
@@ -265,6 +271,9 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     table_def_inherit(def, target->def);
     table_def_free(target->def);
     target->def = def;
+    for (size_t i = 0; i < target->topics.count; i++) {
+        field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
+    }
     target->warnings.records = 0;
     target->warnings.left_out_hash = 0;
     targets->needs_ranks = true;
@@ -295,7 +304,7 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
     return true;
 }
 
-bool target_check(const struct targets *targets, struct target *target, struct err *err)
+bool target_check(struct targets *targets, struct target *target, struct err *err)
 {
     const struct table_settings *settings = &targets->config->table;
     const struct table_def *def = target->def;
@@ -303,6 +312,12 @@ bool target_check(const struct targets *targets, struct target *target, struct e
 
     if (!target_check_sharing(targets, target, err)) {
         return false;
+    }
+    for (size_t i = 0; i < target->topics.count; i++) {
+        if (!field_map_check_table(targets_find_topic(targets, target->topics.items[i])->map,
+                                   err)) {
+            return false;
+        }
     }
     if (def == NULL) {
         return true;

@@ -50,6 +50,7 @@ struct target {
 struct topic_target {
     char *topic;
     struct target *target;
+    struct field_map *map; /* NULL = there is no mapping */
     struct drift drift;
     struct repeats repeats;
     bool is_loaded;    /* these two have what the ledger has, unless they have changed since */
@@ -65,6 +66,10 @@ struct targets {
     size_t topic_count;
     enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (compat.h) */
     bool needs_ranks;                     /* a definition has changed */
+
+    /* For targets_warn_of_entries. */
+    size_t read_topics;
+    struct strlist judged_entries;
 };
 
 /* With a target for each topic that the settings have now. `config` is borrowed. */
@@ -86,7 +91,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
 void targets_rank(struct targets *targets);
 
 /* Checks the target against the settings. ERR_SETTINGS: the job can't fill this table. */
-MUST_CHECK bool target_check(const struct targets *targets, struct target *target, struct err *err);
+MUST_CHECK bool target_check(struct targets *targets, struct target *target, struct err *err);
 
 /* After needs_ddl: the table or columns must be created. Otherwise columns must be altered. */
 static inline bool target_needs_creating(const struct target *target)
@@ -134,6 +139,9 @@ void target_warnings_row(struct target *target, const struct change *change, con
 /* After a run that has succeeded: warns of skipped tombstones, and of columns that stay empty. */
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
+
+/* After such a run, too: warns once of each entry of the mapping that has matched no field. */
+void targets_warn_of_entries(struct targets *targets);
 
 /* The names of the row's fields, for a message; the caller frees them. */
 char *target_field_names(const struct change *change);

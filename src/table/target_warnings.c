@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "config/config_mapping.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -82,7 +83,8 @@ static void warnings_extras(struct target *target, const struct change *change,
             continue;
         }
         if (!ddl_may_add(target->def, row->extras[i])) {
-            const struct column *alike = table_def_column_alike(target->def, name);
+            const struct column *alike =
+                table_def_column_alike(target->def, field_map_column_name(target->def->map, name));
 
             if (alike != NULL && !alike->has_field) {
                 continue; /* warnings_columns tells of that column, and of the capitals */
@@ -164,7 +166,7 @@ static bool is_for_field(const struct table_def *def, size_t index)
     const struct column *column = &def->columns[index];
 
     return column->source == FROM_FIELD && column->generation == GENERATED_NEVER &&
-           !table_key_has(table_def_primary(def), index) &&
+           !table_key_has(table_def_primary(def), index) && !field_map_spares(def, index) &&
            !change_is_envelope_name(column->name, column->name_size);
 }
 
@@ -221,6 +223,72 @@ static void warnings_columns(struct target *target, const struct change *last)
         }
     }
     buffer_deinit(&empty);
+}
+
+/* ---- entries without a field ---- */
+
+/* `fields`: for each topic, as mapping_fields gives them. The entry waits while only topics without
+ * records could have its field. */
+static void targets_judge_entry(struct targets *targets, const char *setting, const char *entry,
+                                const struct strlist *fields, size_t index)
+{
+    bool is_found = false;
+    bool is_missed = false;
+    bool may_come = false;
+
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        const struct field_map *map = targets->topics[i]->map;
+        const char *field = fields[i].items[index];
+        bool is_meant = strchr(field, '.') == NULL;
+
+        is_found |= field_map_has(map, field) || strlist_has(&map->key_fields, field);
+        is_missed |= is_meant && map->has_records;
+        may_come |= is_meant && !map->has_records;
+    }
+    if (strlist_has(&targets->judged_entries, entry) || (may_come && !is_found && !is_missed)) {
+        return;
+    }
+    strlist_add(&targets->judged_entries, mem_text(entry));
+    if (!is_found) {
+        log_warning("output.table.%s: %s has matched no field so far. An entry is FIELD or "
+                    "TABLE.FIELD, as the records spell it, and can't name a nested field",
+                    setting, entry);
+    }
+}
+
+static void targets_judge_list(struct targets *targets, const char *setting, const char *list)
+{
+    struct strlist entries = config_mapping_entries(list);
+    struct strlist *fields = mem_array(targets->topic_count, sizeof(*fields));
+
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        fields[i] = mapping_fields(targets->config, targets->topics[i]->topic, list);
+    }
+    for (size_t i = 0; i < entries.count; i++) {
+        targets_judge_entry(targets, setting, entries.items[i], fields, i);
+    }
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        strlist_deinit(&fields[i]);
+    }
+    free(fields);
+    strlist_deinit(&entries);
+}
+
+void targets_warn_of_entries(struct targets *targets)
+{
+    const struct table_settings *settings = &targets->config->table;
+    size_t read_topics = 0;
+
+    for (size_t i = 0; i < targets->topic_count && targets->topics[i]->map != NULL; i++) {
+        read_topics += targets->topics[i]->map->has_records ? 1 : 0;
+    }
+    if (read_topics > targets->read_topics) {
+        targets->read_topics = read_topics;
+        targets_judge_list(targets, "rename", settings->rename);
+        targets_judge_list(targets, "exclude", settings->exclude);
+        targets_judge_list(targets, "include", settings->include);
+        targets_judge_list(targets, "key.fields", settings->key_fields);
+    }
 }
 
 /* ---- tombstones ---- */

@@ -11,7 +11,7 @@ enum { ANSWER_MS = 10000 };
 /* `err` tells why the database can't be asked, and stays if the ledger can't stand in for it. */
 static bool columns_learn_from_0_3(struct pipeline *pipeline, struct err *err)
 {
-    const struct targets *targets = output_table_targets(pipeline->table);
+    struct targets *targets = output_table_targets(pipeline->table);
 
     for (size_t i = 0; i < targets->count; i++) {
         struct target *target = targets->items[i];
@@ -29,7 +29,7 @@ static bool columns_learn_from_0_3(struct pipeline *pipeline, struct err *err)
 
 bool database_columns_learn(const struct config *config, struct pipeline *pipeline, struct err *err)
 {
-    const struct targets *targets = output_table_targets(pipeline->table);
+    struct targets *targets = output_table_targets(pipeline->table);
     struct postgres_tables tables = {0};
     struct database_columns columns = {.tables = &tables, .pipeline = pipeline};
     bool are_known = true;
@@ -77,7 +77,7 @@ static bool columns_assume_altered(struct pipeline *pipeline, struct target *tar
 
 bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
 {
-    const struct targets *targets = output_table_targets(pipeline->table);
+    struct targets *targets = output_table_targets(pipeline->table);
     bool ok = true;
 
     assert(targets != NULL);

@@ -1,0 +1,167 @@
+/* oncesink-tables(7), "Names, keys and fields", for a table of the ledger. */
+#include "support_scene.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define SET(name, text) .settings.name = ((char[]){text})
+#define SNAKE           .settings.names = TABLE_NAMES_SNAKE
+#define BY_KEY          .settings.key = TABLE_KEY_KEY
+#define BY_VALUE        .settings.key = TABLE_KEY_VALUE
+#define CREATES         .settings.create_tables = true, .settings.create_columns = true
+#define COLUMNS         .query = "SELECT name, type, pk FROM pragma_table_info('t')"
+
+static void keys_values_and_old_rows_find_their_columns(void **state)
+{
+    (void)state;
+    PLAY("(user_id INT PRIMARY KEY, first_name, town)", SNAKE, BY_KEY, SET(rename, "City:town"),
+         .records = {"{'userId':1} {'firstName':'a','City':'x'}",
+                     "{'userId':2} {'firstName':'b','City':'y'}", "{'userId':1} -"},
+         .rows = "2|'b'|'y'");
+    PLAY(
+        "(a_b, c)", SNAKE, BY_KEY, SET(exclude, "c"),
+        .records = {"- " INSERT("{'aB':1,'c':1}"), "- " UPDATE("{'aB':1,'c':1}", "{'aB':2,'c':1}")},
+        .rows = "2|NULL");
+    PLAY("(a, b)", SET(rename, "a:b, b:a"), .records = {"- {'a':1,'b':2}"}, .rows = "2|1");
+    PLAY("(id INT PRIMARY KEY, kafka_deleted)", SET(rename, "__deleted:kafka_deleted"),
+         .records = {"1 {'__deleted':'false'}", "1 {'__deleted':'true'}"}, .rows = "1|1");
+    PLAY("(due_day TEXT)", SNAKE, .records = {"- " TYPED(DAY_FIELD("dueDay"), "{'dueDay':1}")},
+         .rows = "'1970-01-02'");
+}
+
+static void a_change_of_a_key_moves_the_row(void **state)
+{
+    (void)state;
+    PLAY("(n INT PRIMARY KEY, a)", BY_KEY, SET(rename, "id:n"),
+         .records =
+             {"{'id':1} " INSERT("{'id':1,'a':'x'}"),
+              "{'id':1} " DELETE("{'id':1}") " __debezium.newkey={'id':2}",
+              "{'id':2} " INSERT(
+                  "{'id':2,'a':'__debezium_unavailable_value'}") " __debezium.oldkey={'id':1}"},
+         .rows = "2|'x'");
+}
+
+static void nothing_touches_the_column_of_an_excluded_field(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a, c DEFAULT 7)", SET(exclude, "t.c"),
+         .before = "INSERT INTO t VALUES (1, 0, 5)",
+         .records = {"2 {'a':2,'c':2}", "1 {'a':1,'c':1}", "1 {'a':3}"}, .rows = "1|3|5; 2|2|7");
+    PLAY("(id INT PRIMARY KEY, a, c, source)", SET(include, "a"),
+         .before = "INSERT INTO t VALUES (1, 0, 5, 6)",
+         .records = {"{'id':1} {'a':1,'source':1}", "{'id':2} {'a':2,'c':2}"},
+         .rows = "1|1|5|6; 2|2|NULL|NULL");
+}
+
+static void new_columns_follow_the_mapping(void **state)
+{
+    (void)state;
+    PLAY(NULL, CREATES, SNAKE, SET(exclude, "c, d"),
+         .records = {"{'Id':1} {'aB':1,'c':1,'d':1}", "{'Id':2} {'x\\');Y':'z','d':1}"},
+         .query = "SELECT name, pk FROM pragma_table_info('t') ORDER BY 1",
+         .rows = "'a_b'|0; 'id'|1; 'x');y'|0");
+    PLAY(NULL, CREATES, BY_KEY, SET(include, "a"), .records = {"{'id':1} {'id':1,'a':2,'c':3}"},
+         .rows = "2|1");
+}
+
+static void the_lists_remove_nothing_that_the_table_needs(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, v)", SET(exclude, "id"), .rows = "", .refused = "needs id as a key");
+    PLAY(NULL, CREATES, COLUMNS, SET(exclude, "v"), SET(version, "v"), .rows = "",
+         .refused = "needs v as");
+    PLAY("(a)", SET(exclude, "__deleted"), .rows = "", .refused = "needs __deleted as");
+    PLAY("(id INT PRIMARY KEY, a, v)", SET(include, "a"), SET(version, "v"),
+         .records = {"1 {'a':1,'v':1}", "2 {'a':2,'v':1}", "1 {'__deleted':'true'}"},
+         .rows = "2|2|1");
+}
+
+static void an_excluded_field_has_no_other_way_into_the_table(void **state)
+{
+    (void)state;
+    PLAY("(kafka_value)", SET(exclude, "c"), .rows = "", .refused = "gets all fields");
+    PLAY("(a, after)", SET(include, "a"), .rows = "", .refused = "gets all fields");
+    PLAY("(payload)", SET(exclude, "c"), .records = {"- {'schema':null,'payload':{'c':1}}"},
+         .rows = "", .refused = "would get the excluded fields");
+    PLAY("(k TEXT PRIMARY KEY, a)", SET(exclude, "c"), .records = {"{'c':1} {'a':1}"}, .rows = "",
+         .refused = "is in the keys");
+    PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"{'c':1} {'a':1}"}, .rows = "",
+         .refused = "is in the keys");
+    PLAY(NULL, CREATES, COLUMNS, SET(exclude, "c"), .records = {"{'c':1} {'a':1}"}, .rows = "",
+         .refused = "is in the keys");
+}
+
+static void an_entry_without_a_field_warns_and_a_misspelt_one_stops(void **state)
+{
+    (void)state;
+    PLAY("(a)", SET(exclude, "x, other.a"), .records = {"- {'a':1}", "- {'a':2}"}, .rows = "1; 2",
+         .warnings = {"x has matched no field", "other.a has matched no field"});
+    PLAY(NULL, CREATES, COLUMNS, SET(exclude, "card"), .records = {"- {'Card':1}"}, .rows = "",
+         .refused = "has the field Card");
+    PLAY("(Card)", SET(exclude, "card"), .records = {"- {'Card':1,'card':2}"}, .rows = "1");
+}
+
+static void two_fields_of_one_record_cannot_share_a_column(void **state)
+{
+    (void)state;
+    PLAY("(a_b)", SNAKE, .records = {"- {'aB':1,'a_b':2}"}, .rows = "",
+         .refused = "meet in the column a_b");
+    PLAY("(a_b)", SNAKE, SET(exclude, "aB"), .records = {"- {'aB':1,'a_b':2}"}, .rows = "2");
+    PLAY("(b)", SET(rename, "a:b"), .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2");
+}
+
+static void key_fields_are_the_key_of_a_created_table(void **state)
+{
+    (void)state;
+    PLAY(NULL, CREATES, COLUMNS, SNAKE, BY_VALUE, SET(key_fields, "B, a"),
+         .records = {"- {'a':1}", "- {'a':1,'B':'x'}"}, .rows = "'b'|'TEXT'|1; 'a'|'INTEGER'|2",
+         .refused = "missing");
+    PLAY(NULL, CREATES, BY_KEY, SET(key_fields, "id"), .records = {"x {'a':1}", "y {'a':2}", "x -"},
+         .query = "SELECT id, a FROM t", .rows = "'y'|2");
+    PLAY(NULL, CREATES, BY_KEY, SET(key_fields, "id"),
+         .records = {"{'id':1,'n':1} {'a':1}", "{'id':1,'n':2} {'a':2}", "{'n':3} {'a':3}"},
+         .rows = "1|2", .refused = "id: missing");
+    PLAY(NULL, CREATES, COLUMNS, BY_VALUE, SET(key_fields, "other.id"), .rows = "",
+         .refused = "names no field for the topic");
+}
+
+static void an_existing_table_must_have_that_key(void **state)
+{
+    (void)state;
+    PLAY("(a PRIMARY KEY, b)", BY_VALUE, SET(key_fields, "b"), .rows = "",
+         .refused = "no primary key or unique index ('b')");
+    PLAY("(n INTEGER PRIMARY KEY, b INT UNIQUE, a)", BY_VALUE, SET(key_fields, "b"),
+         .records = {"- {'b':5,'a':1}", "- {'b':5,'a':2}"}, .rows = "1|5|2");
+}
+
+#define LOGGED(row) "{'op':'c','after':" row ",'source':{'connector':'postgresql'}}"
+
+static void an_excluded_field_gives_no_sign_of_drift(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY)", SET(exclude, "c"),
+         .records = {"{'id':1} " LOGGED("{'id':1,'c':1}"), "{'id':2} " LOGGED("{'id':2}")},
+         .rows = "1; 2");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(keys_values_and_old_rows_find_their_columns),
+        cmocka_unit_test(a_change_of_a_key_moves_the_row),
+        cmocka_unit_test(nothing_touches_the_column_of_an_excluded_field),
+        cmocka_unit_test(new_columns_follow_the_mapping),
+        cmocka_unit_test(the_lists_remove_nothing_that_the_table_needs),
+        cmocka_unit_test(an_excluded_field_has_no_other_way_into_the_table),
+        cmocka_unit_test(an_entry_without_a_field_warns_and_a_misspelt_one_stops),
+        cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),
+        cmocka_unit_test(key_fields_are_the_key_of_a_created_table),
+        cmocka_unit_test(an_existing_table_must_have_that_key),
+        cmocka_unit_test(an_excluded_field_gives_no_sign_of_drift),
+    };
+
+    return cmocka_run_group_tests(tests, started_setup, started_teardown);
+}
