@@ -8,6 +8,7 @@ jdbc        the JDBC sink does the same
 many-far    the product fills 100 tables with the same events, and a round trip to PostgreSQL takes 2 ms more
 many        100 tables, and PostgreSQL is nearby; only if it is named
 one-far     one table, and PostgreSQL is 2 ms away; only if it is named
+mapped      as `one`, with a mapping that gives the same rows; only if it is named
 
 A real Debezium with its defaults writes the snapshot of each table to one partition. An event has some 3 KB, most of
 which is its schema. Then the rows take turns. Each fills empty tables, which must equal their source afterwards.
@@ -20,6 +21,7 @@ the bench is for its proxy and its looks at the tables. Memory is the sink's pea
 
 import argparse
 import contextlib
+import functools
 import os
 import pathlib
 import statistics
@@ -43,7 +45,7 @@ from peer import At, Peer                                   # noqa: E402
 from postgres import OWNER, Database, Postgres              # noqa: E402
 from service import Service                                 # noqa: E402
 
-RATIO_GOALS = {("one", "jdbc"): 6, ("many-far", "one"): 0.4}
+RATIO_GOALS = {("one", "jdbc"): 6, ("many-far", "one"): 0.4, ("mapped", "one"): 0.9}
 MEMORY_GOAL_MIB = 64
 MANY = 100
 ROUND_TRIP_S = 0.002
@@ -60,6 +62,9 @@ FILL = """INSERT INTO {table}
 DIGEST = "SELECT count(*), sum(hashtextextended({table}::text, 0)) FROM {table};"
 # A topic is in the order of the ids, so the highest id tells how many rows a table has.
 COUNT = "(SELECT coalesce(max(id) - {before}, 0) FROM {table})"
+
+MAPPING = {"output.table.names": "snake", "output.table.rename": "note:note",
+           "output.table.include": "shop, cents, paid, token, ordered, note"}
 
 JDBC_SINK = {
     "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
@@ -105,14 +110,14 @@ class Figures(NamedTuple):
 
 
 @contextlib.contextmanager
-def product(topics: At, source: Source, target: Database) -> Iterator[Sink]:
+def product(topics: At, source: Source, target: Database, **settings: str) -> Iterator[Sink]:
     def assert_healthy() -> None:
         assert service.running(), service.log_tail()
 
     with tempfile.TemporaryDirectory() as folder:
         service = Service(folder, {"job.name": target.name, "bootstrap.servers": topics.bootstrap,
                                    "input.topics": source.topic_pattern, "output.database": target.address,
-                                   "output.table": "{table}"})
+                                   "output.table": "{table}", **settings})
         with contextlib.closing(service):
             yield Sink(service.start(ready=False).pid, assert_healthy)
 
@@ -133,7 +138,8 @@ class Row(NamedTuple):
 
 
 ROWS = {"one": Row(product, 1, False), "jdbc": Row(jdbc_sink, 1, False), "many-far": Row(product, MANY, True),
-        "many": Row(product, MANY, False), "one-far": Row(product, 1, True)}
+        "many": Row(product, MANY, False), "one-far": Row(product, 1, True),
+        "mapped": Row(functools.partial(product, **MAPPING), 1, False)}
 USUAL_ROWS = ["one", "jdbc", "many-far"]
 
 
@@ -214,7 +220,7 @@ def report(runs: dict[str, list[Figures]]) -> bool:
         median = Figures(*map(statistics.median, zip(*figures)))
         print(f"{name:9} {median.events_per_s:9,.0f} {peaks_mib[name]:9.0f}   {'':16} "
               f"{median.sink_us:6.1f} {median.postgres_us:10.1f} {median.broker_us:6.1f} {median.bench_us:6.1f}")
-    peak_mib = max((peak for name, peak in peaks_mib.items() if ROWS[name].sink is product), default=0)
+    peak_mib = max((peak for name, peak in peaks_mib.items() if ROWS[name].sink is not jdbc_sink), default=0)
     print(f"the product's peak: {peak_mib:.0f} MiB; goal {MEMORY_GOAL_MIB}")
     is_met = peak_mib <= MEMORY_GOAL_MIB
     for pair, goal in RATIO_GOALS.items():
