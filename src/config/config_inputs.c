@@ -1,6 +1,7 @@
 #include "config/config_inputs.h"
 
 #include "base/mem.h"
+#include "base/pattern.h"
 #include "base/text.h"
 #include "config/config_list.h"
 
@@ -9,58 +10,12 @@
 
 static const char TOPIC[] = "{topic}";
 
-/* What a class as \d stands for; NULL = POSIX knows it, or it is none. */
-static const char *posix_class(const char *at, bool in_brackets)
-{
-    if (at[0] != '\\') {
-        return NULL;
-    }
-    switch (at[1]) {
-    case 'd':
-        return in_brackets ? "0-9" : "[0-9]";
-    case 'D':
-        return in_brackets ? NULL : "[^0-9]";
-    case 'w':
-        return in_brackets ? "[:alnum:]_" : NULL;
-    default:
-        return NULL;
-    }
-}
-
-/* People write \d for a digit and [\w-] for a letter, as nearly everywhere. For POSIX the first is
- * the letter d, and the second a backslash or a w. */
-int config_inputs_compile(const char *pattern, int flags, regex_t *regex_out)
-{
-    char *posix = mem_zero(strlen(pattern) * strlen("[:alnum:]_") + 1);
-    const char *bracket = NULL; /* behind the one that is open */
-    char *to = posix;
-    int code;
-
-    for (const char *at = pattern; *at != '\0';) {
-        const char *class = posix_class(at, bracket != NULL);
-        size_t size = *at == '\\' && at[1] != '\0' && (class != NULL || bracket == NULL) ? 2 : 1;
-
-        if (bracket == NULL && *at == '[') {
-            bracket = at + 1 + (at[1] == '^');
-        } else if (bracket != NULL && at > bracket && *at == ']') {
-            bracket = NULL;
-        } else if (bracket != NULL && strncmp(at, "[:", 2) == 0 && strstr(at, ":]") != NULL) {
-            size = (size_t)(strstr(at, ":]") + 2 - at);
-        }
-        to = class != NULL ? stpcpy(to, class) : mempcpy(to, at, size);
-        at += size;
-    }
-    code = regcomp(regex_out, posix, REG_EXTENDED | flags);
-    free(posix);
-    return code;
-}
-
 bool config_inputs_check_pattern(const char *pattern, struct err *err)
 {
     char shown[TEXT_SHOWN_SIZE];
     char why[TEXT_SHOWN_SIZE];
     regex_t regex;
-    int code = config_inputs_compile(pattern, REG_NOSUB, &regex);
+    int code = pattern_compile(pattern, REG_NOSUB, &regex, NULL);
 
     if (code == 0) {
         regfree(&regex);
@@ -97,7 +52,7 @@ static void mark(const struct strlist *entries, const struct strlist *topics, bo
         bool is_pattern = entry[0] == '^';
         regex_t regex;
 
-        if (is_pattern && config_inputs_compile(entry, REG_NOSUB, &regex) != 0) {
+        if (is_pattern && pattern_compile(entry, REG_NOSUB, &regex, NULL) != 0) {
             continue; /* it was checked when it was read */
         }
         for (size_t t = 0; t < topics->count; t++) {

@@ -5,11 +5,6 @@
 
 #include "config/config.h"
 
-#include <regex.h>
-
-/* As regcomp with REG_EXTENDED, but it knows \d and [\w]. */
-int config_inputs_compile(const char *pattern, int flags, regex_t *regex_out);
-
 /* ERR_SETTINGS: `pattern` isn't a regular expression. */
 MUST_CHECK bool config_inputs_check_pattern(const char *pattern, struct err *err);
 

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/strbuf.h"
-#include "config/config_inputs.h"
+#include "base/pattern.h"
 #include "config/config_list.h"
 
 #include <ctype.h>
@@ -43,7 +43,7 @@ static char *regex_translate(const char *java, int groups[GROUPS_MAX], regex_t *
     for (const char *at = java; ok && (at = strstr(at, "\\-")) != NULL; at++) {
         ok = at[2] == ']' || at[strcspn(at, "[]")] != ']';
     }
-    if (!ok || strstr(java, "&&") != NULL || config_inputs_compile(posix.at, 0, regex_out) != 0) {
+    if (!ok || strstr(java, "&&") != NULL || pattern_compile(posix.at, 0, regex_out, NULL) != 0) {
         free(posix.at);
         return NULL;
     }

@@ -107,6 +107,11 @@ MUST_CHECK bool user_sql_headers_add(sqlite3 *db);
  * which is the caller's to free. False: these are no headers. */
 MUST_CHECK bool user_sql_headers_read(struct bytes *headers, char **made_out);
 
+/* ---- user_sql_strings.c ---- */
+
+/* Adds sha256() and REGEXP. False: SQLite had no memory. */
+MUST_CHECK bool user_sql_strings_add(sqlite3 *db);
+
 /* ---- user_sql_json.c ---- */
 
 /* SQLite 3.45 brought it. The library may be newer than the header, and may demand it; older ones

@@ -457,7 +457,7 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
     if (sqlite3_create_module(db, "batch", &BATCH, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "output", &OUTPUT, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "set_aside", &SET_ASIDE, sql) == SQLITE_OK &&
-        user_sql_headers_add(db) &&
+        user_sql_headers_add(db) && user_sql_strings_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==
             SQLITE_OK &&
         user_sql_changes_add(sql) && user_sql_json_add(db, &sql->json) &&

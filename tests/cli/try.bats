@@ -595,3 +595,39 @@ END
     run_it --init
     [[ $status -eq 0 && $complaints != *SQLite* ]]
 }
+
+# Runs the expression $1 over one record.
+try_expression() {
+    echo '{"payload":"abc"}' >sample
+    echo "INSERT INTO output (value) SELECT quote($1) FROM batch" >p.sql
+    run_it --try
+}
+
+@test "sha256 hashes the bytes, and REGEXP matches characters" {
+    while read -r expected expression; do
+        try_expression "$expression"
+        [[ $output == *"\"payload\":\"$expected\""* ]] || { echo "$expression: $output $complaints"; return 1; }
+    done <<END
+'$(printf abc | sha256sum | cut -c-64)' sha256(value)
+'$(printf 'a\0b' | sha256sum | cut -c-64)' sha256(x'610062')
+'$(printf '' | sha256sum | cut -c-64)' sha256(x'')
+'$(printf 7 | sha256sum | cut -c-64)' sha256(7)
+NULL sha256(NULL)
+NULL NULL REGEXP 'a'
+NULL value REGEXP NULL
+1 value REGEXP 'b+|x'
+0 value REGEXP 'B'
+1 12345 REGEXP '^\d{5}$'
+1 'größe 1.' REGEXP '^.{3}[\w]{2}\s1\.$'
+1 char(92) REGEXP '[\\\\/]'
+0 'a' || char(0) || 'b' REGEXP '^a$'
+2 (SELECT sum('ab' REGEXP column1) FROM (VALUES ('a'), ('x'), ('b')))
+END
+}
+
+@test "REGEXP refuses a pattern that it would misread" {
+    for pattern in '(' '(?i)a' 'a\n' '[^\s]' '(a)\1' '\<a' '\p{L}'; do
+        try_expression "value REGEXP '$pattern'"
+        [[ $status -ne 0 && $complaints == *"REGEXP '"*"': "* ]] || { echo "$pattern: $complaints"; return 1; }
+    done
+}

@@ -1,4 +1,5 @@
 -- Adds the customer's name to each order. The names come from a topic of their own.
+-- Load them before a backlog of orders: oncesinkd --until-end -X input.topics=customers JOB.conf
 CREATE TABLE IF NOT EXISTS customer (id TEXT PRIMARY KEY, name TEXT) STRICT;
 
 INSERT INTO customer SELECT key, value ->> 'name' FROM batch WHERE topic = 'customers'

@@ -1,5 +1,8 @@
 """SQL over each batch: topics, tables, rejects and offsets agree (oncesink-sql(7))."""
 
+import json
+import pathlib
+import re
 import sqlite3
 import time
 
@@ -203,3 +206,16 @@ def test_a_broken_producer_is_replaced_in_the_middle(proxied, peer, tmp_path, na
         job.assert_complete(COUNT)
     finally:
         job.service.close()
+
+
+def test_the_join_recipe_tells_how_a_backlog_of_orders_finds_its_customers(new_case):
+    recipe = (pathlib.Path(__file__).parents[3] / "src/man/examples/join.sql").read_text()
+    case = new_case({"orders": 1, "customers": 1}, sql=re.sub("'(orders|customers)'", r"'NAME-\1'", recipe),
+                    **{"output.create.topics": "true", "batch.max.records": 2})
+    arguments = re.search("oncesinkd (.*) JOB.conf", recipe)[1].replace("=", f"={case.name}-").split()
+    for ids in "abcd", "efgh":      # the first start, and one after a long stop
+        case.feed(*((each, {"name": each}) for each in ids), topic="customers")
+        case.feed(*((each, {"customer": each}) for each in reversed(ids)), topic="orders")
+        assert case.service.run(*arguments) == 0, case.service.log_tail()
+        case.until_end()
+    assert sorted(str(json.loads(value)["name"]) for _, value in case.read("out")) == list("abcdefgh")
