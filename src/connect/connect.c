@@ -296,7 +296,7 @@ static void translate_table(struct sink *sink)
             (strchr(pattern, '{') == NULL || (table->replaces_dots && table->is_lower));
 
         sink_set(sink, from, "output.table", sink_fold(sink, pattern));
-        if (are_samples && !fits_all) {
+        if (are_samples && topics.count > 0 && !fits_all) {
             sink_note(sink, sink_keep(sink, mem_print("Check output.table: it is right for topics "
                                                       "such as %s, with no further dot",
                                                       topics.items[0])));
@@ -357,6 +357,11 @@ static void translate_deletes(struct sink *sink)
         sink_set(sink, FROM, "output.table.deleted.column", "__deleted");
     } else {
         sink_set(sink, FROM, "output.table.deletes", "ignore");
+        if ((sink->kind == SINK_DEBEZIUM || sink->is_flattened) &&
+            !strlist_has(&sink->lines, "output.table.key = none")) {
+            sink_note(sink, "When a row's key changes in the source, the sink keeps the old row, "
+                            "too. The job moves the row");
+        }
         if (truncates) {
             sink_refuse(sink, "truncate.enabled", "a job that ignores deletes ignores truncates");
         }

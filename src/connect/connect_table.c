@@ -118,8 +118,8 @@ void connect_table_samples(const struct connect_table *table, const char *regex,
         const char letter = at[is_bracket || is_escape];
 
         at += 1 + is_escape + 2 * is_bracket;
-        if (letter == '.' && *at == '*' && !is_escape && dots > 0 &&
-            isalnum((unsigned char)strbuf_text(&start)[start.size - 1]) && dots < 2) {
+        if (letter == '.' && *at == '*' && !is_escape && dots == 1 &&
+            isalnum((unsigned char)at[-2])) {
             strbuf_add(&start, "."); /* people write shop.public.* for shop\.public\..* */
             dots++;
         }
@@ -171,7 +171,7 @@ char *connect_table_name(const struct connect_table *table, const char *topic, c
     const char *dot = strchr(name, '.');
 
     if (dot != NULL && strchr(dot + 1, '.') != NULL) { /* the first of three is the database */
-        memmove(name, dot + 1, strlen(dot));
+        memmove(name, dot + 1, strlen(dot + 1) + 1);
     }
     free(format);
     free(flat);
@@ -225,7 +225,7 @@ char *connect_table_pattern(const struct connect_table *table, const struct strl
         "", "{topic}", "{schema}.{table}", "{schema}_{table}", "{table}", NULL};
     struct strlist names = {0};
     char *pattern = NULL;
-    bool ok = topics->count > 0;
+    bool ok = true;
 
     for (size_t i = 0; ok && i < topics->count; i++) {
         char *routed = mem_text(topics->items[i]);
@@ -242,7 +242,7 @@ char *connect_table_pattern(const struct connect_table *table, const struct strl
         strlist_add(&names, name);
         free(routed);
     }
-    for (size_t i = 0; ok && pattern == NULL && PLACEHOLDERS[i] != NULL; i++) {
+    for (size_t i = 0; ok && names.count > 0 && pattern == NULL && PLACEHOLDERS[i] != NULL; i++) {
         pattern = pattern_find(table, PLACEHOLDERS[i], topics, &names);
     }
     strlist_deinit(&names);

@@ -1,0 +1,166 @@
+#!/usr/bin/env bats
+# oncesinkd --from-connect: a JDBC sink's settings become a job's.
+# shellcheck disable=SC2016 # ${topic} and $1 are the connector's
+
+setup() {
+    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+    PATH=$root/build/${ONCESINK_PRESET:-debug}:$PATH
+    samples=$root/tests/fuzz/corpus/connect
+    confluent=connector.class=io.confluent.connect.jdbc.JdbcSinkConnector
+    flat=(transforms=f transforms.f.type=io.debezium.transforms.ExtractNewRecordState)
+    cd "$BATS_TEST_TMPDIR" || exit
+}
+
+# Translates the file $2 into job.conf, with the exit code $1. A job takes the result if that is 0,
+# and not otherwise. No password may show.
+translate() {
+    run bash -c 'oncesinkd --from-connect "$1" >job.conf' -- "$2"
+    echo "$output"
+    cat job.conf
+    [ "$status" -eq "$1" ]
+    [[ $output$(<job.conf) != *s3cret* ]]
+    local code=0
+    oncesinkd --check -X bootstrap.servers=localhost:9092 job.conf >/dev/null || code=$?
+    [ "$code" -eq "$1" ]
+}
+
+# The same for the smallest sink of Debezium, with the further settings $2...
+sink() {
+    printf '%s\n' name=n connector.class=io.debezium.connector.jdbc.JdbcSinkConnector topics=t \
+        connection.url=jdbc:postgresql://localhost/d "${@:2}" | sed 's/\\/&&/g' >sink.properties
+    translate "$1" sink.properties
+}
+
+# The same with a RegexRouter from $2 to $3.
+routed() {
+    sink "$1" transforms=r transforms.r.type=org.apache.kafka.connect.transforms.RegexRouter \
+        "transforms.r.regex=$2" "transforms.r.replacement=$3" "${@:4}"
+}
+
+has() {
+    for line; do grep -qxF -- "$line" job.conf; done
+}
+
+@test "Debezium's sink is translated" {
+    translate 0 "$samples/debezium.json"
+    diff - <(grep -v '^#' job.conf) <<'END'
+job.name = shop
+input.start = group:connect-shop
+output.database = postgresql://loader@localhost:5432/copy
+input.topics = ^(shop\.public\..*)$
+output.table = {table}
+output.table.names = lower
+output.table.key = key
+output.table.upsert = merge
+output.table.deletes = apply
+output.table.exclude = größe, users.pin
+output.create.tables = true
+output.create.columns = true
+END
+    [[ $output == *bootstrap.servers*shop.public.TABLE*truncates*database.password*converter* ]]
+}
+
+@test "Confluent's sink is translated" {
+    translate 0 "$samples/confluent.properties"
+    has 'job.name = orders-oncesink' 'input.start = group:orders' 'error.topic = dead' \
+        'output.table = {schema}.{table}' 'output.table.key.fields = orderId' \
+        'output.table.rename = orderId:number' 'output.table.deleted.column = __deleted'
+    grep -F 'loader%40shop@localhost/copy?sslmode=verify-full&options=-csearch_path%3Dsales' job.conf
+}
+
+@test "files as people save them are read alike" {
+    translate 0 "$samples/debezium.json"
+    mv job.conf expected
+    sed -E '/^  ("config"|\},|"tasks"|"type")/d' "$samples/debezium.json" >bare
+    for file in bare "$samples"/debezium.*; do
+        sed '1s/^/\xef\xbb\xbf/; s/$/\r/' "$file" >windows
+        for saved in "$file" windows; do
+            translate 0 "$saved"
+            diff expected job.conf
+        done
+    done
+}
+
+@test "any other file gets a message with its line" {
+    for text in '{"a": "\\n",\n"b": s3cret}' '{\n"a": {"b": "s3cret"}}' 'a=b\ns3cret' \
+        'a=b\nc=s3cret\\u12' '\n"name": "s3cret",' '{\n"a": "\\u0000"}' '{\n"a": "s3cret'; do
+        printf '%b' "$text" >broken
+        translate 78 broken
+        [[ $output == *broken:2:* ]]
+    done
+    sink 78 connector.class=JdbcSinkConnector
+    [[ $output == *'connector.class must be'* ]]
+    run oncesinkd --from-connect sink.properties -X job.name=other
+    [ "$status" -eq 64 ]
+}
+
+@test "by default a sink inserts, and ignores deletes and the other sink's settings" {
+    sink 0 pk.mode=record_key
+    has 'output.table.key = none' 'output.table.deletes = ignore'
+    [[ $output == *'pk.mode is left out'* ]]
+    sink 0 primary.key.mode=record_key
+    [[ $output == *'updates the row'*'moves the row'* ]]
+}
+
+@test "each topic keeps its table" {
+    sink 0 topics=S.p.A,S.q.B 'collection.name.format=Copy.${topic}'
+    has 'output.table = copy.{topic}'
+    sink 0 topics=S.p.A,S.q.B quote.identifiers=true
+    has 'output.table = S_{schema}_{table}'
+    sink 0 topics=S.p.A,S.q.B 'table.name.format=x_${source.table}'
+    has 'output.table = x_{table}'
+    sink 0 "$confluent" topics=d.p.A,d.q.B
+    has 'output.table = {schema}.{table}'
+    routed 0 '(?:\w+)\.(?:\w+)\.(\w+)' 'a_$1' topics=s.p.a,s.p.b
+    has 'output.table = a_{table}'
+    routed 0 's.p.(.*)' '$1' "$confluent" topics= 'topics.regex=s.p.*'
+    has 'output.table = {table}'
+    routed 0 'old-(.*)' '$1' topics=old-a
+    has 'output.table = a'
+    routed 78 'old-(.*)' '$1' topics=old-a,old-b
+    routed 78 '(.*?)\.(.*)' '$2' topics=s.p.a
+    routed 78 's\.p\.(.*)' '$1' topics= 'topics.regex=s\.p\..*|other'
+    sink 78 topics= 'topics.regex=.*' quote.identifiers=true
+}
+
+@test "a delete must pass both the transform and the sink" {
+    while read -r setting enabled deletes; do
+        sink 0 "${flat[@]}" primary.key.mode=record_key "transforms.f.$setting" \
+            "delete.enabled=$enabled"
+        has "output.table.deletes = $deletes"
+    done <<'END'
+delete.tombstone.handling.mode=drop true ignore
+delete.tombstone.handling.mode=tombstone true apply
+delete.tombstone.handling.mode=tombstone false ignore
+delete.tombstone.handling.mode=rewrite-with-tombstone false mark
+delete.handling.mode=rewrite true mark
+drop.tombstones=false true apply
+drop.tombstones=true true ignore
+END
+    sink 78 "${flat[@]}" primary.key.mode=record_key delete.enabled=true \
+        transforms.f.delete.tombstone.handling.mode=rewrite-with-tombstone
+}
+
+@test "excluded fields add up, and a new name is lowered as the sink does" {
+    sink 0 "${flat[@]}" transforms=f,r transforms.r.exclude=a transforms.r.renames=oldB:newB \
+        'transforms.r.type=org.apache.kafka.connect.transforms.ReplaceField$Value' \
+        field.exclude.list=c
+    has 'output.table.exclude = a, c' 'output.table.rename = oldB:newb'
+    echo transforms=r >>sink.properties
+    sed -i /ExtractNewRecordState/d sink.properties
+    translate 78 sink.properties
+}
+
+@test "what has no translation is named without its value" {
+    for setting in insert.mode=update primary.key.mode=kafka delete.enabled=s3cret \
+        use.time.zone=CET truncate.enabled=true transforms.f.predicate=p value.converter=s3cret \
+        consumer.override.sasl.jaas.config=s3cret 'connection.username=${file:/a:b}' \
+        connection.url=jdbc:oracle:thin:me/s3cret@localhost \
+        connection.url=jdbc:postgresql://{me:s3cret@localhost/d,me:s3cret?@localhost/d} \
+        connection.url=jdbc:postgresql://localhost/d{'?sslpassword','?user=u;password'}=s3cret \
+        value.converter.schema.registry.url=http://me:s3cret@localhost; do
+        sink 78 "$setting"
+        [[ $output == *"Not translated: ${setting%%=*} (line 5)" ]]
+    done
+    sink 78 connection.password= s3cret=rest
+}
