@@ -232,9 +232,8 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
     case ROWS_TEXT:
         break;
     }
-    if (value->size < 0 && writer->nulls_are_defaults && !map->is_key && map->column != NULL &&
-        map->column->default_expr != NULL) {
-        return FLAG_DEFAULT;
+    if (writer->from->rows->roles == NULL && !map->is_key && map->column != NULL) {
+        return postgres_resets_flag_of_sql(writer, map, value);
     }
     return FLAG_VALUE;
 }
@@ -281,7 +280,8 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_MAYBE_TOAST;
     bool is_text;
     char flag = writer_take_flag(writer, map, &value, &is_text);
-    bool is_kept = flag == FLAG_KEPT || flag == FLAG_UNAVAILABLE || flag == FLAG_OBSOLETE;
+    bool is_kept = flag == FLAG_KEPT || flag == FLAG_UNAVAILABLE || flag == FLAG_OBSOLETE ||
+                   flag == FLAG_PLACEHOLDER;
 
     if (map->column == NULL) {
         return;
@@ -295,6 +295,8 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         map->has_defaults |= !is_kept;
         if (is_kept) {
             planned->kept = (planned->kept + (at << 8) + (uint8_t)flag) * UINT64_C(1099511628211);
+        } else if (writer->nulls_are_defaults && planned->writes) {
+            postgres_resets_warn_of_default(writer->def, map->column);
         }
     }
     /* A default may be another value each time. */

@@ -4,6 +4,7 @@
  * statement tells. */
 #include "postgres/postgres_writer.h"
 
+#include "base/log.h"
 #include "table/row.h"
 
 enum { RESET_CHECKS_MAX = 100 }; /* only so many rows are checked for missing fields */
@@ -90,6 +91,70 @@ bool postgres_resets_expects_row(const struct postgres_writer *writer,
     return rows_is_update(writer->from->rows, writer->lines[planned->row]);
 }
 
+/* Few values look like a placeholder, and only those are parsed. */
+static bool value_is_placeholder(struct bytes staged)
+{
+    static const char *const BEGINNINGS[] = {"__deb", "X19kZ", "b68a3", "95"};
+    struct buffer text = {0};
+    bool is_so = false;
+    const char *at;
+
+    if (staged.size < (int64_t)strlen(CELL_PLACEHOLDER)) {
+        return false;
+    }
+    at = staged.at + strspn(staged.at, "[{\"\\"); /* stops at the tab or newline */
+    for (size_t i = 0; i < sizeof(BEGINNINGS) / sizeof(BEGINNINGS[0]); i++) {
+        is_so |= strncmp(at, BEGINNINGS[i], strlen(BEGINNINGS[i])) == 0;
+    }
+    if (is_so) {
+        rows_unescape(&text, staged);
+        buffer_put(&text, "", 1);
+        is_so = cell_is_placeholder((struct bytes){.at = text.at, .size = (int64_t)text.size - 1});
+        buffer_deinit(&text);
+    }
+    return is_so;
+}
+
+/* A new row isn't refused for a placeholder: in a history table, each row has a new key. */
+char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
+                                 struct bytes *value)
+{
+    if (value->size < 0 && writer->nulls_are_defaults && map->column->default_expr != NULL) {
+        return FLAG_DEFAULT;
+    }
+    if (!writer_has_key(writer) || !value_is_placeholder(*value)) {
+        return FLAG_VALUE;
+    }
+    if (map->column->kind == COLUMN_JSON && value->at[0] == '_') { /* its cast would fail */
+        value->size = -1;
+        return FLAG_UNAVAILABLE;
+    }
+    return FLAG_PLACEHOLDER;
+}
+
+void postgres_resets_warn_of_default(const struct table_def *def, struct column *column)
+{
+    if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
+        log_warning(
+            "%s: a NULL became the default of the column %s, since the statement has " ROWS_DELETES
+            ". To keep NULLs, the column must allow them, and have no default",
+            def->name, column->name);
+    }
+}
+
+static void warn_of_new_placeholder(const struct postgres_rows *table, size_t at)
+{
+    const char *name = table->rows->columns[at];
+    struct column *column = table_def_column(table->def, name, strlen(name), at);
+
+    if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
+        log_warning(
+            "%s: the column %s gets Debezium's placeholder for a large value, as no row has "
+            "that key yet. For the value itself, set REPLICA IDENTITY FULL in the source",
+            table->def->name, name);
+    }
+}
+
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table)
 {
     if (postgres_text(postgres, 0, 0)[0] == '\0') {
@@ -98,8 +163,13 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
     }
     for (int row = 0; row < postgres_row_count(postgres); row++) {
         const char *flags = postgres_text(postgres, row, 0);
-        const char *old = postgres_text(postgres, row, 1);
+        const char *old;
 
+        if (flags[0] == '-') {
+            warn_of_new_placeholder(table, strtoul(flags + 1, NULL, 10) - 1);
+            continue;
+        }
+        old = postgres_text(postgres, row, 1);
         for (size_t i = 0; flags[i] != '\0'; i++) {
             const char *name = table->rows->columns[i];
 

@@ -79,8 +79,9 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
     char *value;
 
     if ((map->has_defaults || map->is_kept) && column->default_expr != NULL) {
-        value = mem_print("CASE WHEN substr(" FLAGS ", %zu, 1) = '%c' THEN s.%s ELSE (%s)::%s END",
-                          at, FLAG_VALUE, name, column->default_expr, column->cast);
+        value = mem_print(
+            "CASE WHEN substr(" FLAGS ", %zu, 1) IN ('%c', '%c') THEN s.%s ELSE (%s)::%s END", at,
+            FLAG_VALUE, FLAG_PLACEHOLDER, name, column->default_expr, column->cast);
     } else {
         value = mem_print("s.%s", name);
     }
@@ -91,8 +92,9 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
         if (map->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
-                        ", %zu, 1) IN ('%c', '%c', '%c') THEN t.%s ELSE %s END",
-                        name, at, FLAG_KEPT, FLAG_UNAVAILABLE, FLAG_OBSOLETE, name, value);
+                        ", %zu, 1) IN ('%c', '%c', '%c', '%c') THEN t.%s ELSE %s END",
+                        name, at, FLAG_KEPT, FLAG_UNAVAILABLE, FLAG_OBSOLETE, FLAG_PLACEHOLDER,
+                        name, value);
         } else {
             strbuf_list(&lists->updates, ", ", "%s = %s", name, value);
         }
@@ -281,6 +283,12 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                "SELECT " RAISE("strpos(" FLAGS ", '%c')") " FROM oncesink_new WHERE strpos(" FLAGS
                                                           ", '%c') > 0",
                FLAG_UNAVAILABLE, FLAG_OBSOLETE, FLAG_UNAVAILABLE, FLAG_UNAVAILABLE);
+    if (writer->from->rows->roles == NULL) {
+        strbuf_add(text,
+                   " UNION SELECT -strpos(" FLAGS ", '%c') FROM oncesink_new WHERE strpos(" FLAGS
+                   ", '%c') > 0",
+                   FLAG_PLACEHOLDER, FLAG_PLACEHOLDER);
+    }
     if (writer->has_updates) {
         strbuf_add(text, " UNION SELECT NULL FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0",
                    FLAG_UPDATE);

@@ -59,6 +59,7 @@ enum {
     FLAG_KEPT = 'k',
     FLAG_UNAVAILABLE = 'u',
     FLAG_OBSOLETE = 'o',
+    FLAG_PLACEHOLDER = 'p', /* from SQL: as FLAG_KEPT, but a new row gets the value */
     FLAG_MAYBE_TOAST = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
     FLAG_UPDATE = 'x',      /* after the flags of all values: the row should be in the table */
 };
@@ -193,12 +194,19 @@ MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *write
 
 /* ---- postgres_resets.c ---- */
 
+/* The flag of a staged value from SQL, which has none of its own. The value may become null. */
+char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
+                                 struct bytes *value);
+
+/* Logs once that a NULL from SQL becomes the column's default. */
+void postgres_resets_warn_of_default(const struct table_def *def, struct column *column);
+
 /* Adds the rows that may erase an old value to the arrays, for STATEMENT_OLD_VALUES. False: there
  * are none. It looks at the rows of a range, and the first range begins at 0. */
 bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until);
 
 /* Logs a warning for each column that the answer of that statement shows to lose a value. A
- * NULL is the answer of a write instead: an update has found no row. */
+ * NULL is the answer of a write instead: an update has found no row. So is a negative number. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
 /* After rounds_plan. True: the row is an update, so the table should have its key. If the row
@@ -209,7 +217,8 @@ bool postgres_resets_expects_row(const struct postgres_writer *writer,
 /* ---- postgres_statement.c ---- */
 
 /* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. But a write or a
- * merge returns one NULL if it has added a row with FLAG_UPDATE. */
+ * merge returns one NULL if it has added a row with FLAG_UPDATE. For a new row with
+ * FLAG_PLACEHOLDER, a merge returns that flag's position, negated. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
 

@@ -76,6 +76,16 @@ static bool is_placeholder(yyjson_val *json, const struct field_type *item_type)
     return is_placeholder_in_numbers(json, item_type);
 }
 
+bool cell_is_placeholder(struct bytes text)
+{
+    yyjson_doc *doc = yyjson_read(text.at, (size_t)text.size, YYJSON_READ_NUMBER_AS_RAW);
+    bool is_json = doc != NULL && is_placeholder(yyjson_doc_get_root(doc), NULL);
+
+    yyjson_doc_free(doc);
+    return is_json || strcmp(text.at, CELL_PLACEHOLDER) == 0 ||
+           strcmp(text.at, PLACEHOLDER_BASE64) == 0;
+}
+
 static void warn_of_placeholder(const struct table_def *def, struct column *column)
 {
     if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {

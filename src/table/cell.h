@@ -75,6 +75,10 @@ const char *cell_fill_text(struct cell *cell, const struct table_def *def,
 /* The field `name` has found the column. Warns if a field of another name has found it, too. */
 void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
 
+/* True: the text is Debezium's placeholder for any type, as a string or as JSON. A zero byte must
+ * follow the text. */
+bool cell_is_placeholder(struct bytes text);
+
 void cell_fill_integer(struct cell *cell, int64_t number);
 
 /* True: the text is a whole number that fits an int64; 7.0 counts too. A zero byte must follow the
