@@ -88,6 +88,7 @@ void source_table_merge(struct source_table *source, struct source_table *other)
         source->snapshot = other->snapshot;
     }
     source->has_several_sources = has_several;
+    source->mixes_tables |= other->mixes_tables;
     source->shares_keys |= other->shares_keys;
     source_table_deinit(other);
 }
@@ -155,6 +156,7 @@ char *source_table_write(const struct source_table *source)
     object_add_flag(doc, root, "has_schema", source->has_schema);
     object_add_flag(doc, root, "shows_masks", source->shows_masks);
     object_add_flag(doc, root, "several_sources", source->has_several_sources);
+    object_add_flag(doc, root, "mixes_tables", source->mixes_tables);
     object_add_flag(doc, root, "shares_keys", source->shares_keys);
     object_add_flag(doc, root, "old_forms", source->keeps_old_forms);
     object_add_flag(doc, root, "no_soft_deletes", source->lacks_soft_deletes);
@@ -234,6 +236,7 @@ bool source_table_read(const char *json, struct source_table *source_out)
         .table = json_copy_text(yyjson_obj_get(root, "table")),
         .prefix = json_copy_text(yyjson_obj_get(root, "name")),
         .old_db = json_copy_text(yyjson_obj_get(root, "old_db")),
+        .mixes_tables = yyjson_is_true(yyjson_obj_get(root, "mixes_tables")),
         .shares_keys = yyjson_is_true(yyjson_obj_get(root, "shares_keys")),
         .has_schema = yyjson_is_true(yyjson_obj_get(root, "has_schema")),
         .shows_masks = yyjson_is_true(yyjson_obj_get(root, "shows_masks")),

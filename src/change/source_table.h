@@ -56,6 +56,7 @@ struct source_table {
     bool has_schema;                       /* without one, the fields are those that were seen */
     bool shows_masks;                      /* the events' format would tell `is_masked` */
     bool has_several_sources;              /* events of other tables came in this topic, too */
+    bool mixes_tables;                     /* … and a sign has told that they have other fields */
     bool shares_keys;                      /* a sign has told that other topics may hit its rows */
     bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
     bool lacks_soft_deletes;               /* … among them, that kafka_deleted gets its field */

@@ -169,7 +169,8 @@ void output_table_committed(struct output_table *table)
         for (size_t sign = 0; sign < topic->drift.signs.count; sign++) {
             char *text = source_sign_text(topic, sign);
 
-            if (topic->target->topics.count > 1) { /* compare leaves such a table out */
+            /* compare leaves such a table out. */
+            if (topic->target->topics.count > 1 || topic->drift.source.mixes_tables) {
                 log_warning("%s; see oncesink-tables(7), Signs of drift", text);
             } else {
                 log_warning(

@@ -325,6 +325,7 @@ static void drift_take(struct drift *drift, struct source_table *now,
                        struct source_position position)
 {
     now->has_several_sources = drift->source.has_several_sources;
+    now->mixes_tables = drift->source.mixes_tables;
     now->shares_keys = drift->source.shares_keys;
     now->old_db = mem_text(drift_is_known(drift) ? drift->source.old_db : "");
     now->snapshot = drift->source.snapshot;
@@ -424,6 +425,37 @@ static void drift_note_other_table(struct drift *drift)
     }
 }
 
+/* Shards have the same fields, but one may get or lose a column before the others. So two tables
+ * count as different only if each has a field that the other lacks. */
+static void drift_compare_tables(struct drift *drift, const struct change *change,
+                                 const struct change_part *row)
+{
+    struct source_table *source = &drift->source;
+    uint64_t shape = shape_of(change, row);
+    struct source_table other;
+    size_t common = 0;
+
+    if (source->mixes_tables || shape == drift->shape || shape == drift->other_shape) {
+        return;
+    }
+    drift->other_shape = shape;
+    other = source_of_event(change, row, change_source(change));
+    for (size_t i = 0; i < other.count; i++) {
+        common += source_table_field(source, other.fields[i].name) != NULL ? 1 : 0;
+    }
+    if (common < source->count && common < other.count) {
+        source->mixes_tables = drift->has_changed = true;
+        strlist_add(
+            &drift->signs,
+            mem_print("the source tables %.*s and %.*s have different fields. One table gets "
+                      "the rows of both. The recipe split.sql of oncesink-sql(7) gives each "
+                      "its own topic",
+                      err_fit(source->table, NAMES_SHOWN), source->table,
+                      err_fit(other.table, NAMES_SHOWN), other.table));
+    }
+    source_table_deinit(&other);
+}
+
 void drift_note_other_topic(struct drift *drift, const char *other_topic)
 {
     drift->source.shares_keys = drift->has_changed = true;
@@ -452,6 +484,9 @@ void drift_observe(struct drift *drift, const struct change *change, const struc
     /* Each table in a topic has its own migrations, so only the first one is followed. */
     if (drift_is_of_other_table(drift, origin) && !drift_follow_rename(drift, origin, change)) {
         drift_note_other_table(drift);
+        if (row != NULL) {
+            drift_compare_tables(drift, change, row);
+        }
         return;
     }
     if (row == NULL) {

@@ -23,7 +23,8 @@ struct drift {
     struct strlist signs; /* since drift_reset; each says what happened, and what may differ */
 
     /* Private to drift.c. */
-    uint64_t shape; /* of the last event that agreed with `source`; 0 = none */
+    uint64_t shape;       /* of the last event that agreed with `source`; 0 = none */
+    uint64_t other_shape; /* the same, of another table in the topic */
     struct strlist without_column;
 };
 

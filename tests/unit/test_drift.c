@@ -128,6 +128,23 @@ static void another_table_in_the_topic_is_noted_and_not_followed(void **state)
     assert_string_equal(drift.source.table, "t");
 }
 
+#define ROUTED(table, ms)                                                                          \
+    .key = "{'id':1,'" CHANGE_ROUTER_FIELD "':'" table "'}", .source = "'table':'" table "'",      \
+    .time_ms = (ms)
+#define W_INT FIELD("w", "int32", "")
+
+static void behind_a_router_only_a_different_table_is_a_sign(void **state)
+{
+    (void)state;
+    assert_signs("", .fields = V_INT, ROUTED("t", 1));
+    assert_signs("", .fields = V_BIG, ROUTED("shard", 2));
+    assert_signs("", .fields = V_INT "," W_INT, ROUTED("shard", 3));
+    assert_signs("the source tables t and u have different fields.", .fields = W_INT,
+                 ROUTED("u", 4));
+    assert_signs("", .fields = V_INT, ROUTED("t", 5));
+    assert_signs("", .fields = W_INT, ROUTED("u", 6));
+}
+
 static void masked_and_truncated_fields_are_noted(void **state)
 {
     (void)state;
@@ -225,6 +242,7 @@ int main(void)
         cmocka_unit_test_teardown(each_full_snapshot_after_the_first_is_one_sign, teardown),
         cmocka_unit_test_teardown(events_without_a_schema_tell_the_names, teardown),
         cmocka_unit_test_teardown(another_table_in_the_topic_is_noted_and_not_followed, teardown),
+        cmocka_unit_test_teardown(behind_a_router_only_a_different_table_is_a_sign, teardown),
         cmocka_unit_test_teardown(a_renamed_database_is_followed_until_its_old_name_comes_back,
                                   teardown),
         cmocka_unit_test_teardown(another_connector_or_a_snapshot_is_no_renamed_database, teardown),
