@@ -4,6 +4,7 @@
 #include "change/change.h"
 #include "config/config_format.h"
 #include "config/config_list.h"
+#include "table/field_map.h"
 #include "table/row.h"
 
 /* ---- the columns ---- */
@@ -36,7 +37,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
         is_excluded |= config_columns_have(facts->config->source_excluded, whole);
         free(whole);
     }
-    if (is_excluded) {
+    if (is_excluded || field_map_excludes(facts->defs[IN_COPY]->map, name)) {
         return EXCLUDED;
     }
     if (field == NULL) {
@@ -88,7 +89,8 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     const char *why = comparison_why_unsent(comparison, source->name);
     const struct source_field *field =
         facts->source_table == NULL ? NULL : source_table_field(facts->source_table, source->name);
-    struct column_pair pair = {.copy = table_def_column(def, source->name, source->name_size, 0),
+    const char *name = field_map_column_name(def->map, source->name);
+    struct column_pair pair = {.copy = table_def_column(def, name, strlen(name), 0),
                                .source = source,
                                .field = field == NULL ? FIELD_ANY : field->kind,
                                .encodings_differ = facts->encodings_differ};
@@ -96,8 +98,11 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     if (why == NULL && pair.copy == NULL) {
         why = "not in the copy";
         if (field != NULL) {
-            strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->root_name,
-                       source->sql_name, source->type);
+            char *quoted = strbuf_quote(name, '"');
+
+            strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->root_name, quoted,
+                       source->type);
+            free(quoted);
         }
     } else if (why == NULL && pair.copy->source != FROM_FIELD &&
                (pair.copy->source != FROM_DELETED || pair.copy == comparison->deleted)) {

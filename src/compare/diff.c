@@ -7,11 +7,15 @@
 #include "postgres/postgres_job.h"
 #include "postgres/postgres_offset.h"
 #include "postgres/postgres_table.h"
-#include "table/target.h"
+#include "table/field_map.h"
+#include "table/stored_mapping.h"
 
 static void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
+    if (table->defs[IN_COPY] != NULL) {
+        field_map_free(table->defs[IN_COPY]->map);
+    }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         free(table->sql_names[side]);
         relation_deinit(&table->relations[side]);
@@ -298,6 +302,23 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
     return true;
 }
 
+/* With another mapping, repair might write a field that the job leaves out. */
+static bool diff_check_mapping(struct diff *diff, struct err *err)
+{
+    struct postgres_mapping stored;
+    bool ok;
+
+    if (!postgres_job_read_mapping(diff->servers[IN_COPY], diff->config->job_name, &stored, err)) {
+        return diff_fail(diff, IN_COPY, err);
+    }
+    ok = stored.text == NULL ||
+         stored_mapping_check_same(diff->config, stored.text,
+                                   "Take the job's settings, or first start the job with these",
+                                   err);
+    free(stored.text);
+    return ok;
+}
+
 bool diff_list(struct diff *diff, struct err *err)
 {
     struct server_facts copy;
@@ -316,6 +337,9 @@ bool diff_list(struct diff *diff, struct err *err)
         !postgres_source_read(diff->servers[IN_COPY], diff->config->job_name, &diff->source_topics,
                               err)) {
         return diff_fail(diff, IN_COPY, err);
+    }
+    if (diff->options.is_for_repair && !diff_check_mapping(diff, err)) {
+        return false;
     }
     diff->uses_md5 = strcmp(copy.probe, diff->source.probe) != 0;
     diff_list_topics(diff);
@@ -382,6 +406,8 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
         source->has_row_filter &= strstr(source->unfiltered_in, name) == NULL;
         free(name);
     }
+    field_map_bind(field_map_new(diff->config, &DIALECT_POSTGRES, table->topic),
+                   table->defs[IN_COPY]);
     comparison_init(&table->comparison, &facts);
     table->columns_differ = mem_array(table->comparison.count, sizeof(*table->columns_differ));
     if (table->refusal == NULL) {

@@ -23,6 +23,7 @@
 
 #include "before_attach_sql.h"
 #include "partitions_sql.h"
+#include "table/mapping.h"
 
 #include <inttypes.h>
 
@@ -119,13 +120,36 @@ static const struct partition *partition_in(const struct partitions *all, enum t
     return part->table == NULL ? NULL : partitions_find(all, side, part->table->relations[side].id);
 }
 
+static bool partition_keys_agree(const struct partitions *all, const struct partition *source,
+                                 const struct partition *copy, const char *topic)
+{
+    struct buffer key = {0};
+    bool agree;
+
+    strbuf_add(&key, "%.1s", source->key);
+    for (const char *at = source->key; (at = strchr(at, '/')) != NULL; at++) {
+        char *field = mem_print("%.*s", (int)strcspn(at + 1, "/"), at + 1);
+        char *column = mapping_column(all->diff->config, topic, field);
+
+        strbuf_add(&key, "/%s", column);
+        free(column);
+        free(field);
+    }
+    agree = strcmp(strbuf_text(&key), copy->key) == 0;
+    buffer_deinit(&key);
+    return agree;
+}
+
 /* Likewise its root, if both roots are partitioned in the same way. */
 static const struct partition *partition_root_in(const struct partitions *all, enum table_side side,
                                                  const struct partition *part)
 {
     const struct partition *root = partition_in(all, side, part->root);
+    const struct partition *source = side == IN_SOURCE ? root : part->root;
+    const struct partition *copy = side == IN_COPY ? root : part->root;
 
-    return root != NULL && strcmp(root->key, part->root->key) == 0 ? root : NULL;
+    return root != NULL && partition_keys_agree(all, source, copy, part->root->table->topic) ? root
+                                                                                             : NULL;
 }
 
 /* That side has its root, but there it isn't a part of it. */

@@ -8,9 +8,11 @@ SELECT c.oid AS id,
        nspname,
        relname,
        format('%I.%I', nspname, relname) AS sql_name,
-       (SELECT concat(partstrat, ARRAY (SELECT attname FROM pg_attribute
-                                        WHERE attrelid = c.oid AND attnum = ANY (partattrs)
-                                        ORDER BY 1))
+       -- A letter for the strategy, and the columns, each behind a slash.
+       (SELECT concat(partstrat, (SELECT string_agg('/' || attname, '' ORDER BY n)
+                                  FROM unnest(partattrs::int2[]) WITH ORDINALITY k (attnum, n)
+                                      JOIN pg_attribute USING (attnum)
+                                  WHERE attrelid = c.oid))
         FROM pg_partitioned_table WHERE partrelid = c.oid
        ) AS key,
        -- The columns behind the last one that the table's oldest transaction has defined.

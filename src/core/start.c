@@ -102,6 +102,10 @@ static bool ask(struct job *job, struct err *err)
         return false;
     }
     log_debug("start: topics are known");
+    if (topics->keeper->shares_inputs && job->database != NULL &&
+        !database_before_joining(job->database, err)) {
+        return false;
+    }
     if (!topics->keeper->check(&job->recovery, err)) {
         return false;
     }

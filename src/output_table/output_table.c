@@ -14,6 +14,7 @@
 #include "config/config_list.h"
 #include "table/compat.h"
 #include "table/later_events.h"
+#include "table/near_miss.h"
 
 #include <yyjson.h>
 
@@ -281,7 +282,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         output_table_follow_repeats(table_run->run, &table_run->tombstones,
                                     table_run_topic(table_run, record), change, row);
     }
-    if (target->alter.is_due) {
+    if ((table_run->run->lines == NULL && near_miss_find(table_run->targets, target, row)) ||
+        target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
     table_run_note_extras(table_run, target, change);

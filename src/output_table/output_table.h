@@ -12,7 +12,7 @@
 
 #include "ledger/ledger.h"
 #include "protocol/batch_run.h"
-#include "table/target.h"
+#include "table/stored_mapping.h"
 
 struct output_table;
 struct user_sql;
@@ -79,6 +79,22 @@ MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch
  * 7.5". The caller frees the text. */
 char *output_table_explain(struct output_table *table, struct batch_run *run,
                            const struct batch_aside *aside);
+
+/* ---- output_table_mapping.c ---- */
+
+/* As stored_mapping_check_moves, also for the inputs that only the ledger knows so far. */
+MUST_CHECK bool output_table_check_moves(struct output_table *table, const char *stored,
+                                         const struct table_catalog *catalog, struct err *err);
+
+/* Release 0.3 has filled PostgreSQL's table of that name (table/compat.h). */
+MUST_CHECK bool output_table_is_of_0_3(struct output_table *table, const char *name, bool *is_out,
+                                       struct err *err);
+
+/* After output_table_needs_ddl, before any DDL: near_miss_judge for each target that has one.
+ * `has_shared_batch`: members have written rows, which this ledger needn't know. */
+MUST_CHECK bool output_table_judge_near_misses(struct output_table *table,
+                                               const struct table_catalog *catalog,
+                                               bool has_shared_batch, struct err *err);
 
 /* ---- output_table_steps.c ---- */
 

@@ -169,7 +169,9 @@ bool output_table_needs_ddl(const struct output_table *table)
 bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct err *err)
 {
     struct targets *targets = table->targets;
-    bool ok = ledger_begin(table->ledger, err);
+    const struct table_catalog catalog = sqlite_tables_catalog(table->sqlite);
+    bool ok = ledger_begin(table->ledger, err) &&
+              output_table_judge_near_misses(table, &catalog, false, err);
 
     for (size_t i = 0; ok && i < targets->count; i++) {
         if (targets->items[i]->needs_ddl) {
@@ -219,7 +221,8 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
     table = mem_zero(sizeof(*table));
     *table = (struct output_table){.ledger = ledger, .targets = targets_new(config)};
     ok = sql == NULL ? ledger_origin_partitioned_key(ledger, &word, err)
-                     : sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err);
+                     : sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err) &&
+                           output_table_store_mapping(table, wall_ms, err);
     table->targets->partitioned_key = compat_partitioned_key(word != NULL ? word : "");
     free(word);
     for (size_t i = 0; ok && i < table->targets->count; i++) {

@@ -52,6 +52,10 @@ MUST_CHECK bool output_table_load(struct output_table *table, struct target *tar
  * tells only these three types apart. NULL: it is something else. */
 struct table_def *output_table_def_of_0_3(const char *table, const char *at);
 
+/* [txn] For tables of the ledger: stores the settings' mapping, unless it moves what is filled. */
+MUST_CHECK bool output_table_store_mapping(struct output_table *table, int64_t wall_ms,
+                                           struct err *err);
+
 /* Gives the target the statements that the ledger has for its definition. */
 MUST_CHECK bool output_table_load_alter(struct output_table *table, struct target *target,
                                         struct err *err);

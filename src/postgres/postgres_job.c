@@ -41,6 +41,8 @@
 /* postgres_job.tables, whether the job is shared or not. */
 #define TABLES_SQL "coalesce(offsets -> 0 -> 'tables', offsets -> 'tables', '[]')"
 
+#define MAPPING_SQL "coalesce(coalesce(offsets -> 0, offsets) ->> 'mapping', '')"
+
 enum { LEDGER, BATCH, STAMP, INCARNATION, WRITTEN_COUNT }; /* WRITTEN_COLUMNS */
 
 static void job_from_row(const struct postgres *postgres, struct postgres_job *found)
@@ -172,6 +174,45 @@ bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
     return ok;
 }
 
+/* A shared job's row has a batch from its first start on: `is_new` says that none is written. */
+bool postgres_job_read_mapping(struct postgres *postgres, const char *job,
+                               struct postgres_mapping *mapping_out, struct err *err)
+{
+    struct postgres_job found;
+
+    *mapping_out = (struct postgres_mapping){0};
+    if (!postgres_job_read(postgres, job, false, &found, err) ||
+        (found.written.batch > 0 &&
+         !postgres_job_run(postgres, "SELECT " MAPPING_SQL ", offsets ? 'is_new' FROM oncesink_job",
+                           job, "", err))) {
+        return false;
+    }
+    if (found.written.batch > 0 && postgres_row_count(postgres) > 0) {
+        mapping_out->text = mem_text(postgres_text(postgres, 0, 0));
+        mapping_out->has_rows = !postgres_is_true(postgres, 0, 1);
+    }
+    return true;
+}
+
+bool postgres_job_put_mapping(struct postgres *postgres, const char *job, const char *mapping,
+                              bool is_shared, struct err *err)
+{
+    char *text = postgres_quote_text(mapping);
+    char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                          "UPDATE oncesink_job SET offsets = jsonb_set(offsets, CASE ledger "
+                          "WHEN '" SHARED "' THEN '{mapping}' ELSE '{0,mapping}' END::text[], "
+                          "to_jsonb(%s::text))",
+                          text);
+    bool ok = postgres_job_run(postgres, sql, job, "", err) &&
+              (!is_shared ||
+               postgres_job_run(postgres, "UPDATE oncesink_offset SET owner = ''", job, "", err)) &&
+              postgres_run(postgres, mem_text("COMMIT"), err);
+
+    free(sql);
+    free(text);
+    return ok;
+}
+
 bool postgres_job_make_table(struct postgres *postgres, struct err *err)
 {
     return postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
@@ -238,6 +279,8 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
                          const struct ledger_inputs *inputs, struct err *err)
 {
     struct buffer json = {0};
+    char *mapping =
+        now->mapping != NULL ? postgres_quote_text(now->mapping) : mem_text(MAPPING_SQL);
     char *offsets;
     char *sql;
     bool ok;
@@ -263,11 +306,13 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     strbuf_add(&json, "]");
     offsets = postgres_quote_text(json.at);
     sql = mem_print("UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64
-                    ", '%s', '%s'), written = now(), offsets = %s",
+                    ", '%s', '%s'), written = now(), "
+                    "offsets = jsonb_set(%s, '{0,mapping}', to_jsonb(%s::text))",
                     now->written.ledger, now->written.batch, now->written.stamp, now->incarnation,
-                    offsets);
+                    offsets, mapping);
     ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
     buffer_deinit(&json);
+    free(mapping);
     free(offsets);
     free(sql);
     return ok;
@@ -279,7 +324,7 @@ bool postgres_job_add_tables(struct postgres *postgres, const char *job, const c
 {
     char *sql = mem_print(
         POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-        "UPDATE oncesink_job SET offsets = offsets || jsonb_build_object('tables', "
+        "UPDATE oncesink_job SET offsets = offsets - 'is_new' || jsonb_build_object('tables', "
         "(SELECT jsonb_agg(DISTINCT i) FROM jsonb_array_elements(" TABLES_SQL " || added) i)) "
         "FROM (SELECT jsonb '%s' AS added) a",
         tables);
@@ -315,16 +360,20 @@ bool postgres_job_find_other(struct postgres *postgres, const struct config *con
 /* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their
  * oncesink-recover can't read these offsets, so it doesn't go on from them either. */
 bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
-                                enum partitioned_key key, struct err *err)
+                                enum partitioned_key key, const char *mapping, struct err *err)
 {
-    char *sql =
-        mem_print("UPDATE oncesink_job SET ledger = '" SHARED "', "
-                  "batch = greatest(batch, 1), stamp = '', incarnation = '', written = now(), "
-                  "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'), "
-                  "'tables', " TABLES_SQL ")",
-                  compat_partitioned_word(key));
+    char *text = postgres_quote_text(mapping != NULL ? mapping : "");
+    char *sql = mem_print(
+        "UPDATE oncesink_job SET ledger = '" SHARED "', "
+        "batch = greatest(batch, 1), stamp = '', incarnation = '', written = now(), "
+        "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'), "
+        "'tables', " TABLES_SQL ", "
+        "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
+        "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END",
+        compat_partitioned_word(key), text);
     bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
 
+    free(text);
     free(sql);
     return ok;
 }

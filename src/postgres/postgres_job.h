@@ -43,7 +43,8 @@ struct postgres_job {
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
     enum partitioned_key partitioned_key; /* the job's (table/compat.h), likewise */
-    const char *tables; /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
+    const char *tables;  /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
+    const char *mapping; /* likewise (table/stored_mapping.h); NULL = the row keeps its own */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -69,6 +70,19 @@ MUST_CHECK bool postgres_job_read_old_tables(struct postgres *postgres, const ch
 MUST_CHECK bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
                                           enum partitioned_key ours, enum partitioned_key *key_out,
                                           struct err *err);
+
+struct postgres_mapping {
+    char *text;    /* the caller frees it; NULL = the job's row has no offsets yet */
+    bool has_rows; /* the job has written a batch, so there is a text */
+};
+
+/* The mapping in the job's row (table/stored_mapping.h). The table may be missing. */
+MUST_CHECK bool postgres_job_read_mapping(struct postgres *postgres, const char *job,
+                                          struct postgres_mapping *mapping_out, struct err *err);
+
+/* Replaces it, in a transaction of its own. A shared job's partitions lose their owners. */
+MUST_CHECK bool postgres_job_put_mapping(struct postgres *postgres, const char *job,
+                                         const char *mapping, bool is_shared, struct err *err);
 
 MUST_CHECK bool postgres_job_make_table(struct postgres *postgres, struct err *err);
 
@@ -117,9 +131,11 @@ MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct 
                                         int64_t table, char **job_out, struct err *err);
 
 /* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
- * that runs alone stops when it reads the row. `key` is for a row that has had no batch. */
+ * that runs alone stops when it reads the row. `key` and `mapping`, which may be NULL, are for a
+ * row that has had no batch. */
 MUST_CHECK bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
-                                           enum partitioned_key key, struct err *err);
+                                           enum partitioned_key key, const char *mapping,
+                                           struct err *err);
 
 /* The job starts over: deletes its row, if there is one. */
 MUST_CHECK bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err);

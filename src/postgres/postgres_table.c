@@ -243,6 +243,24 @@ bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postg
     return true;
 }
 
+bool postgres_table_has_values(struct postgres *postgres, const struct table_def *def,
+                               const struct column *column, bool *has_out, struct err *err)
+{
+    bool ok = postgres_run(postgres,
+                           mem_print("SELECT row_security_active(id) OR NOT "
+                                     "has_table_privilege(id, 'SELECT') FROM CAST(%lld AS oid) id",
+                                     (long long)def->id),
+                           err) &&
+              (postgres_is_true(postgres, 0, 0) ||
+               postgres_run(postgres,
+                            mem_print("SELECT EXISTS (SELECT FROM %s WHERE num_nonnulls(%s) > 0)",
+                                      def->name, column != NULL ? column->sql_name : "1"),
+                            err));
+
+    *has_out = ok && postgres_is_true(postgres, 0, 0);
+    return ok;
+}
+
 bool postgres_table_refuse_missing(const struct postgres *postgres, const char *name,
                                    struct err *err)
 {

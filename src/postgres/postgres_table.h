@@ -40,6 +40,12 @@ MUST_CHECK bool postgres_tables_need(struct postgres_tables *tables, struct post
 MUST_CHECK bool postgres_tables_lock(struct postgres_tables *tables, struct postgres *postgres,
                                      const char *const *names, size_t count, struct err *err);
 
+/* Some row has a value in the column; with NULL, there is a row. Also true if the role can't
+ * see. */
+MUST_CHECK bool postgres_table_has_values(struct postgres *postgres, const struct table_def *def,
+                                          const struct column *column, bool *has_out,
+                                          struct err *err);
+
 /* ERR_SETTINGS for a table that must be there. */
 bool postgres_table_refuse_missing(const struct postgres *postgres, const char *name,
                                    struct err *err);

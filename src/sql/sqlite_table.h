@@ -10,7 +10,7 @@
 #define SQLITE_TABLE_H
 
 #include "sql/user_sql.h"
-#include "table/target.h"
+#include "table/stored_mapping.h"
 
 struct sqlite_tables;
 
@@ -27,6 +27,8 @@ void sqlite_tables_close(struct sqlite_tables *tables); /* accepts NULL */
  * missing. */
 MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
                                       struct table_def **def_out, struct err *err);
+
+struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables);
 
 /* For a table that release 0.2 and then 0.3 have filled: warns if it has keys in the forms of
  * both. */

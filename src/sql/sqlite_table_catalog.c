@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "formats/json_writer.h"
+#include "table/near_miss.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -226,6 +227,31 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
     return ok;
 }
 
+static bool catalog_describe(void *arg, const char *name, struct table_def **def_out,
+                             struct err *err)
+{
+    return sqlite_table_describe(arg, name, def_out, err);
+}
+
+static bool catalog_has_values(void *arg, const struct table_def *def, const struct column *column,
+                               bool *has_out, struct err *err)
+{
+    const struct sqlite_tables *tables = arg;
+
+    (void)err; /* after a failure it may have values */
+    *has_out = !catalog_finds(
+        tables->sql->ledger,
+        sqlite3_mprintf("SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM %s WHERE %s NOT NULL)", def->name,
+                        column != NULL ? column->sql_name : "1"));
+    return true;
+}
+
+struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables)
+{
+    return (struct table_catalog){
+        .arg = tables, .describe = catalog_describe, .has_values = catalog_has_values};
+}
+
 void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const struct table_def *def)
 {
     const struct user_sql *sql = tables->sql;
@@ -296,8 +322,18 @@ static bool catalog_alter(struct sqlite_tables *tables, struct target *target,
     return ledger_undo(ledger, &is_lost, err);
 }
 
-static bool catalog_add_table(struct sqlite_tables *tables, const struct target *target,
-                              int64_t wall_ms, struct err *err)
+static int catalog_warn_of_near_table(void *arg, int count, char **values, char **names)
+{
+    const struct target *target = arg;
+
+    (void)count;
+    (void)names;
+    near_miss_warn_of_table(target, target->name, values[0]);
+    return 0;
+}
+
+static bool catalog_add_table(struct sqlite_tables *tables, struct target *target, int64_t wall_ms,
+                              struct err *err)
 {
     struct user_sql *sql = tables->sql;
     const struct targets *targets = tables->targets;
@@ -316,6 +352,10 @@ static bool catalog_add_table(struct sqlite_tables *tables, const struct target 
     }
     /* A table that is created for its first record has missed no records: no warning of that. */
     ok = user_sql_make_table(sql, target->name, statement, !target->needs_ddl, wall_ms, err);
+    if (ok) {
+        (void)sqlite3_exec(sql->ledger->db, "SELECT name FROM sqlite_schema WHERE type = 'table'",
+                           catalog_warn_of_near_table, target, NULL);
+    }
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
         target_warn_of_guesses(target);

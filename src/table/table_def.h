@@ -189,6 +189,7 @@ enum warning {
     WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
     WARN_OF_TOMBSTONES,  /* they are skipped */
     WARN_OF_EMPTY,       /* columns get no field */
+    WARN_OF_NEAR_MISS,   /* near_miss_judge has let the job go on */
     WARN_OF_ENVELOPE,    /* change events of another form are stored as rows */
     WARN_OF_POLICY,      /* row security may keep rows from deletes */
     WARN_OF_NAME,        /* a field can't have the column of its name */

@@ -76,6 +76,7 @@ static void target_free(struct target *target)
     free(target->name);
     free(target->sql_name);
     free(target->schema);
+    free(target->near_miss.field);
     strlist_deinit(&target->topics);
     strlist_deinit(&target->warnings.left_out);
     table_def_free(target->def);
@@ -351,6 +352,8 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
 void target_begin_run(struct target *target)
 {
     target->needs_ddl = false;
+    free(target->near_miss.field);
+    target->near_miss.field = NULL;
     target->run_records = 0;
     ddl_deinit(&target->ddl);
     target->warnings.new_tombstones = 0;

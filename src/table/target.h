@@ -44,6 +44,10 @@ struct target {
     size_t run_records; /* that this run has read for it so far */
     struct change_schemas schemas;
     struct target_warnings warnings;
+    struct {
+        char *field; /* NULL = this run has found none (near_miss.h) */
+        size_t column;
+    } near_miss;
     bool is_sharing_told;
 };
 
@@ -65,6 +69,7 @@ struct targets {
     struct topic_target **topics; /* by name */
     size_t topic_count;
     enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (compat.h) */
+    bool hides_moves;                     /* as stored_mapping_hides_moves */
     bool needs_ranks;                     /* a definition has changed */
 
     /* For targets_warn_of_entries. */

@@ -7,8 +7,8 @@
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "config/config_mapping.h"
+#include "table/near_miss.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <yyjson.h>
 
@@ -134,27 +134,12 @@ void target_warnings_row(struct target *target, const struct change *change, con
 
 /* ---- columns without a field ---- */
 
-/* The names are the same, apart from case and underscores. */
-static bool is_alike(const char *column, const char *field)
-{
-    for (;; column++, field++) {
-        column += *column == '_';
-        field += *field == '_';
-        if (tolower((unsigned char)*column) != tolower((unsigned char)*field)) {
-            return false;
-        }
-        if (*column == '\0') {
-            return true;
-        }
-    }
-}
-
 static bool is_misspelt(const struct column *column, const struct change *change)
 {
     yyjson_obj_iter fields = yyjson_obj_iter_with(change->row.json);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
-        if (is_alike(column->name, change_json_name(name))) {
+        if (near_miss_names(column->name, change_json_name(name))) {
             return true;
         }
     }
@@ -173,7 +158,8 @@ static bool is_for_field(const struct table_def *def, size_t index)
 static const char *empty_advice(const struct change *change, bool has_typo)
 {
     if (has_typo) {
-        return "Name the columns as the fields are written, with the same capitals";
+        return "Set output.table.names or output.table.rename, or name the columns as the fields "
+               "are written";
     }
     if (change->is_debezium) {
         return "If the source still has such a column, the connector excludes it, or doesn't know "

@@ -57,6 +57,7 @@ void database_free(struct database *database)
         shared_offsets_deinit(&database->sent);
         database_entries_forget_retried(database);
         free(database->published_tables);
+        free(database->mapping);
         free(database);
     }
 }
@@ -169,7 +170,7 @@ bool database_reach(struct database *database, struct err *err)
     return postgres_is_connected(database->postgres) || database_connect(database, err);
 }
 
-static struct database_columns database_columns(struct database *database)
+struct database_columns database_columns(struct database *database)
 {
     return (struct database_columns){.postgres = database->postgres,
                                      .tables = &database->tables,
@@ -289,17 +290,22 @@ bool database_prepare(struct database *database, struct err *err)
 
     postgres_wait_with(database->postgres, patience);
     database->is_altered_for_staged = true; /* this process stages the batches from now on */
-    return database_keep_trying(database, database_load_columns, NULL, &patience, err) &&
+    return database_agree_on_mapping(database, err) &&
+           database_keep_trying(database, database_load_columns, NULL, &patience, err) &&
            (database->is_shared ||
             ledger_database_load(database->job->runtime.ledger, &database->written, staged, err));
 }
 
 static bool database_create(struct database *database, void *arg, struct err *err)
 {
-    const struct database_columns columns = database_columns(database);
+    struct database_columns columns = database_columns(database);
+    const struct table_catalog catalog = database_columns_catalog(&columns);
 
     (void)arg;
-    return database_reach(database, err) && database_columns_create(&columns, err);
+    return database_reach(database, err) &&
+           output_table_judge_near_misses(columns.pipeline->table, &catalog,
+                                          database->has_shared_batch, err) &&
+           database_columns_create(&columns, err);
 }
 
 bool database_run_ddl(struct job *job, struct err *err)
@@ -363,9 +369,12 @@ static bool database_commit(struct database *database, struct err *err)
     struct postgres_job now = {.written.batch = job->active.plan.number};
     char *tables = NULL;
     char *old_tables = NULL;
+    char *mapping = NULL;
     bool ok = database_list_tables(database, &tables, err) &&
+              ledger_state_find(job->runtime.ledger, STATE_MAPPING, "", &mapping, err) &&
               ledger_origin_export(job->runtime.ledger, &old_tables, err);
 
+    now.mapping = mapping;
     now.tables = tables;
     now.old_tables = old_tables;
     now.partitioned_key = database->partitioned_key;
@@ -377,6 +386,7 @@ static bool database_commit(struct database *database, struct err *err)
          postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
                              &job->topics.inputs, err) &&
          failpoint("database-after-commit", err);
+    free(mapping);
     free(old_tables);
     free(tables);
     return ok;

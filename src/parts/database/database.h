@@ -31,6 +31,11 @@ void database_free(struct database *database); /* accepts NULL */
  * the database can't accept. output.table goes on with the columns that its tables have now. */
 MUST_CHECK bool database_prepare(struct database *database, struct err *err);
 
+/* For a member, before it joins the group: stores the settings' mapping in the job's row. If the
+ * database is away, that is left to database_prepare. ERR_SETTINGS: the mapping moves what is
+ * filled, or other members have another. */
+MUST_CHECK bool database_before_joining(struct database *database, struct err *err);
+
 /* After output_table_needs_ddl: creates the tables and columns that the records ask for. */
 MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
 

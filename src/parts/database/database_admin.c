@@ -126,7 +126,7 @@ bool database_admin_move(struct database_admin *admin, const struct shared_offse
         ok = postgres_aside_delete_from(postgres, job, offsets, err);
     }
     return ok && postgres_offset_put(postgres, job, offsets, err) &&
-           postgres_job_commit_shared(postgres, job, PARTITIONED_KEY_RECORD, err);
+           postgres_job_commit_shared(postgres, job, PARTITIONED_KEY_RECORD, NULL, err);
 }
 
 bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipeline *pipeline,
@@ -145,12 +145,17 @@ bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipel
                             const struct database_progress *progress, struct err *err)
 {
     bool is_shared = config_shares_database(admin->config);
-    const struct database_columns columns = {.postgres = admin->postgres,
-                                             .tables = &admin->tables,
-                                             .pipeline = pipeline,
-                                             .is_shared = is_shared};
+    struct database_columns columns = {.postgres = admin->postgres,
+                                       .tables = &admin->tables,
+                                       .pipeline = pipeline,
+                                       .is_shared = is_shared};
+    struct postgres_mapping stored = {0};
+    bool ok = pipeline->table == NULL ||
+              (postgres_job_read_mapping(admin->postgres, admin->config->job_name, &stored, err) &&
+               database_columns_check_moves(&columns, &stored, err));
 
-    if (!database_columns_load(&columns, NULL, err) ||
+    free(stored.text);
+    if (!ok || !database_columns_load(&columns, NULL, err) ||
         !postgres_run(admin->postgres, mem_text("BEGIN"), err)) {
         return false;
     }

@@ -3,6 +3,7 @@
 #ifndef DATABASE_COLUMNS_H
 #define DATABASE_COLUMNS_H
 
+#include "postgres/postgres_job.h"
 #include "postgres/postgres_table.h"
 #include "parts/stage/pipeline.h"
 
@@ -52,6 +53,15 @@ MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct tar
 /* ERR_SETTINGS for a target whose table is missing, with the statement that would create it. */
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err);
+
+/* ---- database_mapping.c ---- */
+
+struct table_catalog database_columns_catalog(struct database_columns *columns); /* borrows them */
+
+/* As output_table_check_moves, if the job has written rows with another mapping. */
+MUST_CHECK bool database_columns_check_moves(struct database_columns *columns,
+                                             const struct postgres_mapping *stored,
+                                             struct err *err);
 
 /* ---- database_columns_try.c ---- */
 

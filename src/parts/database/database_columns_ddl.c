@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "postgres/postgres_job.h"
-#include "table/target.h"
+#include "table/near_miss.h"
 
 #include <assert.h>
 
@@ -95,11 +95,29 @@ static bool columns_begin_creating(const struct database_columns *columns,
     return !*is_done_out || postgres_run(postgres, mem_text("COMMIT"), err);
 }
 
+static bool columns_warn_of_near_tables(struct postgres *postgres, const struct target *target,
+                                        struct err *err)
+{
+    bool ok =
+        postgres_run(postgres,
+                     mem_print("SELECT a.relname, b.relname FROM pg_class a JOIN pg_class b USING "
+                               "(relnamespace) WHERE a.oid = %lld AND b.relkind IN ('r', 'p')",
+                               (long long)target->def->id),
+                     err);
+
+    for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
+        near_miss_warn_of_table(target, postgres_text(postgres, row, 0),
+                                postgres_text(postgres, row, 1));
+    }
+    return ok;
+}
+
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
                                struct err *err)
 {
     const struct targets *targets = output_table_targets(columns->pipeline->table);
-    const char *setting = target->def == NULL ? "output.create.tables" : "output.create.columns";
+    const bool is_new = target->def == NULL;
+    const char *setting = is_new ? "output.create.tables" : "output.create.columns";
     char *statement;
     bool is_done;
     bool ok;
@@ -131,7 +149,8 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     free(statement);
     postgres_tables_invalidate(columns->tables);
     return ok && database_columns_load_target(columns, target, err) &&
-           target_check_created(target, err);
+           target_check_created(target, err) &&
+           (!is_new || columns_warn_of_near_tables(columns->postgres, target, err));
 }
 
 bool database_columns_create(const struct database_columns *columns, struct err *err)

@@ -203,7 +203,8 @@ static bool sharing_start_attempt(struct database *database, void *arg, struct e
         }
     }
     return postgres_offset_put(database->postgres, job, &start->added, err) &&
-           postgres_job_commit_shared(database->postgres, job, database->partitioned_key, err);
+           postgres_job_commit_shared(database->postgres, job, database->partitioned_key,
+                                      database->mapping, err);
 }
 
 static bool sharing_start_read_offsets(struct database *database, void *arg, struct err *err)

@@ -42,6 +42,8 @@ struct database {
     struct database_limit limit;
     enum partitioned_key partitioned_key; /* of database_agree_on_key */
     char *published_tables; /* of a member's last postgres_job_add_tables; NULL = none */
+    char *mapping;         /* of database_agree_on_mapping; NULL before, and without output.table */
+    bool has_shared_batch; /* members had written rows by then */
     bool is_shared;
     bool is_altered_for_staged;
 
@@ -59,7 +61,17 @@ struct database {
     int64_t waiting;   /* their last count; −1 = there was none */
 };
 
+/* ---- database_mapping.c ---- */
+
+/* Stores the settings' mapping, once. Errors are those of database_before_joining. */
+MUST_CHECK bool database_agree_on_mapping(struct database *database, struct err *err);
+
+/* For a member. ERR_SETTINGS: the job's row has another mapping. */
+MUST_CHECK bool database_check_mapping(struct database *database, struct err *err);
+
 /* ---- database.c ---- */
+
+struct database_columns database_columns(struct database *database);
 
 typedef bool database_attempt(struct database *database, void *arg, struct err *err);
 

@@ -105,7 +105,8 @@ static bool acquiring_attempt(struct database *database, void *arg, struct err *
         return false;
     }
     return postgres_offset_acquire(database->postgres, job_name(database), &acquiring->wanted,
-                                   owner, &acquiring->found, err);
+                                   owner, &acquiring->found, err) &&
+           database_check_mapping(database, err);
 }
 
 static bool acquiring_warn_of_restore(const struct database *database,

@@ -1,0 +1,310 @@
+#include "table/stored_mapping.h"
+
+#include "base/log.h"
+#include "base/strbuf.h"
+#include "config/config_mapping.h"
+#include "config/config_table.h"
+#include "table/mapping.h"
+#include "table/soft_delete.h"
+
+#define NAMES_CHANGED "# output.table.names was changed\n"
+
+/* ---- the text ---- */
+
+static void stored_add_list(struct buffer *text, const char *name, const char *list)
+{
+    struct strlist entries = config_mapping_entries(list);
+
+    for (size_t i = 0; i < entries.count; i++) {
+        if (i == 0) {
+            strbuf_add(text, "%s = ", name);
+        }
+        strbuf_add(text, "%s%s", entries.items[i], i + 1 < entries.count ? ", " : "\n");
+    }
+    strlist_deinit(&entries);
+}
+
+static void stored_add_word(struct buffer *text, const char *name, int value)
+{
+    for (const struct config_word *word = config_row(name)->words; word->word != NULL; word++) {
+        if (word->value == value && strcmp(word->word, config_row(name)->fallback) != 0) {
+            stored_add_list(text, name, word->word);
+        }
+    }
+}
+
+/* The rest of the line that begins so, for the caller to free; NULL = there is none. */
+static char *stored_value(const char *stored, const char *beginning)
+{
+    const char *at = strstr(stored, beginning);
+
+    if (at == NULL) {
+        return NULL;
+    }
+    at += strlen(beginning);
+    return mem_print("%.*s", (int)strcspn(at, "\n"), at);
+}
+
+static enum table_names_setting stored_names(const char *stored)
+{
+    if (strstr(stored, "output.table.names = lower\n") != NULL) {
+        return TABLE_NAMES_LOWER;
+    }
+    return strstr(stored, "output.table.names = snake\n") != NULL ? TABLE_NAMES_SNAKE
+                                                                  : TABLE_NAMES_EXACT;
+}
+
+bool stored_mapping_hides_moves(const char *stored)
+{
+    return strstr(stored, NAMES_CHANGED) != NULL;
+}
+
+char *stored_mapping_write(const struct config *config, const char *stored)
+{
+    const struct table_settings *settings = &config->table;
+    const enum table_names_setting names = stored_names(stored);
+    struct buffer text = {0};
+
+    stored_add_word(&text, "output.table.names", (int)settings->names);
+    stored_add_list(&text, "output.table.rename", settings->rename);
+    stored_add_list(&text, "output.table.exclude", settings->exclude);
+    stored_add_list(&text, "output.table.include", settings->include);
+    stored_add_list(&text, "output.table.key.fields", settings->key_fields);
+    stored_add_word(&text, "output.table.deletes", (int)settings->deletes);
+    stored_add_list(&text, "output.table.deleted.column", settings->deleted_column);
+    if (settings->upsert == TABLE_UPSERT_IGNORE) { /* earlier releases have stored no `merge` */
+        stored_add_word(&text, "output.table.upsert", (int)settings->upsert);
+    }
+    if (stored_mapping_hides_moves(stored) ||
+        (names != TABLE_NAMES_EXACT && names != settings->names)) {
+        strbuf_add(&text, NAMES_CHANGED);
+    }
+    return strbuf_take(&text);
+}
+
+/* In one line, for a message. */
+static char *stored_show(const char *text)
+{
+    struct buffer shown = {0};
+
+    for (const char *end; text[0] != '#' && (end = strchr(text, '\n')) != NULL; text = end + 1) {
+        strbuf_list(&shown, "; ", "%.*s", (int)(end - text), text);
+    }
+    return shown.size > 0 ? strbuf_take(&shown) : mem_text("the defaults");
+}
+
+bool stored_mapping_check_same(const struct config *config, const char *stored, const char *advice,
+                               struct err *err)
+{
+    char *text = stored_mapping_write(config, stored);
+    char *ours = stored_show(text);
+    char *theirs = stored_show(stored);
+    bool ok =
+        strcmp(ours, theirs) == 0 ||
+        err_set(
+            err, ERR_SETTINGS, 0,
+            "the job fills its tables with another mapping (%s) than these settings have (%s). %s",
+            theirs, ours, advice);
+
+    free(theirs);
+    free(ours);
+    free(text);
+    return ok;
+}
+
+/* ---- what another mapping moves ---- */
+
+struct moves {
+    const struct table_catalog *catalog;
+    const struct config *old, *now;
+    const char *topic;
+    struct table_def *def; /* of the topic's table */
+    struct strlist statements;
+};
+
+/* Takes the statement. Several topics may ask for the same one. */
+static void moves_add(struct moves *moves, char *statement)
+{
+    if (strlist_has(&moves->statements, statement)) {
+        free(statement);
+    } else {
+        strlist_add(&moves->statements, statement);
+    }
+}
+
+static const struct column *moves_column_of(const struct moves *moves, const struct config *config,
+                                            const char *field)
+{
+    char *name = mapping_column(config, moves->topic, field);
+    const struct column *column = table_def_column(moves->def, name, strlen(name), 0);
+
+    free(name);
+    return column;
+}
+
+/* A field that `renaming` renames in this table, and to which `config` gives the column. The caller
+ * frees it; NULL = there is none. */
+static char *moves_find_field(const struct moves *moves, const struct config *renaming,
+                              const struct config *config, const struct column *column)
+{
+    struct strlist fields = mapping_fields(renaming, moves->topic, renaming->table.rename);
+    char *found = NULL;
+
+    for (size_t i = 0; found == NULL && i < fields.count; i++) {
+        /* An entry with a dot is another table's, unless the column has a dot, too. */
+        if ((strchr(fields.items[i], '.') == NULL || strchr(column->name, '.') != NULL) &&
+            moves_column_of(moves, config, fields.items[i]) == column) {
+            found = mem_text(fields.items[i]);
+        }
+    }
+    strlist_deinit(&fields);
+    return found;
+}
+
+/* The name that the column must get, for the caller to free. *is_taken_out: output.table.rename
+ * gives its old name to a field. */
+static char *moves_new_name(const struct moves *moves, const struct column *column,
+                            bool *is_taken_out)
+{
+    const char *mark = soft_delete_name(&moves->now->table);
+    char *was_renamed = moves_find_field(moves, moves->old, moves->old, column);
+    char *leaving = moves_find_field(moves, moves->now, moves->old, column);
+    char *coming = moves_find_field(moves, moves->now, moves->now, column);
+    const char *field = leaving;
+    char *name;
+
+    if (coming != NULL && moves_column_of(moves, moves->old, coming) == column) {
+        field = coming;
+    } else if (coming == NULL && was_renamed != NULL) {
+        field = was_renamed;
+    } else if (coming == NULL && leaving == NULL && strcmp(column->name, mark) != 0 &&
+               moves_column_of(moves, moves->old, column->name) == column) {
+        field = column->name;
+    }
+    if (moves->now->table.deletes == TABLE_DELETES_MARK &&
+        column == soft_delete_column(moves->def, &moves->old->table)) {
+        name = mem_text(mark);
+    } else if (field == NULL || column->source != FROM_FIELD) {
+        name = mem_text(column->name);
+    } else {
+        name = mapping_column(moves->now, moves->topic, field);
+    }
+    *is_taken_out = coming != NULL;
+    free(coming);
+    free(leaving);
+    free(was_renamed);
+    return name;
+}
+
+static bool moves_check_column(struct moves *moves, const struct column *column, struct err *err)
+{
+    const struct table_def *def = moves->def;
+    bool is_taken;
+    char *name = moves_new_name(moves, column, &is_taken);
+    char *quoted = strbuf_quote(name, '"');
+    const struct column *other = table_def_column(def, name, strlen(name), 0);
+    bool is_left = false;
+    bool ok = other == column ||
+              moves->catalog->has_values(moves->catalog->arg, def, column, &is_left, err);
+
+    if (is_left && is_taken) { /* the catalog wouldn't show whether the ALTER has run */
+        ok = err_set(
+            err, ERR_SETTINGS, 0,
+            "output.table.rename takes the filled column %s of %s from one field, and gives it to "
+            "another. Do that in two starts: first give its field a column with a new name",
+            column->name, def->name);
+    } else if (is_left) {
+        moves_add(
+            moves,
+            mem_print("ALTER TABLE %s RENAME COLUMN %s TO %s;%s", def->root_name, column->sql_name,
+                      quoted,
+                      other == NULL ? "" : " -- both exist: first drop or rename one of them"));
+    }
+    free(quoted);
+    free(name);
+    return ok;
+}
+
+static bool moves_add_table(struct moves *moves, const struct target *old, const struct target *now,
+                            bool is_taken, struct err *err)
+{
+    const size_t old_prefix = old->schema == NULL ? 0 : strlen(old->schema) + 1;
+    const char *name = now->sql_name + (now->schema == NULL ? 0 : strlen(now->schema) + 1);
+
+    if (moves->def->release != RELEASE_NONE) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "output.table.names would rename the table %s. But the job knows only by that name "
+            "that it has the forms of release 0.3: use output.table.rename for its columns",
+            old->name);
+    }
+    if (strcmp(old->sql_name + old_prefix, name) != 0) {
+        moves_add(moves,
+                  mem_print("ALTER TABLE %s RENAME TO %s;%s", old->sql_name, name,
+                            is_taken ? " -- both exist: first drop or rename one of them" : ""));
+    }
+    if (old->schema != NULL && now->schema != NULL && strcmp(old->schema, now->schema) != 0) {
+        moves_add(moves, mem_print("CREATE SCHEMA IF NOT EXISTS %s;", now->schema));
+        moves_add(moves,
+                  mem_print("ALTER TABLE %s.%s SET SCHEMA %s;", old->schema, name, now->schema));
+    }
+    return true;
+}
+
+static bool moves_check_table(struct moves *moves, const struct target *old,
+                              const struct target *now, struct err *err)
+{
+    const struct table_catalog *catalog = moves->catalog;
+    struct table_def *old_def = NULL;
+    struct table_def *def = NULL;
+    bool is_left = false;
+    bool ok = catalog->describe(catalog->arg, old->name, &old_def, err) &&
+              catalog->describe(catalog->arg, now->name, &def, err);
+
+    if (ok && old_def != NULL && !dialect_is_same_name(old_def->dialect, old->name, now->name)) {
+        ok = catalog->has_values(catalog->arg, old_def, NULL, &is_left, err);
+    }
+    moves->def = is_left ? old_def : def;
+    for (size_t i = 0; ok && moves->def != NULL && i < moves->def->count; i++) {
+        ok = moves_check_column(moves, &moves->def->columns[i], err);
+    }
+    ok = ok && (!is_left || moves_add_table(moves, old, now, def != NULL, err));
+    table_def_free(old_def);
+    table_def_free(def);
+    return ok;
+}
+
+bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
+                                const struct table_catalog *catalog, struct err *err)
+{
+    struct config old = {
+        .database = targets->config->database,
+        .output_table = targets->config->output_table,
+        .table = {.names = stored_names(stored),
+                  .rename = stored_value(stored, "output.table.rename = "),
+                  .deleted_column = stored_value(stored, "output.table.deleted.column = ")},
+    };
+    struct targets *old_targets = targets_new(&old);
+    struct moves moves = {.catalog = catalog, .old = &old, .now = targets->config};
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < targets->topic_count; i++) {
+        moves.topic = targets->topics[i]->topic;
+        ok = moves_check_table(&moves, targets_find(old_targets, moves.topic),
+                               targets->topics[i]->target, err);
+    }
+    for (size_t i = 0; ok && i < moves.statements.count; i++) {
+        log_error("the new mapping needs: %s", moves.statements.items[i]);
+    }
+    ok = ok &&
+         (moves.statements.count == 0 ||
+          stored_mapping_check_same(targets->config, stored,
+                                    "Stored values would stay behind under their old names. Run "
+                                    "the statements above and start again, or take the change back",
+                                    err));
+    strlist_deinit(&moves.statements);
+    targets_free(old_targets);
+    free(old.table.rename);
+    free(old.table.deleted_column);
+    return ok;
+}

@@ -1,0 +1,147 @@
+"""No column loses its values to a name: near misses, and a mapping that changes."""
+
+import contextlib
+import re
+import sqlite3
+
+import pytest
+
+from recover import do
+from service import Service
+from shared_sql import POD
+
+NAMES, RENAME, EXCLUDE = (f"output.table.{name}" for name in ("names", "rename", "exclude"))
+EVERYWHERE = pytest.mark.parametrize("where", ["ledger", "alone", "shared"])
+
+
+class Copy:
+    def __init__(self, new_case, database, where, **settings):
+        self.database = None if where == "ledger" else database
+        self.case = new_case({"in": 1, "x.Shop.OrderLines": 1}, **{
+            "output.table": "t", "output.table.key": "key", "output.create.tables": "true", "output.create.columns": "true",
+            "output.create.topics": "true", "recovery.settle.ms": 200, **(POD if where == "shared" else {}),
+            **({"output.database": database.address} if self.database else {}), **settings})
+        self.service, self.settings = self.case.service, self.case.service.settings
+        self.rows = (self.database or self.case).rows
+
+    def feed(self, key, name, topic="in"):
+        self.case.feed(({"id": key}, {"id": key, "firstName": name, "zip": "z"}), topic=topic)
+
+    def run(self, code=0):
+        """What this run logs."""
+        self.case.until_end(code)
+        return self.service.log()
+
+    def sql(self, script):
+        if self.database:
+            self.database.run(script)
+            return
+        if not self.service.ledger.exists():
+            self.run()
+        with contextlib.closing(sqlite3.connect(self.service.ledger, isolation_level=None)) as ledger:
+            ledger.executescript(script)
+
+    def follow_advice(self):
+        self.sql("\n".join(re.findall("(?:needs|Or run): (.*)", self.run(78))))
+        self.run()
+
+
+# ── near misses ──
+
+@EVERYWHERE
+def test_a_new_job_stops_before_it_erases_a_column_of_nearly_a_field_s_name(new_case, database, where):
+    copy = Copy(new_case, database, where)
+    copy.sql("CREATE TABLE t (id int PRIMARY KEY, first_name text); INSERT INTO t VALUES (1, 'Ada')")
+    copy.feed(1, "Bea")
+    for _ in range(2):
+        assert f"{NAMES} = snake" in copy.run(78)
+    assert copy.rows("SELECT * FROM t") == [(1, "Ada")]
+    copy.settings[NAMES] = "snake"
+    copy.run()
+    assert copy.rows("SELECT * FROM t") == [(1, "Bea", "z")]
+
+
+@EVERYWHERE
+def test_without_values_or_after_a_batch_a_near_miss_only_warns(new_case, database, where):
+    copy = Copy(new_case, database, where, **{"output.create.columns": "false"})
+    copy.sql("CREATE TABLE t (id int PRIMARY KEY, firstname text); INSERT INTO t VALUES (1, NULL)")
+    for _ in range(2):
+        copy.feed(1, "Bea")
+        assert f"Set {NAMES}" in copy.run()
+        copy.sql("UPDATE t SET firstname = 'Ada'")
+
+
+@pytest.mark.parametrize("where", ["ledger", "alone"])
+def test_a_table_that_is_created_beside_one_of_nearly_its_name_gets_a_warning(new_case, database, where):
+    copy = Copy(new_case, database, where, **{"output.table": "OrderLines"})
+    copy.sql("CREATE TABLE order_lines (id int)")
+    copy.feed(1, "Ada")
+    assert re.findall(r"beside (\w+)", copy.run()) == ["order_lines"]
+
+
+# ── another mapping ──
+
+@EVERYWHERE
+def test_the_job_goes_on_after_the_statements_that_a_new_mapping_needs(new_case, database, where):
+    copy = Copy(new_case, database, where, **{"output.table": "{table}" if where == "ledger" else "{schema}.{table}"})
+    topic = "x.Shop.OrderLines"
+    copy.feed(0, "Ada", topic)
+    copy.run()
+    for key, change in enumerate([{NAMES: "snake"}, {RENAME: 'OrderLines.firstName:Given"s, other.zip:code'}, {RENAME: "zip:code"}], 1):
+        copy.settings.update(change)
+        copy.feed(key, "Ada", topic)
+        copy.follow_advice()
+    table = "order_lines" if where == "ledger" else "shop.order_lines"
+    assert copy.rows(f"SELECT id, first_name, code FROM {table} ORDER BY id") == [(key, "Ada", "z") for key in range(4)]
+
+
+@pytest.mark.parametrize("where", ["ledger", "alone"])
+def test_a_move_that_only_a_record_shows_stops_the_job_too(new_case, database, where):
+    copy = Copy(new_case, database, where, **{NAMES: "lower"})
+    copy.feed(1, "Ada")
+    copy.run()
+    copy.settings[NAMES] = "snake"
+    copy.run()
+    copy.feed(2, "Bea")
+    copy.follow_advice()
+    assert copy.rows("SELECT first_name FROM t ORDER BY id") == [("Ada",), ("Bea",)]
+
+
+def test_a_swap_is_refused_and_what_moves_no_values_is_taken(new_case, database):
+    copy = Copy(new_case, database, "alone")
+    copy.feed(1, "Ada")
+    copy.run()
+    copy.settings[RENAME] = "firstName:zip, zip:firstName"
+    assert "two starts" in copy.run(78)
+    copy.sql("UPDATE t SET zip = NULL")
+    copy.settings[RENAME] = "zip:code, givenName:firstName"
+    copy.run()
+
+
+def test_a_staged_batch_keeps_its_mapping_and_a_rebuilt_ledger_gets_it(new_case, database):
+    copy = Copy(new_case, database, "alone", **{RENAME: "firstName:given"})
+    copy.feed(1, "Ada")
+    assert copy.service.run(failpoint="database-before-commit:kill") == -9
+    del copy.settings[RENAME]
+    copy.run(78)
+    for file in copy.service.folder.glob("ledger.db*"):
+        file.unlink()
+    do("rebuild", copy.service.ledger, copy.service.file)
+    assert copy.service.run("--check=brokers") != 0 and "RENAME COLUMN" in copy.service.log()
+    copy.follow_advice()
+    assert copy.rows('SELECT "firstName" FROM t') == [("Ada",)]
+
+
+def test_a_member_with_another_mapping_stops(new_case, database, tmp_path):
+    copy = Copy(new_case, database, "shared", **{EXCLUDE: "zip"})
+    copy.sql('CREATE TABLE t (id int PRIMARY KEY, "firstName" text)')
+    copy.feed(1, "Ada")
+    copy.service.start()
+    database.await_rows("TABLE t", [(1, "Ada")])
+    settings = {name: value for name, value in copy.settings.items() if name != EXCLUDE and not name.startswith("ledger")}
+    with contextlib.closing(Service(tmp_path / "other", settings)) as other:
+        assert other.run() == 78 and f"another mapping ({EXCLUDE} = zip)" in other.log()
+    # As if the other had started while the group had lost this one.
+    database.run("""UPDATE oncesink_job SET offsets = offsets || '{"mapping": ""}'; UPDATE oncesink_offset SET owner = ''""")
+    copy.feed(2, "Bea")
+    assert copy.service.wait(60) == 78 and database.rows("TABLE t") == [(1, "Ada")]
