@@ -36,7 +36,7 @@ const char *user_sql_hint(const char *words)
         {"near \"INSERT\"", "is there no semicolon before it?"},
         {"near \"UPDATE\"", "is there no semicolon before it?"},
         {"near \"DELETE\"", "is there no semicolon before it?"},
-        {"unsafe use of", "a view or trigger must be TEMP to use it"},
+        {"unsafe use of", "a view or trigger must be TEMP to use it; a table or index can't"},
         {"no such column", "a string goes in single quotes, and a field of a JSON value is "
                            "value ->> 'name'"},
         {"values were supplied",

@@ -101,9 +101,8 @@ static void regexp_function(sqlite3_context *context, int argc, sqlite3_value **
 
 bool user_sql_strings_add(sqlite3 *db)
 {
-    /* Without SQLITE_DETERMINISTIC, no index or generated column can use them. Other programs
-     * that open the ledger would lack them, or have another REGEXP. */
-    const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
+    /* No table or index may use them: other programs that open the ledger lack them. */
+    const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
 
     return sqlite3_create_function(db, "sha256", 1, flags, NULL, sha256_function, NULL, NULL) ==
                SQLITE_OK &&

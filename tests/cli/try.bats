@@ -631,3 +631,17 @@ END
         [[ $status -ne 0 && $complaints == *"REGEXP '"*"': "* ]] || { echo "$pattern: $complaints"; return 1; }
     done
 }
+
+@test "a view or trigger may use sha256 and REGEXP, but nothing that the ledger stores" {
+    echo '{"payload":"abc"}' >sample
+    echo "CREATE TABLE t (x); CREATE TEMP VIEW v AS SELECT sha256(value) FROM batch;
+          CREATE TEMP TRIGGER g AFTER INSERT ON t WHEN new.x REGEXP '^ba' BEGIN UPDATE t SET x = 7; END;
+          INSERT INTO t SELECT * FROM v" >p.sql
+    run_it --try
+    [ "$output" = '{"table":"t","is":{"x":7}}' ]
+    for rest in "CHECK (x REGEXP 'a'))" ", y AS (sha256(x)))" "); CREATE INDEX i ON t (sha256(x))"; do
+        echo "CREATE TABLE t (x $rest; INSERT INTO t (x) VALUES ('a')" >p.sql
+        run_it --try
+        [[ $status -eq 78 && $complaints == *"unsafe use of"* ]]
+    done
+}
