@@ -29,7 +29,7 @@ spec:
         workingDir: /tmp
         resources:
           requests: {cpu: 100m, memory: 128Mi}
-          limits: {memory: 128Mi}
+          limits: {memory: 256Mi} # for rows of up to 16 MiB
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
