@@ -5,9 +5,12 @@ import json
 import re
 import socket
 import threading
+from pathlib import Path
 
 import pytest
 from comparing import await_true, counts
+from pods import manifest
+from service import PRESET
 
 PLAIN = "id int PRIMARY KEY, v text"
 TIMEOUT = "DO $$ BEGIN RAISE query_canceled; END $$"
@@ -134,6 +137,19 @@ def test_a_row_that_is_too_large_is_reported_and_the_others_are_repaired(drift, 
     assert (found["updated"], found["refused_rows"], found["verdict"]) == (3, 1, "differs")
     assert found["refused_rows_why"].startswith(f"(2): the row {why}")
     assert drift.copy.rows("SELECT id FROM t WHERE v = 'b'") == [(2,)]
+
+
+@pytest.mark.skipif(PRESET in ("asan", "tsan"), reason="a sanitizer needs memory of its own")
+def test_the_largest_rows_fit_the_memory_of_the_manifest(drift):
+    """Quotes need the most, since the statement doubles them."""
+    container, = manifest("repair.yaml")["Deployment"]["spec"]["template"]["spec"]["containers"]
+    fill(drift, 2)
+    drift.source.run("UPDATE t SET v = repeat($$'$$, (16 << 20) - 100) WHERE id > 0")
+    watching = drift.start("repair", "--wait", 0, "--watch", "--yes", "--json")
+    assert json.loads(watching.stdout.readline())["tables"][0]["differ"] == 2
+    peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{watching.pid}/status").read_text())[1]) >> 10
+    print(f"repair needs {peak_mib} MiB")
+    assert peak_mib < int(container["resources"]["limits"]["memory"].removesuffix("Mi"))
 
 
 def test_watch_pauses_a_table_that_differs_again_unless_it_is_migrated(drift):
