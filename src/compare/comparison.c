@@ -6,6 +6,7 @@
 #include "config/config_list.h"
 #include "table/field_map.h"
 #include "table/row.h"
+#include "table/soft_delete.h"
 
 /* ---- the columns ---- */
 
@@ -61,6 +62,7 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
 {
     const char *name = pair->source->name;
     bool holds_field = pair->copy != NULL && pair->copy->source == FROM_FIELD &&
+                       pair->copy != comparison->deleted &&
                        pair->copy->generation != GENERATED_STORED;
 
     strbuf_list(&comparison->left_out, ", ", "%s (%s)", name, why);
@@ -104,8 +106,9 @@ static void comparison_add(struct comparison *comparison, const struct column *s
                        source->type);
             free(quoted);
         }
-    } else if (why == NULL && pair.copy->source != FROM_FIELD &&
-               (pair.copy->source != FROM_DELETED || pair.copy == comparison->deleted)) {
+    } else if (why == NULL &&
+               (pair.copy == comparison->deleted ||
+                (pair.copy->source != FROM_FIELD && pair.copy->source != FROM_DELETED))) {
         why = "the job fills it from the record";
     }
     if (why != NULL) {
@@ -231,8 +234,10 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         .columns = mem_array(source->count, sizeof(*comparison->columns)),
         .deleted = has_soft_deletes ? copy->parts[FROM_DELETED] : NULL,
     };
-    if (comparison->deleted == NULL &&
-        table_def_column(source, CHANGE_DELETED_FIELD, flag_size, 0) == NULL) {
+    if (facts->config->table.deletes == TABLE_DELETES_MARK) {
+        comparison->deleted = soft_delete_column(copy, &facts->config->table);
+    } else if (comparison->deleted == NULL &&
+               table_def_column(source, CHANGE_DELETED_FIELD, flag_size, 0) == NULL) {
         comparison->deleted = table_def_column(copy, CHANGE_DELETED_FIELD, flag_size, 0);
     }
     for (size_t i = 0; i < source->count; i++) {
@@ -323,6 +328,9 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     }
     if (settings->key != TABLE_KEY_KEY && !has_usual_key) {
         return "it gets a new row for each event (output.table.key)";
+    }
+    if (settings->deletes == TABLE_DELETES_MARK && comparison->deleted == NULL) {
+        return "it lacks the column that output.table.deletes = mark sets";
     }
     if (comparison->has_masked_key) {
         return "its key is masked or excluded";

@@ -231,6 +231,10 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
                 .key = lookup->candidates[i].key,
                 .xmins = {lookup->versions[i][IN_COPY].xmin, lookup->versions[i][IN_SOURCE].xmin}};
 
+            if (diff->config->table.deletes == TABLE_DELETES_IGNORE &&
+                lookup_kind(lookup, i) == DIFF_SURPLUS) {
+                continue;
+            }
             if (is_second ? table_judge(diff, table, lookup, i) &&
                                 diff_guard_allows(&guard, table, lookup, i)
                           : lookup_kind(lookup, i) != DIFF_EQUAL) {

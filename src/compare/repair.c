@@ -31,10 +31,10 @@ static bool repair_writes(const struct side_scan *copy, enum repair_op op, size_
            generation < (op == REPAIR_INSERT ? GENERATED_STORED : GENERATED_ALWAYS);
 }
 
-/* 1 and 0 suit a column of any type that the job can fill as kafka_deleted. */
+/* As the job writes it, or as the field __deleted has it. */
 static const char *repair_flag(const struct column *deleted, bool is_deleted)
 {
-    if (deleted->source == FROM_DELETED) {
+    if (deleted->source == FROM_DELETED || deleted->kind == COLUMN_INTEGER) {
         return is_deleted ? "'1'" : "'0'";
     }
     return is_deleted ? "'true'" : "'false'";

@@ -53,6 +53,12 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
                        "compared with their source. To check this job's outputs: %s",
                        advice_command("audit").text);
     }
+    if (options.deletes && config->table.deletes == TABLE_DELETES_IGNORE) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "with output.table.deletes = ignore, the copy keeps the rows that the source "
+            "has deleted. Leave --delete out");
+    }
     if (config->source_database == NULL) {
         return err_set(
             err, ERR_SETTINGS, 0,
