@@ -276,6 +276,25 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
                unmarked->forgotten && skips_nothing ? 0 : new_count, last_new, err);
 }
 
+bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,
+                        size_t count, struct err *err)
+{
+    struct unmarked unmarked = {
+        .recovery = recovery, .items = items, .inputs = inputs, .count = count};
+    bool is_needed = false;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        is_needed |= items[i].offset < 0;
+    }
+    if (!is_needed) {
+        return true;
+    }
+    ok = unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
+    copied_tails_deinit(&unmarked.copied);
+    return ok;
+}
+
 /* ---- I6, another group's offsets ---- */
 
 static bool unmarked_move_new(struct unmarked *all, struct err *err)
@@ -299,8 +318,7 @@ static bool unmarked_move_new(struct unmarked *all, struct err *err)
     return ok;
 }
 
-/* If the job's group has no offset at all, gives it those of all inputs, also of other members'. */
-static bool unmarked_begin_all(struct recovery *recovery, struct err *err)
+bool start_offsets_begin_all(struct recovery *recovery, struct err *err)
 {
     const struct topics *topics = recovery->topics;
     size_t *inputs = mem_array(topics->inputs.count, sizeof(*inputs));
@@ -320,42 +338,12 @@ static bool unmarked_begin_all(struct recovery *recovery, struct err *err)
         }
     }
     ok = unmarked_ask_group(&all, err) && (!all.forgotten || unmarked_ask(&all, err));
-    if (ok && all.forgotten) {
+    if (ok && all.forgotten && all.count > 0) {
         ok = unmarked_begin(&all, err) && unmarked_move_new(&all, err) &&
              takeover_lone_commit_first(recovery, all.items, all.count, err);
     }
     copied_tails_deinit(&all.copied);
     free(all.items);
     free(inputs);
-    return ok;
-}
-
-/* ---- the call ---- */
-
-static bool unmarked_lacks_offset(const struct unmarked *unmarked)
-{
-    bool lacks = false;
-
-    for (size_t i = 0; i < unmarked->count; i++) {
-        lacks |= unmarked->items[i].offset < 0;
-    }
-    return lacks;
-}
-
-bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,
-                        size_t count, struct err *err)
-{
-    struct unmarked unmarked = {
-        .recovery = recovery, .items = items, .inputs = inputs, .count = count};
-    bool ok = true;
-
-    if (recovery->runtime->config->start_group != NULL && unmarked_lacks_offset(&unmarked)) {
-        ok = unmarked_begin_all(recovery, err) &&
-             runtime_read_marks(recovery->runtime, OFFSETS_STABLE, items, count, err);
-    }
-    if (ok && unmarked_lacks_offset(&unmarked)) {
-        ok = unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
-    }
-    copied_tails_deinit(&unmarked.copied);
     return ok;
 }

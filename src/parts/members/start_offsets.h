@@ -10,4 +10,8 @@
 MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offset *items,
                                    const size_t *inputs, size_t count, struct err *err);
 
+/* I6, another group's offsets: if the job's group has no offset at all, commits those of all
+ * inputs, also of other members'. ERR_DECISION as above. */
+MUST_CHECK bool start_offsets_begin_all(struct recovery *recovery, struct err *err);
+
 #endif

@@ -171,6 +171,18 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
     return true;
 }
 
+/* I6, another group's offsets. This comes before the stable offsets are read: a killed member may
+ * have left the same transaction open, and no mark names it. */
+static bool takeover_begin_job(struct takeover_run *run, struct err *err)
+{
+    struct recovery *recovery = run->recovery;
+
+    if (recovery->runtime->config->start_group == NULL || recovery->database != NULL) {
+        return true;
+    }
+    return takeover_drop_deleted(run, err) && start_offsets_begin_all(recovery, err);
+}
+
 /* Afterwards each item has the offset that is claimed. */
 static bool find_start_offsets(struct takeover_run *run, struct err *err)
 {
@@ -388,8 +400,8 @@ static bool takeover_perform(struct takeover_run *run, bool *ours_out, struct er
     if (run->needs_producer) {
         return true;
     }
-    if (!end_owners(run, err) || !takeover_read_marks(run, OFFSETS_STABLE, err) ||
-        !takeover_drop_deleted(run, err)) {
+    if (!end_owners(run, err) || !takeover_begin_job(run, err) ||
+        !takeover_read_marks(run, OFFSETS_STABLE, err) || !takeover_drop_deleted(run, err)) {
         return false;
     }
     if (run->count == 0) {

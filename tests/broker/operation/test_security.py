@@ -376,6 +376,17 @@ def test_a_transactional_id_that_may_not_be_used_ends_the_start(at, new_job):
     job.assert_exactly_once(COUNT)
 
 
+def test_the_group_of_input_start_needs_only_describe(at, new_job, name):
+    job = new_job(settings={"input.start": f"group:before-{name}"})
+    topic, = job.inputs
+    at("alter_group", group=f"before-{name}", offsets={topic: {0: 1}})
+    at("acls", user=name, acls=rights(job))
+    ends_with(job.service, 77, f"--operation Describe --group before-{name}")
+    at("acls", user=name, acls=[["group", f"before-{name}", "describe"]])
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(COUNT - 1, absent=[[topic, 0, 0]])
+
+
 def test_a_last_transactional_id_that_may_not_be_used_any_more_is_done_without(at, new_job):
     job = new_job(settings=TRANSACTIONAL)
     at("acls", user=job.name, acls=rights(job))

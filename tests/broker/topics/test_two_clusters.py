@@ -271,3 +271,13 @@ def test_consumers_that_move_to_the_copy_miss_and_repeat_nothing(new_job, peer, 
     wait_until(lambda: "has consumers" in recover(*command, "--yes").complaint)
     reading.stop()
     reading.result()
+
+
+def test_the_group_of_input_start_is_on_the_inputs_cluster(job, topics):
+    orders, = job.inputs
+    job.feed(COUNT)
+    for cluster, offset in (topics, 10), (job.outputs_at, 0):
+        cluster("alter_group", group=f"before-{job.name}", offsets={orders: {0: offset}})
+    job.service.settings["input.start"] = f"group:before-{job.name}"
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    job.assert_exactly_once(COUNT - 10, absent=[[orders, 0, offset] for offset in range(10)])

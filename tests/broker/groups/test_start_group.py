@@ -1,0 +1,237 @@
+"""input.start = group:NAME (I6): each kind of job goes on where a connector has stopped."""
+
+import json
+import subprocess
+
+import pytest
+
+from recover import recover
+from service import program
+from shared_sql import POD, Crew, group_offsets, holders, lose_ledger, set_offsets
+
+SEND = {"sql": "INSERT INTO output (value) SELECT value FROM batch;"}
+KINDS = {
+    "idempotent": {},
+    "transactional": {"delivery.mode": "transactional"},
+    "sql": SEND,
+    "ledger": {"sql": "CREATE TABLE IF NOT EXISTS t (n); INSERT INTO t SELECT value ->> 'n' FROM batch;"},
+    "database": {"output.table": "t"},
+    "shared": POD,
+    "shared_sql": {**POD, **SEND},
+    "shared_database": {**POD, "output.table": "t"},
+}
+ALL = [0, 1, 2, 10, 11, 12, 20, 21, 22]     # partition and offset
+REST = [2, 20, 21, 22]                      # the connector has read a part, all, and nothing
+
+
+@pytest.fixture
+def taker(new_case, topics, database):
+    def make(kind):
+        settings = {**KINDS[kind], "output.create.topics": "true", "recovery.settle.ms": 100}
+        if "database" in kind:
+            database.run("CREATE TABLE t (n int)")
+            settings["output.database"] = database.address
+        job = new_case({"in": 3}, **settings)
+        job.topic, job.connector = f"{job.name}-in", f"connect-{job.name}"
+        job.service.settings["input.start"] = f"group:{job.connector}"
+        for partition in range(3):
+            job.feed(*[(None, {"n": n}) for n in ALL if n // 10 == partition], partition=partition)
+        commit(job, {0: 2, 1: 3})
+
+        def written():
+            if "database" in kind or kind == "ledger":
+                return [row[0] for row in (job if kind == "ledger" else database).rows("SELECT n FROM t ORDER BY n")]
+            return sorted(json.loads(value)["n"] for _, value in job.read("out"))
+        job.written = written
+        return job
+    return make
+
+
+def commit(job, offsets, group=None):
+    job.topics("alter_group", group=group or job.connector, offsets={job.topic: offsets})
+
+
+def check(job):
+    return subprocess.run([program(), "--check=brokers", job.service.file], capture_output=True, text=True, timeout=120)
+
+
+def assert_refused(job, words):
+    job.until_end(77)
+    assert words in job.service.log()
+    checked = check(job)
+    assert checked.returncode == 77 and words in " ".join(checked.stdout.split()), checked
+
+
+def do(job, command, *arguments):
+    done = recover(command, job.service.file, *arguments, "--yes")
+    assert done.code == 0, done
+    return done.text
+
+
+def forget(job):
+    set_offsets(job.topics, job.service, {job.topic: dict.fromkeys(range(3), -1)})
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_killed_first_start_stores_all_offsets_or_none(taker, topics, kind):
+    job = taker(kind)
+    before = "transaction-before-commit" if kind in ("shared", "shared_sql") else "first-input-before-commit"
+    after = "takeover-before-claim" if "shared" in kind else "first-input-after-commit"
+    if "shared" in kind:    # nobody may wait for the killed transaction
+        job.service.settings["transaction.timeout.ms"] = 900000
+    commit(job, {0: 1})
+    assert job.service.run(failpoint=f"{before}:kill") == -9, job.service.log_tail()
+    assert "the job begins at its offsets" in check(job).stdout
+    commit(job, {0: 2})
+    theirs = topics("group_offsets", group=job.connector)
+    assert job.service.run(failpoint=f"{after}:kill") == -9, job.service.log_tail()
+    assert topics("group_offsets", group=job.connector) == theirs
+    topics("delete_group", group=job.connector)
+    assert "no longer counts" in check(job).stdout
+    job.until_end()
+    assert job.written() == REST
+    assert not topics("group_offsets", group=job.connector)
+
+
+@pytest.mark.parametrize("kind", ["shared", "shared_sql", "shared_database"])
+def test_two_members_begin_at_once_and_a_later_topic_at_its_start(taker, topics, kind):
+    job = taker(kind)
+    job.service.settings["input.topics"] = f"^{job.topic}.*"
+    with Crew(job.service, 2) as crew:
+        crew.start(failpoint="transaction-before-commit:pause")
+        crew.await_true("both have read", lambda: len(holders(topics, job.service)) == 2
+                        and sum(group_offsets(topics, job.service).values()) == len(ALL))
+        crew.stop()
+    assert job.written() == REST
+    topics("create_topics", topics={f"{job.topic}2": {"partitions": 1}})
+    job.feed((None, {"n": 30}), topic="in2")
+    topics("alter_group", group=job.connector, offsets={f"{job.topic}2": {0: 1}})
+    lose_ledger(job.service)
+    job.until_end()
+    assert job.written() == [*REST, 30]
+    assert "both read the records between" in job.service.log()
+
+
+@pytest.mark.parametrize("kind", ["idempotent", "shared", "shared_database"])
+def test_a_group_that_cannot_tell_is_refused(taker, new_case, topics, kind):
+    job = taker(kind)
+    settings = job.service.settings
+    for start, words in ((f"group:{job.name}", "the job's own group"), ("group:", "must have a name")):
+        settings["input.start"] = start
+        job.until_end(78)
+        assert words in job.service.log()
+    other = new_case({"in": 1}, **POD, **{"input.topics": job.topic, "output.create.topics": "true"})
+    settings["input.start"] = f"group:{other.name}"
+    assert_refused(job, "has no offset of the job's inputs")
+    other.service.start()
+    other.service.await_log("are this process' now")
+    assert_refused(job, "has members")
+    settings["input.start"] = f"group:{job.connector}"
+    topics("delete_records", before={job.topic: {0: 2}})
+    for offset in 1, 4:
+        commit(job, {0: offset})
+        assert_refused(job, "outside the log (2 to 3)")
+    commit(job, {0: 2})
+    job.until_end()
+    assert job.written() == REST
+
+
+def test_the_first_start_leaves_no_input_for_later(taker, topics):
+    job = taker("idempotent")
+    job.service.settings.update({"input.topics": f"^{job.topic}2?$", "output.topic": "{topic}-out",
+                                 "output.create.topics": "false"})
+    topics("create_topics", topics={f"{job.topic}{end}": {"partitions": 3} for end in ("2", "-out")})
+    assert job.service.run() == 77 and f"'{job.topic}2' can't be read now" in job.service.log()
+
+
+@pytest.mark.parametrize("kind", ["idempotent", "database", "transactional"])
+def test_a_connector_that_went_on_before_the_first_batch_stops_the_job(taker, kind):
+    job = taker(kind)
+    commit(job, {0: 1})
+    assert job.service.run(failpoint="plan-before-commit:kill" if kind != "database" else "stage-before-commit:kill") == -9
+    assert group_offsets(job.topics, job.service)
+    commit(job, {0: 2})
+    assert_refused(job, "has had no batch yet")
+    lose_ledger(job.service)
+    assert check(job).returncode == 0
+    job.until_end()
+    assert job.written() == REST
+    assert sum(group_offsets(job.topics, job.service).values()) == len(ALL), job.service.log_tail()
+
+
+@pytest.mark.parametrize("advice", ["group", "earliest"])
+def test_foreign_offsets_in_the_own_group_stop_a_new_job(taker, advice):
+    job = taker("database")
+    settings = job.service.settings
+    del settings["input.start"]
+    settings["group.id"] = job.connector
+    assert_refused(job, f"input.start = group:{job.connector}")
+    settings.update({"group.id": job.name, "input.start": f"group:{job.connector}"} if advice == "group"
+                    else {"input.start": "earliest"})
+    job.until_end()
+    assert job.written() == (REST if advice == "group" else ALL)
+
+
+@pytest.mark.parametrize("kind", ["idempotent", "database"])
+def test_rebuild_keeps_the_beginning_and_a_restart_does_not(taker, kind):
+    job = taker(kind)
+    job.until_end()
+    assert recover("audit", job.service.file).code == 0
+    lose_ledger(job.service)
+    if kind == "database":
+        forget(job)
+    do(job, "rebuild")
+    job.until_end()
+    assert job.written() == REST
+    assert "not at the offsets of group" in do(job, "restart-from-beginning")
+    job.until_end()
+    assert job.written() == sorted(REST + ALL)
+
+
+@pytest.mark.parametrize("partitioner", ["same", "key"])
+def test_rebuild_without_marks_does_not_guess_the_beginning(taker, partitioner):
+    job = taker("idempotent")
+    job.service.settings["output.partitioner"] = partitioner
+    if partitioner == "key":
+        commit(job, {1: 2})     # then the outputs tell of each partition
+    job.until_end()
+    lose_ledger(job.service)
+    forget(job)
+    refused = recover("rebuild", job.service.file, "--yes")
+    assert refused.code == 77 and "can't be proved" in refused.complaint, refused
+
+
+def test_a_shared_copy_whose_group_has_forgotten_goes_on_after_its_copies(taker):
+    job = taker("shared")
+    job.until_end()
+    lose_ledger(job.service)
+    forget(job)
+    job.until_end()
+    assert job.written() == REST
+
+
+def test_reconcile_gives_shared_sql_with_a_used_output_the_connectors_offsets(taker, topics):
+    job = taker("shared_sql")
+    topics("create_topics", topics={f"{job.name}-out": {"partitions": 1}})
+    job.feed((None, {"n": -1}), topic="out")
+    job.until_end(77)
+    do(job, "reconcile")
+    job.until_end()
+    assert job.written() == [-1, *REST]
+
+
+def test_reconcile_gives_an_empty_database_the_connectors_offsets(taker):
+    job = taker("shared_database")
+    commit(job, {0: 1}, group=job.name)
+    job.until_end(77)
+    do(job, "reconcile", "--to-last-copied")
+    job.until_end()
+    assert job.written() == REST
+
+
+def test_a_run_to_the_end_gives_the_group_what_the_database_has(taker, topics):
+    """The way back to a connector takes the offsets from there."""
+    job = taker("database")
+    assert job.service.run(failpoint="database-after-commit:kill") == -9
+    job.until_end()
+    assert job.written() == REST and list(group_offsets(topics, job.service).values()) == [3, 3, 3]
