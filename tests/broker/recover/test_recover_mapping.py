@@ -1,0 +1,32 @@
+"""`compare` and `repair` follow the job's mapping."""
+
+import pytest
+from comparing import counts
+
+
+@pytest.mark.parametrize("setting, fields", [("output.table.exclude", "UserData.pinCode"), ("output.table.include", "firstName, zip")])
+def test_repair_writes_the_mapped_columns_and_no_excluded_field(drift, setting, fields):
+    drift.source.run("""CREATE TABLE "UserData" ("userId" int PRIMARY KEY, "firstName" text, zip text, "pinCode" text);
+                        INSERT INTO "UserData" SELECT i, 'a', 'z', 'secret' FROM generate_series(1, 3) i""")
+    drift.copy.run("CREATE TABLE user_data (user_id int PRIMARY KEY, first_name text, code text, pin_code text)")
+    drift.send("UserData", key=["userId"])
+    drift.set(output__table__names="snake", output__table__rename="zip:code", **{setting: fields})
+    drift.run_job()
+    drift.ask("compare", "--strict", code=0)
+    drift.copy.run("DELETE FROM user_data WHERE user_id = 2; UPDATE user_data SET code = 'x', pin_code = 'own' WHERE user_id = 3")
+    assert counts(drift.ask("repair", "--yes", "--strict", code=0)["UserData"]) == (1, 0, 1)
+    drift.set(**{setting: None})
+    refused = drift.recover("repair", "--yes")
+    assert refused.code == 78 and "another mapping" in str(refused), refused
+    assert sorted(drift.copy.rows("TABLE user_data")) == [(1, "a", "z", None), (2, "a", "z", None), (3, "a", "z", "own")]
+
+
+def test_a_partition_is_missed_in_a_root_whose_key_has_another_name(drift):
+    drift.source.run("""CREATE TABLE s (id int, "dayNo" int, PRIMARY KEY (id, "dayNo")) PARTITION BY LIST ("dayNo");
+                        CREATE TABLE s1 PARTITION OF s FOR VALUES IN (1); INSERT INTO s VALUES (1, 1)""")
+    drift.copy.run("CREATE TABLE s (id int, day_no int, PRIMARY KEY (id, day_no)) PARTITION BY LIST (day_no); CREATE TABLE s1 (LIKE s INCLUDING ALL)")
+    drift.send("s1", key=["id", "dayNo"])
+    drift.set(output__table__names="snake")
+    drift.run_job()
+    drift.copy.run(drift.ask("compare", "--strict", code=2)["s1"]["partition_statements"])
+    assert drift.copy.rows("TABLE s") == [(1, 1)]
