@@ -84,11 +84,17 @@ def comparison(topics, own_topics, postgres, tmp_path, name, draw):
     return Comparison(topics, postgres, tmp_path, name, draw)
 
 
-@pytest.mark.parametrize("settings", [{}, {"output.table.upsert": "merge"}, {"output.table.version": "a"}],
-                         ids=["replace", "merge", "version"])
+@pytest.mark.parametrize("settings", [{}, {"output.table.upsert": "merge"}, {"output.table.version": "a"},
+                                      {"output.table.upsert": "ignore"}, {"output.table.deletes": "ignore"},
+                                      {"output.table.deletes": "mark", "output.table.deleted.column": "__deleted",
+                                       "output.create.columns": "true"}],
+                         ids=["replace", "merge", "version", "first", "ignore", "mark"])
 def test_tables_that_follow_topics_do_not_depend_on_batch_ends(comparison, settings):
     has_version = "output.table.version" in settings
-    comparison.feed({name: table for name, table in TABLES.items() if table.keys or not has_version}, Records.add_change)
+    refuses_soft = {"ignore", "mark"} & set(settings.values())
+    comparison.feed({name: table for name, table in TABLES.items()
+                     if (table.keys or not has_version) and not (refuses_soft and "kafka_deleted" in table.columns)},
+                    Records.add_change)
     outcome = comparison.assert_same({"output.table": "{table}", "output.table.key": "key", **settings})
     assert outcome["refused"] and outcome["public.log"]
 
