@@ -13,7 +13,7 @@ struct relation {
     int64_t id;        /* 0 = there is no such table */
     char *fingerprint; /* changes when the table is rewritten, or gets another definition */
     char *enums;       /* for each column, 't' if its type is an enum, else 'f' */
-    char *unlisted;    /* the same for a column that a publication's column list lacks */
+    char *unlisted;    /* the same for a column that each publication's list lacks */
     bool is_table;     /* not a view or a foreign table, whose rows have no xmin */
     bool is_partitioned;
     bool has_triggers;     /* or rules, that a write would fire */

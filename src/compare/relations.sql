@@ -26,11 +26,14 @@ SELECT c.oid AS id,
         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
        ) AS enums,
-       -- The column prattrs is there from PostgreSQL 15 on.
-       (SELECT string_agg(left(EXISTS (
-                   SELECT FROM pg_publication_rel p
-                   WHERE prrelid = c.oid AND NOT nullif(to_jsonb(p) -> 'prattrs', 'null')
-                                                 @> to_jsonb(attnum))::text, 1), '' ORDER BY attnum)
+       -- Debezium may read any of the table's publications, so each must lack the column. The
+       -- column prattrs is there from PostgreSQL 15 on.
+       (SELECT string_agg(left((
+                   SELECT bool_and(nullif(to_jsonb(r) -> 'prattrs', 'null') @> to_jsonb(attnum)
+                                   IS FALSE) IS TRUE
+                   FROM pg_publication p
+                   LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = c.oid
+                   WHERE puballtables OR prrelid IS NOT NULL)::text, 1), '' ORDER BY attnum)
         FROM pg_attribute
         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
        ) AS unlisted,

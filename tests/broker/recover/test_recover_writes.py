@@ -28,13 +28,14 @@ def test_a_column_that_it_cannot_write_forbids_inserts_but_no_updates(drift):
 
 
 def test_a_column_outside_a_column_list_forbids_no_insert(drift):
-    for table in "t", "listed", "whole":
+    for table in "t", "listed", "whole", "twice":
         drift.create(table, PLAIN, "(1, 'a')", excluded=["v"])
     drift.run_job()
-    drift.source.run("CREATE PUBLICATION p FOR TABLE t (id), listed (id, v), whole")
-    drift.copy.run("TRUNCATE t, listed, whole")
+    drift.source.run("CREATE PUBLICATION p FOR TABLE t (id), listed (id, v), whole, twice; CREATE PUBLICATION other FOR TABLE twice (id)")
+    drift.copy.run("TRUNCATE t, listed, whole, twice")
     found = drift.ask("repair", "--yes", code=77)
-    assert (rows(drift.copy), found["listed"]["inserted"], found["whole"]["inserted"]) == ([(1, None)], 0, 0)
+    assert rows(drift.copy) == [(1, None)]
+    assert [found[table]["inserted"] for table in ("listed", "whole", "twice")] == [0, 0, 0]
 
 
 def test_a_changed_row_without_a_key_is_neither_doubled_nor_stripped(drift):
