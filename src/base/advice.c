@@ -5,7 +5,7 @@
  *
  * The job's --set comes before FILE, so that half a command names no job at all. It also comes
  * before the advised options, so that these win. Unlike `cd`, `env -C` works behind sudo and
- * kubectl exec. */
+ * kubectl exec. A job without a file has its -b, -t and --table in place of FILE. */
 #include "base/advice.h"
 
 #include "base/mem.h"
@@ -34,13 +34,17 @@ static void add_word(char text[ADVICE_SIZE], const char *before, const char *wor
     free(quoted);
 }
 
-void advice_set_job(const char *file, const char *options, bool needs_folder)
+void advice_set_job(const char *file, const char *flags, const char *options, bool needs_folder)
 {
-    char *path = realpath(file, NULL);
+    char *path = file == NULL ? NULL : realpath(file, NULL);
     char *folder = needs_folder ? getcwd(NULL, 0) : NULL;
 
     the_job = (struct advice_job){0};
-    add_word(the_job.file, "", path == NULL ? "FILE" : path, "");
+    if (flags != NULL) {
+        snprintf(the_job.file, sizeof(the_job.file), "%s", flags);
+    } else {
+        add_word(the_job.file, "", path == NULL ? "FILE" : path, "");
+    }
     snprintf(the_job.options, sizeof(the_job.options), "%s", options == NULL ? "" : options);
     if (folder != NULL) {
         add_word(the_job.folder, "env -C ", folder, " ");

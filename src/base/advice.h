@@ -12,10 +12,11 @@ struct advice {
     char text[ADVICE_SIZE];
 };
 
-/* Says which job this process is about. `options`: each " --set NAME=VALUE", quoted for the shell;
+/* Says which job this process is about. `flags`: quoted words that stand in place of a `file`
+ * that is NULL. `options`: each " --set NAME=VALUE", quoted for the shell;
  * NULL = none. `needs_folder`: the working directory matters, too. Main thread, before any other
  * one gives advice. Until then the job is called FILE. */
-void advice_set_job(const char *file, const char *options, bool needs_folder);
+void advice_set_job(const char *file, const char *flags, const char *options, bool needs_folder);
 
 /* The whole command, quoted for the shell. The format gives words with one blank between them: a
  * command of oncesink-recover and its options, or only options, which are oncesinkd's then.

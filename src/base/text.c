@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -378,6 +379,22 @@ char *text_shell_word(const char *text)
     }
     *to = '\'';
     return word;
+}
+
+const char *text_number(int64_t number, char text[NUMBER_SIZE])
+{
+    char digits[NUMBER_SIZE];
+    int count = snprintf(digits, sizeof(digits), "%" PRId64, number);
+    char *to = text;
+
+    for (int i = 0; i < count; i++) {
+        if (i > 0 && (count - i) % 3 == 0) {
+            *to++ = ',';
+        }
+        *to++ = digits[i];
+    }
+    *to = '\0';
+    return text;
 }
 
 const char *text_shown(const char *text, char shown[TEXT_SHOWN_SIZE])

@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 
+#include <stdint.h>
 #include <stdio.h>
 
 /* Reads the rest of the file, without the byte order mark at its beginning, and puts a zero byte
@@ -47,6 +48,11 @@ char *text_shell_word(const char *text);
 
 /* For qsort and bsearch over an array of texts. */
 int text_compare(const void *a, const void *b);
+
+enum { NUMBER_SIZE = 32 };
+
+/* Writes 903000 as 903,000. Returns `text`. */
+const char *text_number(int64_t number, char text[NUMBER_SIZE]);
 
 enum { TEXT_SHOWN_SIZE = 100 };
 

@@ -13,6 +13,7 @@
 #include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "core/keeper.h"
 #include "kafka/start_group.h"
 #include "parts/members/members.h"
@@ -70,6 +71,26 @@ const char *ownership_use_that(const struct config *config)
                                   : USE_THAT "move this one away and recreate it:";
 }
 
+/* Whoever types the same line gets the same group. Each has the rows in a file of their own, so a
+ * second group duplicates nothing. Neither does a new ledger that starts over. */
+static bool refuse_same_line(const struct runtime *runtime, struct err *err)
+{
+    const char *group = runtime->config->group_id;
+    const bool is_new = runtime->identity->batch == 0;
+    char *setting = mem_print("group.id=%s-%.6s", group, runtime->identity->uuid);
+    char *word = text_shell_word(setting);
+
+    err_set(err, ERR_DECISION, 0,
+            "group '%s' carries the mark of another ledger than this %s. If the same line runs "
+            "elsewhere, add -X %s to yours from now on%s%s",
+            group, runtime->config->ledger_path, word,
+            is_new ? ". If the file was deleted, run this, and then your line again: " : "",
+            is_new ? advice_command("restart-from-beginning --yes").text : "");
+    free(word);
+    free(setting);
+    return false;
+}
+
 bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
                       const struct mark_text *mark, struct err *err)
 {
@@ -82,6 +103,9 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "%s): set group.share = true here, too. How one goes on alone: "
                        "oncesink-sharing(7)",
                        group, mark->uuid);
+    }
+    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && has_own_tables(config)) {
+        return refuse_same_line(recovery->runtime, err);
     }
     if (verdict == MARK_OTHER_LEDGER) {
         return err_set(err, ERR_DECISION, 0,

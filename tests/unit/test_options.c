@@ -122,6 +122,12 @@ static void bad_usage_is_named(void **state)
     (void)state;
     assert_bad((char *[]){NULL}, "FILE");
     assert_bad(ARGS("--check"), "FILE");
+    assert_bad(ARGS("-t", "a", "--table", "a"), "give -b");
+    assert_bad(ARGS("-b", "h", "--table", "a"), "give -t");
+    assert_bad(ARGS("-b", "h", "-t", "a"), "give --table");
+    assert_bad(ARGS("-t", "a", "-t", "b"), "commas");
+    assert_bad(ARGS("-b", "h", "-t"), "missing after -t");
+    assert_bad(ARGS("--from-connect", "-bh", "-ta", "--table=a"), "only a file");
     assert_bad(ARGS("a", "b"), "b");
     assert_bad(ARGS("--config", "a", "b"), "b");
     assert_bad(ARGS(""), "empty");
@@ -195,6 +201,48 @@ static void the_settings_in_force_are_the_file_s_and_set_s(void **state)
     options_deinit(&options);
 }
 
+static struct config *configured(char **args)
+{
+    struct options options;
+    struct config *config = NULL;
+    struct err err;
+
+    assert_true(parse(args, &options, &err));
+    assert_true(options_configure(&options, &config, &err) && config_finish(config, 0, &err));
+    options_deinit(&options);
+    return config;
+}
+
+static void three_flags_are_a_job_whose_defaults_give_way_to_set(void **state)
+{
+    struct config *config = configured(ARGS("-b", "h", "-t", "^a.*", "--table", "clicks"));
+
+    (void)state;
+    assert_string_equal(config->ledger_path, "clicks.db");
+    assert_string_equal(config->group_id, "oncesink-clicks");
+    assert_true(config->table.create_tables && config->table.create_columns);
+    assert_string_equal(config->flags, "-b h -t '^a.*' --table clicks");
+    assert_null(config->options);
+    config_free(config);
+    config = configured(
+        ARGS("-Xjob.name=j", "-Xoutput.create.columns=false", "-bh", "-ta", "--table={topic}"));
+    assert_string_equal(config->group_id, "j");
+    assert_false(config->table.create_columns);
+    config_free(config);
+}
+
+static void beside_a_file_a_flag_is_only_its_setting(void **state)
+{
+    struct config *config =
+        configured(ARGS("/dev/null", "-bh", "-ta", "--table=t", "-Xjob.name=j"));
+
+    (void)state;
+    assert_false(config->table.create_tables);
+    assert_null(config->flags);
+    assert_non_null(strstr(config->options, " --set output.table=t"));
+    config_free(config);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +252,8 @@ int main(void)
         cmocka_unit_test(bad_usage_is_named),
         cmocka_unit_test(help_and_version_are_told),
         cmocka_unit_test(the_settings_in_force_are_the_file_s_and_set_s),
+        cmocka_unit_test(three_flags_are_a_job_whose_defaults_give_way_to_set),
+        cmocka_unit_test(beside_a_file_a_flag_is_only_its_setting),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

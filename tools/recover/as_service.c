@@ -133,8 +133,8 @@ static _Noreturn void run_as(const char *job, int argc, char **argv,
 
 void as_service(int argc, char **argv, const struct command_line *line)
 {
-    char *path = command_line_absolute(line->file);
-    char *job = geteuid() == 0 ? find_job(path) : NULL;
+    char *path = line->file == NULL ? NULL : command_line_absolute(line->file);
+    char *job = path != NULL && geteuid() == 0 ? find_job(path) : NULL;
 
     free(path);
     if (job != NULL) {

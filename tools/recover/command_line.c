@@ -22,6 +22,7 @@
 /* Options without a short name. */
 enum {
     KEY_TO = 256,
+    KEY_TO_BATCH,
     KEY_TO_TIME,
     KEY_TO_CUT,
     KEY_TO_LAST_COPIED,
@@ -44,6 +45,11 @@ static const struct {
 } OPTIONS[] = {
     {0, {"json", 'j', NULL, 0, "Answer in JSON, for machines", 0}},
     {0, {"set", 'X', "NAME=VALUE", 0, "A setting that wins over FILE, as the job was given it", 0}},
+    {0,
+     {NULL, 'b', "BROKERS", 0,
+      "Sets bootstrap.servers. With -t TOPICS --table NAME it needs no FILE", 0}},
+    {0, {NULL, 't', "TOPICS", 0, "Sets input.topics", 0}},
+    {0, {"table", KEY_TABLE, "NAME", 0, "Sets output.table", 0}},
     {TAKES_YES,
      {"yes", 'y', NULL, 0, "Do it; without this it is only shown what would be done", 0}},
     {TAKES_ASSUME,
@@ -56,7 +62,9 @@ static const struct {
     {TAKES_ACCEPT_LOSS,
      {"accept-loss", 'l', NULL, 0, "Go on without the records that can't be sent again", 0}},
     {TAKES_BATCHES, {"from-batch", 'f', "N", 0, "The first batch; without this, the oldest", 0}},
-    {TAKES_BATCHES, {"to-batch", 't', "N", 0, "The last batch; without this, the newest", 0}},
+    {TAKES_BATCHES,
+     {"to-batch", KEY_TO_BATCH, "N", 0, "The last batch; without this, the newest", 0}},
+    {TAKES_BATCHES, {.key = 't', .flags = OPTION_ALIAS}},
     {TAKES_RECORD,
      {"record", 'r', "TOPIC[PARTITION]:OFFSET", 0, "The record on which the job stops", 0}},
     {TAKES_RECORD,
@@ -74,7 +82,9 @@ static const struct {
       0}},
     {TAKES_RECORD, {"reason", 'w', "TEXT", 0, "Why it is given up; the ledger keeps this", 0}},
     {TAKES_TARGET,
-     {"to-batch", 't', "N", 0, "To where the job was before this batch: it is sent again", 0}},
+     {"to-batch", KEY_TO_BATCH, "N", 0, "To where the job was before this batch: it is sent again",
+      0}},
+    {TAKES_TARGET, {.key = 't', .flags = OPTION_ALIAS}},
     {TAKES_TARGET,
      {"to", KEY_TO, "TOPIC[PARTITION]=OFFSET", 0, "To this offset; may be given again", 0}},
     {TAKES_TARGET,
@@ -106,6 +116,7 @@ enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 struct parsing {
     const struct command_line_usage *usage;
     struct command_line *line;
+    bool repeats_topics; /* -t was given twice */
 };
 
 static void take_argument(struct argp_state *state, const struct parsing *parsing, char *text)
@@ -237,14 +248,45 @@ static void take_setting(struct argp_state *state, const char *text, struct comm
     }
 }
 
+/* What -t and --table mean is known only at the end. Beside FILE, -t is short for --to-batch, and
+ * --table chooses among the job's tables, in the commands that have these options. */
+static void resolve_flags(struct argp_state *state, const struct parsing *parsing)
+{
+    const unsigned takes = parsing->usage->takes;
+    struct command_line *line = parsing->line;
+    struct config_flags *flags = &line->flags;
+
+    if (line->table_count > 0 && (line->file == NULL || (takes & TAKES_TABLES) == 0)) {
+        flags->table = line->tables[0];
+        memmove(line->tables, line->tables + 1, --line->table_count * sizeof(*line->tables));
+        if (line->table_count == 0) {
+            free(line->tables);
+            line->tables = NULL;
+        } else if ((takes & TAKES_TABLES) == 0) {
+            argp_error(state, "give --table once");
+        }
+    }
+    if (flags->topics != NULL && line->file != NULL &&
+        (takes & (TAKES_BATCHES | TAKES_TARGET)) != 0) {
+        line->to_batch = take_batch(state, flags->topics);
+        flags->topics = NULL;
+    } else if (parsing->repeats_topics) {
+        argp_error(state, "give -t once, with commas between the topics");
+    }
+    if ((takes & TAKES_COPY) != 0 && line->copy == NULL && config_flags_lack(flags) == NULL) {
+        line->copy = line->file;
+        line->file = NULL;
+    }
+}
+
 static void check_all_there(struct argp_state *state, const struct command_line_usage *usage,
                             const struct command_line *line)
 {
     int targets = (line->offset_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
                   (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0);
 
-    if (line->file == NULL) {
-        argp_error(state, "which job? Give the file of its settings");
+    if (line->file == NULL && config_flags_lack(&line->flags) != NULL) {
+        argp_error(state, "%s", config_flags_lack(&line->flags));
     } else if ((usage->takes & TAKES_COPY) != 0 && line->copy == NULL) {
         argp_error(state, "what is the copy to be called?");
     } else if ((usage->takes & TAKES_INPUT) != 0 && line->input == NULL) {
@@ -265,12 +307,21 @@ static void check_all_there(struct argp_state *state, const struct command_line_
     }
 }
 
-/* --set, and the options of compare and repair. */
-static error_t parse_more(int key, char *text, struct argp_state *state, struct command_line *line)
+/* --set, the flags, and the options of compare and repair. */
+static error_t parse_more(int key, char *text, struct argp_state *state)
 {
+    struct parsing *parsing = state->input;
+    struct command_line *line = parsing->line;
     const char *at = text;
 
     switch (key) {
+    case 'b':
+        line->flags.brokers = text;
+        return 0;
+    case 't':
+        parsing->repeats_topics = line->flags.topics != NULL;
+        line->flags.topics = text;
+        return 0;
     case 'X':
         take_setting(state, text, line);
         return 0;
@@ -358,7 +409,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
     case 'f':
         line->from_batch = take_batch(state, text);
         return 0;
-    case 't':
+    case KEY_TO_BATCH:
         line->to_batch = take_batch(state, text);
         return 0;
     case 'o':
@@ -368,10 +419,11 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         take_argument(state, parsing, text);
         return 0;
     case ARGP_KEY_END:
+        resolve_flags(state, parsing);
         check_all_there(state, parsing->usage, line);
         return 0;
     default:
-        return parse_more(key, text, state, line);
+        return parse_more(key, text, state);
     }
 }
 
@@ -387,7 +439,11 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
     size_t count = 0;
 
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (OPTIONS[i].takes == 0 || (OPTIONS[i].takes & usage->takes) != 0) {
+        const int key = OPTIONS[i].option.key;
+        const bool has_own = (key == KEY_TABLE && (usage->takes & TAKES_TABLES) != 0) ||
+                             (key == 't' && (usage->takes & (TAKES_BATCHES | TAKES_TARGET)) != 0);
+
+        if ((OPTIONS[i].takes == 0 && !has_own) || (OPTIONS[i].takes & usage->takes) != 0) {
             options[count++] = OPTIONS[i].option;
         }
     }
@@ -427,7 +483,7 @@ bool command_line_configure(const struct command_line *line, struct config *conf
     bool ok;
 
     log_set_level(LOG_ERROR); /* the command's answer says what matters */
-    ok = config_read_file(config, line->file, err);
+    ok = config_flags_read(config, line->file, &line->flags, err);
     for (size_t i = 0; ok && i < line->setting_count; i++) {
         const char *setting = line->settings[i];
         char *name = mem_print("%.*s", (int)strcspn(setting, "="), setting);
@@ -437,8 +493,9 @@ bool command_line_configure(const struct command_line *line, struct config *conf
     }
     ok = ok && (line->ledger == NULL ||
                 config_set(config, "ledger.path", line->ledger, "the command line", err));
-    advice_set_job(line->file, config->options, false); /* the user is in the right folder */
-    return ok;
+    /* The user is in the right folder. */
+    advice_set_job(line->file, config->flags, config->options, false);
+    return ok && config_flags_imply(config, err);
 }
 
 bool command_line_settings(const struct command_line *line, struct config **config_out,
@@ -447,11 +504,17 @@ bool command_line_settings(const struct command_line *line, struct config **conf
     bool is_ledger = false;
 
     *config_out = NULL;
-    if (!is_database(line->file, &is_ledger, err)) {
+    if (line->file != NULL && !is_database(line->file, &is_ledger, err)) {
         return false;
     }
     if (is_ledger) {
-        advice_set_job(line->file, NULL, false);
+        advice_set_job(line->file, NULL, NULL, false);
+        if (line->flags.brokers != NULL || line->flags.topics != NULL ||
+            line->flags.table != NULL) {
+            return err_set(err, ERR_USAGE, 0,
+                           "%s is a ledger: leave out either it, or -b, -t and --table",
+                           line->file);
+        }
         return line->setting_count == 0 ||
                err_set(err, ERR_USAGE, 0, "--set needs the job's settings, but %s is a ledger",
                        line->file);
@@ -577,16 +640,5 @@ void answer_print(const struct answer *answer, const struct command_line *line,
 
 const char *command_line_number(int64_t number, char text[NUMBER_SIZE])
 {
-    char digits[NUMBER_SIZE];
-    int count = snprintf(digits, sizeof(digits), "%" PRId64, number);
-    char *to = text;
-
-    for (int i = 0; i < count; i++) {
-        if (i > 0 && (count - i) % 3 == 0) {
-            *to++ = ',';
-        }
-        *to++ = digits[i];
-    }
-    *to = '\0';
-    return text;
+    return text_number(number, text);
 }

@@ -4,6 +4,8 @@
 #define COMMAND_LINE_H
 
 #include "base/err.h"
+#include "base/text.h"
+#include "config/config_flags.h"
 #include "protocol/batch.h"
 
 #include <stdbool.h>
@@ -16,7 +18,7 @@ enum assumption { ASSUME_NOTHING, ASSUME_DELIVERED, ASSUME_MISSING };
 
 enum { COMMAND_LINE_OUTPUTS_MAX = 1000, COMMAND_LINE_SETTINGS_MAX = 1000 };
 
-/* What a command takes besides --json and --set. */
+/* What a command takes besides --json, --set and the flags of a job. */
 enum {
     TAKES_YES = 1,
     TAKES_COPY = 2,   /* a second argument: the copy's name */
@@ -47,7 +49,8 @@ struct command_line_offset {
 };
 
 struct command_line {
-    const char *file; /* the job's settings; or its ledger, where no broker is needed */
+    const char *file;          /* the job's settings; or its ledger, where no broker is needed */
+    struct config_flags flags; /* with all three, `file` may be NULL */
     const char *copy;
     const char *ledger;                              /* NULL = where the settings say */
     const char *settings[COMMAND_LINE_SETTINGS_MAX]; /* --set: NAME=VALUE */
@@ -93,10 +96,8 @@ enum { EXIT_UNPROVEN = 3 };
 void command_line_parse(int argc, char **argv, const struct command_line_usage *usage,
                         struct command_line *line_out);
 
-struct config;
-
-/* Reads FILE, each --set and LEDGER into new settings, which aren't finished yet. Advice is about
- * this job from then on. */
+/* Reads FILE, the flags, each --set and LEDGER into new settings, which aren't finished yet.
+ * Advice is about this job from then on. */
 MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
                                        struct err *err);
 
@@ -143,8 +144,6 @@ void answer_print(const struct answer *answer, const struct command_line *line,
 
 /* Frees what it owns; then it is empty. */
 void answer_reset(struct answer *answer);
-
-enum { NUMBER_SIZE = 32 };
 
 /* Writes 903000 as 903,000. Returns `text`. */
 const char *command_line_number(int64_t number, char text[NUMBER_SIZE]);
