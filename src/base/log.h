@@ -25,6 +25,10 @@ bool log_to_journal(void);
 
 void log_line(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* Shows an ASCII text in the terminal's last line, until the next such text or log line takes its
+ * place. False: the log isn't a text of level info on a terminal, or we run in its background. */
+bool log_progress(const char *text);
+
 /* Writes to stderr as it is, and waits 100 ms for room at most. False: not all of it found room.
  * May be called in a signal handler. */
 bool log_write(const char *text, size_t size);

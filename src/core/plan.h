@@ -46,6 +46,7 @@ struct planner {
     bool until_end;
     struct listed_offset *goals; /* the inputs' ends at start, in their order; topics are owned */
     size_t goal_count;
+    bool has_goals;          /* the brokers have told them all */
     int64_t others_asked_ms; /* job clock: when the other processes' offsets were last asked for */
 };
 

@@ -363,6 +363,9 @@ void status_ready(struct job *job)
 void status_started(struct job *job)
 {
     job->status->started = true;
+    if (job->planner.until_end) {
+        run_report_begin(job);
+    }
     job->status->turned_ms = clock_monotonic_ms();
     tell_state(job);
 }
@@ -378,6 +381,7 @@ static void step_state(struct job *job)
     if (clock_monotonic_ms() - status->told_ms >= TELL_MS) {
         input_ages_turn(&status->ages, &job->runtime);
         tell_state(job);
+        run_report_step(job, acknowledged(job));
     }
     if (stop_requested(&job->runtime.loop.stop) && status->notify.phase != SD_NOTIFY_STOPPING) {
         sd_notify_stopping(&status->notify, clock_monotonic_ms());
@@ -429,17 +433,21 @@ void status_settled(struct job *job, const struct ledger_settlement *row)
 {
     batch_log_settled(&job->status->log, &job->active, row, clock_now_ms(&job->runtime.clock));
     warn_of_pace(job, row);
+    job->status->run.settled.records += row->records;
+    job->status->run.settled.offsets += batch_planned(&job->active.plan);
     job->status->due = true;
     status_turn(job);
 }
 
-void status_ended(struct job *job, bool ok, const struct err *err)
+void status_ended(struct job *job, bool ok, struct err *err)
 {
     struct status *status = job->status;
     struct sd_notify *notify = &status->notify;
 
     batch_log_end(&status->log, clock_now_ms(&job->runtime.clock));
-    if (ok) {
+    if (job->planner.until_end) {
+        run_report_end(job, ok, err);
+    } else if (ok) {
         log_notice("stopped: everything is settled up to batch %" PRId64,
                    job->runtime.identity->settled);
     }

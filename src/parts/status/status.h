@@ -45,7 +45,7 @@ void status_settled(struct job *job, const struct ledger_settlement *row);
 void status_log(const struct job *job);
 
 /* The end, as it will be told to the caller: `err` is looked at when not ok. Nothing is told of how
- * the job's parts end after that. */
-void status_ended(struct job *job, bool ok, const struct err *err);
+ * the job's parts end after that. With --until-end, ERR_FORCED gains words on what is left. */
+void status_ended(struct job *job, bool ok, struct err *err);
 
 #endif

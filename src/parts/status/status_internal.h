@@ -7,6 +7,7 @@
 #include "parts/status/http.h"
 #include "parts/status/input_ages.h"
 #include "parts/status/input_lag.h"
+#include "parts/status/run_progress.h"
 #include "parts/status/sd_notify.h"
 
 enum { TROUBLE_TEXT_SIZE = 512 };
@@ -27,12 +28,20 @@ struct standstill {
     bool slowness_told;               /* the log says that the outputs are slow */
 };
 
+/* A run with --until-end. Times are of the job's clock. */
+struct run_report {
+    struct run_progress settled; /* records and offsets */
+    int64_t set_aside_before;    /* the ledger's total; −1 = unknown */
+    int64_t began_ms, shown_ms, logged_ms;
+};
+
 struct status {
     bool ready;   /* settings and ledger are good */
     bool started; /* so are brokers and topics */
     struct sd_notify notify;
     struct http *http; /* NULL = not wanted */
     struct batch_log log;
+    struct run_report run;
     struct session_pace pace;
     struct input_lag lag;
     struct input_ages ages;
@@ -67,5 +76,16 @@ void trouble_watch(const struct job *job);
 
 /* Logs that brokers take nothing, or little. Call it in each turn of the loop. */
 void trouble_log(struct job *job);
+
+/* ── run_report.c: what a run with --until-end tells of itself ───────────────────────────────── */
+
+/* Batches begin. */
+void run_report_begin(struct job *job);
+
+/* Shows or logs the progress, if that is due. `acknowledged`: records of the batch under way. */
+void run_report_step(struct job *job, int64_t acknowledged);
+
+/* As status_ended. */
+void run_report_end(struct job *job, bool ok, struct err *err);
 
 #endif

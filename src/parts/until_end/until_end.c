@@ -33,8 +33,10 @@ bool until_end_set(struct planner *planner, struct err *err)
                 .topic = mem_text(input->topic), .partition = input->partition};
         }
     }
-    return runtime_list_offsets(planner->runtime, SIDE_INPUTS, plan_ends_kind(planner),
-                                planner->goals, planner->goal_count, err);
+    planner->has_goals =
+        runtime_list_offsets(planner->runtime, SIDE_INPUTS, plan_ends_kind(planner), planner->goals,
+                             planner->goal_count, err);
+    return planner->has_goals;
 }
 
 /* Several processes share the job: have they done the rest? Their offsets are the group's. */
@@ -67,20 +69,31 @@ static bool until_end_others_reached(struct planner *planner)
     return reached;
 }
 
-bool until_end_is_reached(struct planner *planner)
+int64_t until_end_left(const struct planner *planner)
 {
     const struct topics *topics = planner->topics;
+    int64_t left = 0;
 
+    if (!planner->has_goals) {
+        return -1;
+    }
     for (size_t i = 0; i < topics->inputs.count; i++) {
         const struct ledger_input *input = &topics->inputs.items[i];
+        const int64_t goal = until_end_goal(planner, input->topic, input->partition);
 
         if (group_assignment_state(&topics->assignment, input->topic, input->partition) ==
                 PARTITION_OWNED &&
-            input->next_offset < until_end_goal(planner, input->topic, input->partition)) {
-            return false;
+            input->next_offset < goal) {
+            left += goal - input->next_offset;
         }
     }
-    return !topics->keeper->shares_inputs || until_end_others_reached(planner);
+    return left;
+}
+
+bool until_end_is_reached(struct planner *planner)
+{
+    return until_end_left(planner) == 0 &&
+           (!planner->topics->keeper->shares_inputs || until_end_others_reached(planner));
 }
 
 void until_end_deinit(struct planner *planner)

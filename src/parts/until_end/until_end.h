@@ -11,6 +11,10 @@ void until_end_deinit(struct planner *planner); /* accepts that none were set */
 /* How far the input partition is to be read. */
 int64_t until_end_goal(const struct planner *planner, const char *topic, int32_t partition);
 
+/* The offsets up to the goals that the ledger hasn't passed, in this process' partitions; −1 = the
+ * goals aren't known. */
+int64_t until_end_left(const struct planner *planner);
+
 /* Every input has reached its goal, whichever process did the work. */
 bool until_end_is_reached(struct planner *planner);
 
