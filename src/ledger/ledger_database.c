@@ -68,7 +68,11 @@ bool ledger_database_catch_up(struct ledger *ledger, const struct ledger_catch_u
 bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch, struct err *err)
 {
     assert(ledger->in_transaction);
-    return ledger_run(ledger, err, "DELETE FROM oncesink_set_aside WHERE batch > ?1 OR retry > ?1",
+    return ledger_run(ledger, err,
+                      "DELETE FROM oncesink_set_aside WHERE batch > ?1 "
+                      "OR (retry > ?1 AND error_topic <> '')",
+                      after_batch) &&
+           ledger_run(ledger, err, "UPDATE oncesink_set_aside SET retry = 0 WHERE retry > ?",
                       after_batch) &&
            ledger_run(ledger, err, "DELETE FROM oncesink_refused_row WHERE batch > ?",
                       after_batch) &&
@@ -86,7 +90,8 @@ bool ledger_database_retried(struct ledger *ledger, int64_t after_batch, char **
     sqlite3_stmt *row = ledger_rows(
         ledger, err,
         "SELECT group_concat(' --record ' || error_topic, '') FROM (SELECT DISTINCT error_topic "
-        "FROM oncesink_set_aside WHERE batch <= ?1 AND retry > ?1) HAVING count(*) > 0",
+        "FROM oncesink_set_aside WHERE batch <= ?1 AND retry > ?1 AND error_topic <> '') "
+        "HAVING count(*) > 0",
         after_batch);
 
     return ledger_take_text(ledger, row, text_out, err);

@@ -40,7 +40,7 @@ MUST_CHECK bool ledger_database_catch_up(struct ledger *ledger, const struct led
 
 /* [txn] The job reads again what the batches after that one have read. So it meets the records
  * again that they have set aside, and none of those may be retried. The refused rows that they have
- * retried are wanted again. */
+ * retried are wanted again, and so are the records without a dead letter. */
 MUST_CHECK bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch,
                                         struct err *err);
 

@@ -11,7 +11,7 @@
 
 /* Of a row that an earlier version has refused, only the value tells its error record. */
 #define IS_OF_ERROR_ROW                                                                            \
-    "((batch = ?1 AND error_position = ?2) OR "                                                    \
+    "((batch = ?1 AND error_position = ?2 AND error_topic <> '') OR "                              \
     "(batch = ?1 AND error_position IS NULL AND value = CAST(?3 AS TEXT)))"
 
 /* Release 0.3 couldn't retry a row, so a person may have sent its record again. Such a row is
@@ -158,7 +158,9 @@ bool ledger_refused_put(struct ledger *ledger, const struct batch *batch,
     for (size_t i = 0; ok && i < count; i++) {
         ok = refused_insert(ledger, batch->number, &rows[i], outputs + (int64_t)i, wall_ms, err);
     }
-    return ok && outbox_extend(ledger, batch, rows, count, wall_ms, err) &&
+    return ok &&
+           (batch->definition.on_bad_record == ON_BAD_RECORD_KEEP ||
+            outbox_extend(ledger, batch, rows, count, wall_ms, err)) &&
            ledger_run(ledger, err,
                       "UPDATE oncesink_ledger SET total_set_aside = total_set_aside + ?",
                       (int64_t)count) &&

@@ -17,7 +17,7 @@ struct ledger_row_origin {
     char *topic; /* of its record; NULL = unknown */
     int32_t partition;
     int64_t offset;
-    char *error_topic;
+    char *error_topic; /* "" = the row has no dead letter */
     /* Of a member's row: index into the definition's inputs, also without `topic`. */
     uint32_t input;
 };
@@ -40,7 +40,7 @@ struct ledger_refused_row {
 void *ledger_refused_pack(const struct ledger_refused_row *row, size_t *size_out);
 
 /* [txn] These rows of the staged batch are left out. Its outbox gets a record for each, behind the
- * others. */
+ * others, unless on.bad.record is keep. */
 MUST_CHECK bool ledger_refused_put(struct ledger *ledger, const struct batch *batch,
                                    const struct ledger_refused_row *rows, size_t count,
                                    int64_t wall_ms, struct err *err);

@@ -42,6 +42,15 @@ bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out, struct
     return ledger_ask(ledger, batch_out, err, "SELECT unsure_until FROM oncesink_database");
 }
 
+bool ledger_retry_count_unsent(struct ledger *ledger, int64_t after_batch, int64_t *count_out,
+                               struct err *err)
+{
+    return ledger_ask(ledger, count_out, err,
+                      "SELECT count(*) FROM oncesink_set_aside_records "
+                      "WHERE error_topic = '' AND batch > ?",
+                      after_batch);
+}
+
 /* NULL has no bytes, and an empty blob no address. */
 static const void *take_blob(sqlite3_stmt *row, int column, int64_t *size_out)
 {

@@ -4,9 +4,9 @@
  *     kept ─ledger_retry_want→ wanted ─ledger_retry_done→ done, by that batch
  *
  * What fails again is set aside again, and gets a row of its own. A row that is done loses its
- * record's bytes when that batch is settled, and stays: so no record is taken from its error topic
- * that was done. The records of refused rows (ledger_refused.h) join them once they are wanted.
- * Main thread. */
+ * record's bytes when that batch is settled, if a dead letter has them. The row stays: so no record
+ * is taken from its error topic that was done. The records of refused rows (ledger_refused.h) join
+ * them once they are wanted. Main thread. */
 #ifndef LEDGER_RETRY_H
 #define LEDGER_RETRY_H
 
@@ -28,6 +28,11 @@ MUST_CHECK bool ledger_retry_want(struct ledger *ledger, const struct ledger_rec
  * it again (D5, the state beside the offsets). 0 = there are no such batches. */
 MUST_CHECK bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out,
                                           struct err *err);
+
+/* Counts the records and rows that the batches after this one have set aside without a dead letter,
+ * and that still wait. */
+MUST_CHECK bool ledger_retry_count_unsent(struct ledger *ledger, int64_t after_batch,
+                                          int64_t *count_out, struct err *err);
 
 enum { LEDGER_RETRY_WANTED = 0 }; /* in place of the batch that retries them: none has yet */
 

@@ -93,10 +93,10 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
     struct batch_run *run = table_run->run;
     struct input_record *input = &run->records->items[record];
     const char *topic =
-        run->batch->definition.inputs[run->batch->ranges[input->range].input].error_topic;
+        definition_error_topic(&run->batch->definition, run->batch->ranges[input->range].input);
     const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
 
-    if (why != NULL) {
+    if (topic[0] != '\0' && why != NULL) {
         return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
                        why);
     }

@@ -235,7 +235,7 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
     if (config->on_bad_record != ON_BAD_RECORD_STOP &&
         (config->table.exclude != NULL || config->table.include != NULL)) {
         log_notice("a record that is set aside keeps its excluded fields, in the job's own tables "
-                   "and in the dead-letter topic");
+                   "and in any dead letter");
     }
     *table_out = table;
     return true;

@@ -7,8 +7,8 @@
  *                                                        deleted ◄─ written ─ wanted
  *
  * An entry is added with its batch (M1, one transaction), and becomes `kept` in a later transaction
- * (M5, acknowledge). An entry in the state `skip` has no record: it only says that a person wants
- * the record at that offset skipped. Main thread. */
+ * (M5, acknowledge), or at once with on.bad.record = keep. An entry in the state `skip` has no
+ * record: it only says that a person wants the record at that offset skipped. Main thread. */
 #ifndef POSTGRES_ASIDE_H
 #define POSTGRES_ASIDE_H
 

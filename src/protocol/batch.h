@@ -25,7 +25,9 @@ enum provenance_kind { PROVENANCE_HEADERS, PROVENANCE_POSITIONS, PROVENANCE_NONE
 enum partitioner { PARTITIONER_SAME, PARTITIONER_KEY };
 enum isolation { ISOLATION_READ_COMMITTED, ISOLATION_READ_UNCOMMITTED };
 enum on_data_loss { ON_DATA_LOSS_STOP, ON_DATA_LOSS_CONTINUE };
-enum on_bad_record { ON_BAD_RECORD_STOP, ON_BAD_RECORD_SET_ASIDE };
+/* KEEP sets a record aside, too, but sends no dead letter. A stored definition has SET_ASIDE for
+ * both: recovery takes this policy from the settings (R0, the stored definition). */
+enum on_bad_record { ON_BAD_RECORD_STOP, ON_BAD_RECORD_SET_ASIDE, ON_BAD_RECORD_KEEP };
 
 /* In definition_input.output: the records go where the user's SQL sends them. */
 #define DEFINITION_SQL UINT32_MAX
@@ -82,6 +84,9 @@ void definition_take_outputs(struct definition *definition, const struct definit
 
 /* Of the inputs' names, in their order. */
 uint32_t definition_hash_inputs(const struct definition *definition);
+
+/* Where the input's dead letters go; "" = there are none (on.bad.record = keep). */
+const char *definition_error_topic(const struct definition *definition, size_t input);
 
 /* Index of the topic, or -1. */
 int definition_find_input(const struct definition *definition, const char *topic);

@@ -30,6 +30,7 @@ struct batch_run {
     const int32_t *partitions;  /* how many each input has; NULL = those of the ranges */
     bool is_retry;              /* the records were set aside earlier */
     struct later_events *later; /* of a retry (table/later_events.h); else NULL */
+    bool can_keep;              /* messages may advise on.bad.record = keep */
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
     int64_t memory_max;         /* bytes that SQLite may have meanwhile; 0 = no limit */

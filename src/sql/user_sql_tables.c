@@ -397,7 +397,8 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
         return refuse(table, "set_aside: the reason of '%s'[%d] offset %lld is NULL", topic,
                       partition, (long long)offset);
     }
-    if (!output_check_topic(
+    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP &&
+        !output_check_topic(
             table, "set_aside",
             run->batch->definition.inputs[run->batch->ranges[range].input].error_topic)) {
         return SQLITE_ERROR;

@@ -136,7 +136,7 @@ run_it() {
     sed -n 's/^#| //p' <<<"$output" >own.sql
     run_it --try -X output.table=shops
     [ "$status" -eq 77 ]
-    [[ $complaints == *"line 3 of the sample doesn't fit the table (city: missing; the record has no fields): change the table, or set on.bad.record=set-aside" ]]
+    [[ $complaints == *"line 3 of the sample doesn't fit the table (city: missing; the record has no fields): change the table, or set on.bad.record=keep (or set-aside, with a dead-letter topic)" ]]
     run_it --try -X output.table=shops -X on.bad.record=set-aside
     [[ ${lines[0]} == *'"topic":"orders_error"'*'city: missing'* ]]
     [ "${lines[1]}" = '{"table":"shops","is":{"id":1,"city":"Oslo"}}' ]

@@ -333,7 +333,8 @@ static bool restart_job(struct survey *survey, struct err *err)
     if (ok) {
         tell_ledger(&it);
         tell_inputs_and_tables(&it);
-        ok = tell_outputs(survey, err) && (!survey->line.yes || begin_anew(&it, err));
+        ok = tell_outputs(survey, err) && (it.is_lost || survey_tell_unsent(survey, 0, err)) &&
+             (!survey->line.yes || begin_anew(&it, err));
     }
     filled_tables_deinit(&it.tables);
     return ok;

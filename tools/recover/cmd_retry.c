@@ -136,8 +136,15 @@ static bool want_kept(const struct retrying *it, const struct ledger_record *whi
 static bool refuse_offset(const struct config *config, const struct command_line_offset *given,
                           struct err *err)
 {
-    char *errors = config_topic_name(config->error_topic, given->topic);
+    char *errors;
 
+    if (config->on_bad_record == ON_BAD_RECORD_KEEP) {
+        return err_set(
+            err, ERR_USAGE, 0,
+            "the ledger's view set_aside_records has no record of '%s' there that could be retried",
+            given->topic);
+    }
+    errors = config_topic_name(config->error_topic, given->topic);
     err_set(err, ERR_USAGE, 0,
             "the ledger has no record of '%s' there that was set aside and hasn't been put through "
             "the SQL again. If it is older than those that the ledger keeps, name its place in the "

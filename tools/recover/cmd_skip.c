@@ -93,8 +93,7 @@ static bool skip_row(struct survey *survey, struct err *err)
         }
     }
     answer_add(&survey->answer,
-               "Row %" PRId64 " of batch %" PRId64
-               " goes to its dead-letter topic if the database still "
+               "Row %" PRId64 " of batch %" PRId64 " is set aside if the database still "
                "refuses it. All other rows are written as before.",
                line->row_position, batch);
     return true;
@@ -141,8 +140,7 @@ static bool skip_record(struct survey *survey, struct err *err)
         return false;
     }
     answer_add(&survey->answer,
-               "%s[%d] offset %" PRId64
-               " goes to its dead-letter topic if it still can't be processed. "
+               "%s[%d] offset %" PRId64 " is set aside if it still can't be processed. "
                "All other records are processed as before.",
                record->topic, (int)record->partition, record->offset);
     return true;

@@ -100,6 +100,13 @@ static void tell_what_is_lacking(const struct reconstruct *it)
                 "next start doesn't retry these, and the command retry leaves them out.\n",
                 it->unsure_until);
     }
+    if (survey->config->on_bad_record == ON_BAD_RECORD_KEEP &&
+        (it->is_lost || survey->database.verdict == ROWS_AHEAD)) {
+        fprintf(stderr,
+                "With on.bad.record = keep, only the lost ledger had the bad records from batch "
+                "%" PRId64 " on. The job doesn't read them again, and can't retry them.\n",
+                it->is_lost ? 1 : ledger_identity(survey->ledger)->settled + 1);
+    }
     if (survey->read_tables == NULL) {
         return;
     }

@@ -120,8 +120,7 @@ bool shared_skip(struct survey *survey, struct err *err)
                        given->topic, (int)given->partition, given->offset, row->next_offset);
     }
     answer_add(&survey->answer,
-               "%s[%d] offset %" PRId64
-               " goes to oncesink_set_aside and its dead-letter topic if it "
+               "%s[%d] offset %" PRId64 " is set aside if it "
                "still can't be processed. All other records are processed as before.",
                given->topic, (int)given->partition, given->offset);
     return !survey->line.yes ||

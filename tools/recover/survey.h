@@ -129,6 +129,9 @@ MUST_CHECK bool survey_ask_shared(struct survey *survey, struct err *err);
 /* Sets database.fills_only_database and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 
+/* Warns that the ledger deletes what later batches have set aside without a dead letter. */
+MUST_CHECK bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *err);
+
 /* Warns of what going back behind that batch doesn't bring again. */
 MUST_CHECK bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err *err);
 

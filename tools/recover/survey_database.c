@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "ledger/ledger_database.h"
+#include "ledger/ledger_retry.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
 
@@ -66,6 +67,21 @@ bool survey_ask_sql(struct survey *survey, struct err *err)
     return ok;
 }
 
+bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *err)
+{
+    int64_t count = 0;
+    bool ok = ledger_retry_count_unsent(survey->ledger, after_batch, &count, err);
+
+    if (count > 0) {
+        fprintf(stderr,
+                "This deletes bad records that no dead-letter topic has: %" PRId64
+                " of the view set_aside_records. Only those come back that the job reads again. To "
+                "save them, make a backup first.\n",
+                count);
+    }
+    return ok;
+}
+
 bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err *err)
 {
     char *records = NULL;
@@ -78,7 +94,7 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
                 advice_command("retry").text, records);
     }
     free(records);
-    return ok;
+    return ok && survey_tell_unsent(survey, after_batch, err);
 }
 
 bool survey_check_database(const struct survey *survey, struct err *err)

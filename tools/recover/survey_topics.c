@@ -66,7 +66,9 @@ static void add_topics(struct survey *survey, bool errors)
         const char *topic = config->input_topics.items[i];
 
         add_topic(survey, SIDE_INPUTS, mem_text(topic));
-        add_topic(survey, SIDE_OUTPUTS, config_topic_name(config->output_topic, topic));
+        if (config->on_bad_record != ON_BAD_RECORD_KEEP) { /* else the job has no output topic */
+            add_topic(survey, SIDE_OUTPUTS, config_topic_name(config->output_topic, topic));
+        }
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
         add_error_topic(

@@ -324,17 +324,22 @@ bool create_refuse(const struct config *config, const struct topic_sides *metada
 {
     const struct topic_info *info = topic_sides_find(metadata, SIDE_OUTPUTS, topic);
     struct origin origin = create_origin(config, metadata, topic);
+    bool can_keep = origin.is_for_errors && config->output_table != NULL &&
+                    config->on_bad_record != ON_BAD_RECORD_KEEP;
     char *command;
 
     if (info != NULL && info->is_hidden) {
-        return topic_metadata_refuse_hidden(topic, err);
+        topic_metadata_refuse_hidden(topic, err);
+        return can_keep &&
+               err_wrap(err, "without on.bad.record=keep, the job needs a dead-letter topic");
     }
     command = config_tools_partitions(config, SIDE_OUTPUTS, topic, 0,
                                       origin.partitions > 0 ? origin.partitions : 1);
     err_set(err, ERR_DECISION, 0,
             "the %s '%s' isn't there: create it (%s), let output.create.topics=true do it, or fix "
-            "the name",
-            origin.is_for_errors ? "dead-letter topic" : "output topic", topic, command);
+            "the name%s",
+            origin.is_for_errors ? "dead-letter topic" : "output topic", topic, command,
+            can_keep ? ". With on.bad.record=keep the job needs none" : "");
     free(command);
     return err_about(err, topic);
 }

@@ -58,8 +58,10 @@ bool database_entries_put(struct database *database, struct database_refused *re
     const struct batch_run *run = stage_last_run(database->job);
     const char *job = database->job->runtime.config->job_name;
     struct postgres *postgres = database->postgres;
-    /* A failed retry gets no second dead letter: store it as `kept`. */
-    const char *state = run->is_retry ? "kept" : "unsent";
+    /* A failed retry gets no second dead letter. */
+    bool sends =
+        !run->is_retry && database->job->runtime.config->on_bad_record != ON_BAD_RECORD_KEEP;
+    const char *state = sends ? "unsent" : "kept";
     size_t count;
     const int64_t *ids = stage_retried(database->job, &count);
     bool ok = count == 0 || postgres_aside_delete_wanted(postgres, job, ids, count, err);

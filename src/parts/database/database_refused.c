@@ -86,7 +86,7 @@ static struct ledger_row_origin refused_earlier_origin(const struct definition *
         .topic = earlier->topic == NULL ? NULL : mem_text(earlier->topic),
         .partition = earlier->partition,
         .offset = earlier->offset,
-        .error_topic = mem_text(definition->inputs[input].error_topic),
+        .error_topic = mem_text(definition_error_topic(definition, input)),
         .input = earlier->input,
     };
 }
@@ -104,7 +104,7 @@ static struct ledger_row_origin refused_line_origin(const struct definition *def
         .topic = rows_have_op_column(table) ? mem_text(input->topic) : NULL,
         .partition = origin.partition,
         .offset = origin.offset,
-        .error_topic = mem_text(input->error_topic),
+        .error_topic = mem_text(definition_error_topic(definition, index)),
         .input = index,
     };
 }
@@ -196,7 +196,7 @@ static bool refused_may_go(const struct database_refused *refused,
                                          .partition = row->origin.partition,
                                          .offset = row->origin.offset};
 
-    if (active->plan.definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE || refused->is_retry) {
+    if (active->plan.definition.on_bad_record != ON_BAD_RECORD_STOP || refused->is_retry) {
         *may_out = true;
         return true;
     }
@@ -217,8 +217,10 @@ static bool refused_may_go(const struct database_refused *refused,
 static char *refused_advice(const struct database_refused *refused,
                             const struct ledger_refused_row *row)
 {
-    static const char SET_ASIDE[] = ", or set on.bad.record=set-aside, then start again";
+    static const char FORMAT[] = ", or set %s, then start again; or set this one aside: %s";
     const struct job *job = refused->job;
+    const char *policy =
+        pipeline_advise_policy(pipeline_can_keep(job->runtime.config, job->pipeline));
 
     if (job->active.complete) {
         return mem_text(", then start again");
@@ -226,19 +228,19 @@ static char *refused_advice(const struct database_refused *refused,
     if (refused->is_member) {
         const struct ledger_record origin = database_refused_origin(refused, row);
 
-        return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+        return mem_print(FORMAT, policy,
                          advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
                                         origin.topic, (int)origin.partition, origin.offset)
                              .text);
     }
     if (refused_is_record(refused, row)) {
-        return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+        return mem_print(FORMAT, policy,
                          advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
                                         row->origin.topic, (int)row->origin.partition,
                                         row->origin.offset)
                              .text);
     }
-    return mem_print("%s; or set this one aside: %s", SET_ASIDE,
+    return mem_print(FORMAT, policy,
                      advice_command("skip --row %" PRId64 ":%zu --reason refused",
                                     job->active.plan.number, row->position)
                          .text);
@@ -447,20 +449,22 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     struct outbox *outbox = &job->active.outbox;
     struct storing storing = {.refused = refused, .wall_ms = clock_wall_ms(&job->runtime.clock)};
     struct reloaded reloaded = {0};
+    bool sends = job->active.plan.definition.on_bad_record != ON_BAD_RECORD_KEEP;
     bool are_found;
     bool ok;
 
     if (refused->count == 0) {
         return true;
     }
-    ok = refused_find_records(refused, &reloaded, err) && refused_choose_partitions(refused, err) &&
+    ok = refused_find_records(refused, &reloaded, err) &&
+         (!sends || refused_choose_partitions(refused, err)) &&
          runtime_transaction(&job->runtime, refused_put, &storing, err);
     records_deinit(&reloaded.records);
     batch_deinit(&reloaded.from);
     if (!ok) {
         return false;
     }
-    for (size_t i = 0; i < refused->count; i++) {
+    for (size_t i = 0; sends && i < refused->count; i++) {
         ledger_refused_error_record(&refused->rows[i], storing.wall_ms, outbox);
     }
     are_found = outbox_find_outputs(outbox, &job->topics.outputs);

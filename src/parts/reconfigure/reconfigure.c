@@ -64,14 +64,12 @@ bool reconfigure_apply_policies(struct job *job, struct err *err)
     struct runtime *runtime = &job->runtime;
     struct definition *definition = &job->active.plan.definition;
     const struct config *config = runtime->config;
+    const struct definition planned = *definition;
 
-    if (definition->on_bad_record == config->on_bad_record &&
-        definition->on_data_loss == config->on_data_loss) {
-        return true;
-    }
     definition->on_bad_record = config->on_bad_record;
     definition->on_data_loss = config->on_data_loss;
-    return runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
+    return definition_same(&planned, definition) ||
+           runtime_event(runtime, EVENT_RECOVERY, job->active.plan.number, err,
                          "batch %" PRId64 " goes on with on.bad.record and on.data.loss of today",
                          job->active.plan.number);
 }

@@ -124,13 +124,13 @@ char *bad_records_name(const struct batch_run *run, size_t record)
 
 char *bad_records_advice(const struct batch_run *run, size_t record)
 {
-    static const char SET_ASIDE[] = "or set on.bad.record=set-aside";
+    const char *policy = pipeline_advise_policy(run->can_keep);
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
 
     return run->lines != NULL
-               ? mem_text(SET_ASIDE)
-               : mem_print("%s, then start again; or set this one aside: %s", SET_ASIDE,
+               ? mem_print("or set %s", policy)
+               : mem_print("or set %s, then start again; or set this one aside: %s", policy,
                            advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
                                           run->batch->definition.inputs[range->input].topic,
                                           (int)range->partition, input->offset)
@@ -147,7 +147,7 @@ static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *
                                      .partition = range->partition,
                                      .offset = input->offset};
 
-    *allowed_out = run->batch->definition.on_bad_record == ON_BAD_RECORD_SET_ASIDE;
+    *allowed_out = run->batch->definition.on_bad_record != ON_BAD_RECORD_STOP;
     return *allowed_out || ledger_is_skipped(ledger, &id, allowed_out, err);
 }
 

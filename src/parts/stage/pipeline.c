@@ -73,7 +73,7 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
     return text;
 }
 
-static bool pipeline_check_database(const struct config *config, const char *file,
+static bool pipeline_check_settings(const struct config *config, const char *file,
                                     const struct pipeline *pipeline, struct err *err)
 {
     const struct rows *shape = pipeline_shape(pipeline);
@@ -87,6 +87,12 @@ static bool pipeline_check_database(const struct config *config, const char *fil
                        "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
                        "(COLUMN, …), or leave the setting out",
                        file);
+    }
+    if (config->on_bad_record == ON_BAD_RECORD_KEEP && !pipeline_can_keep(config, pipeline)) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: on.bad.record = keep is for jobs that fill only tables, and this SQL "
+                       "%s: use set-aside",
+                       file, pipeline_sends(pipeline) ? "inserts into output" : "fills none");
     }
     return true;
 }
@@ -126,7 +132,7 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
                      source.file);
     }
     ok = ok && pipeline_compile(config, &source, ledger, wall_ms, pipeline_out, err);
-    if (ok && !pipeline_check_database(config, source.file, *pipeline_out, err)) {
+    if (ok && !pipeline_check_settings(config, source.file, *pipeline_out, err)) {
         pipeline_close(*pipeline_out);
         *pipeline_out = NULL;
         ok = false;
@@ -155,6 +161,18 @@ bool pipeline_is_for_database(const struct pipeline *pipeline)
 bool pipeline_sends(const struct pipeline *pipeline)
 {
     return pipeline->sql != NULL && user_sql_sends(pipeline->sql);
+}
+
+/* A member's ledger may be lost at any time. */
+bool pipeline_can_keep(const struct config *config, const struct pipeline *pipeline)
+{
+    return !pipeline_sends(pipeline) && (!config->group_share || config->database != NULL);
+}
+
+const char *pipeline_advise_policy(bool can_keep)
+{
+    return can_keep ? "on.bad.record=keep (or set-aside, with a dead-letter topic)"
+                    : "on.bad.record=set-aside";
 }
 
 const struct rows *pipeline_shape(const struct pipeline *pipeline)
@@ -192,13 +210,13 @@ struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_
 }
 
 /* A record that is set aside goes to its dead-letter topic as it is, with the reason. A sample's
- * record shows what the pipeline saw. */
+ * record shows what the pipeline saw, also with on.bad.record = keep. */
 static void add_error_records(const struct batch_run *run)
 {
     const struct batch *batch = run->batch;
 
     for (size_t i = 0; i < run->aside_count; i++) {
-        const struct input_record *input = records_make_whole(run->records, run->asides[i].record);
+        const struct input_record *input = &run->records->items[run->asides[i].record];
         const struct range *range = &batch->ranges[input->range];
         const struct definition_input *from = &batch->definition.inputs[range->input];
         const struct raw_bytes raw = records_raw(run->records, input);
@@ -210,7 +228,8 @@ static void add_error_records(const struct batch_run *run)
             .timestamp_ms = input->timestamp_ms,
             .offset = input->offset,
             .range = input->range,
-            .topic = outbox_topic(run->outbox, from->error_topic),
+            .topic =
+                outbox_topic(run->outbox, definition_error_topic(&batch->definition, range->input)),
             .partition = range->partition,
             .same = OUTBOX_KEY | OUTBOX_VALUE,
             .reason = run->asides[i].reason,
@@ -251,12 +270,18 @@ bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct e
 bool pipeline_run(const struct config *config, struct ledger *ledger, struct pipeline *pipeline,
                   struct batch_run *run, struct err *err)
 {
+    run->can_keep = pipeline_can_keep(config, pipeline);
     if (!bad_records_leave_unreadable(config, ledger, run, err) ||
         !pipeline_process(pipeline, run, err) ||
         !table_check_run(ledger, pipeline->table, run, err)) {
         return false;
     }
     warn_of_framing(run);
-    add_error_records(run);
+    for (size_t i = 0; i < run->aside_count; i++) {
+        (void)records_make_whole(run->records, run->asides[i].record);
+    }
+    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || run->lines != NULL) {
+        add_error_records(run);
+    }
     return true;
 }

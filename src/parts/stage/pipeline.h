@@ -35,6 +35,12 @@ bool pipeline_is_for_database(const struct pipeline *pipeline);
 /* Its SQL inserts into `output`. */
 bool pipeline_sends(const struct pipeline *pipeline);
 
+/* The job fills only tables, and has a lasting place for bad records: on.bad.record may be keep. */
+bool pipeline_can_keep(const struct config *config, const struct pipeline *pipeline);
+
+/* For a message: the setting with which a job goes on after a bad record. */
+const char *pipeline_advise_policy(bool can_keep);
+
 /* The database's tables that its SQL inserts into, without rows. */
 const struct rows *pipeline_shape(const struct pipeline *pipeline);
 

@@ -19,8 +19,10 @@
  * With a backlog the next batch is begun while one is delivered (stage_next.c). */
 #include "parts/stage/stage_internal.h"
 
+#include "base/advice.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
 #include "base/wait.h"
@@ -233,18 +235,21 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
     const struct batch_run *run = &staging->run;
-    size_t first = run->outbox->count - run->aside_count; /* the error records come last */
     int64_t wall_ms = clock_wall_ms(&job->runtime.clock);
     bool ok = true;
 
     for (size_t i = 0; ok && i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
         const struct ledger_record record = stage_ledger_record(run->batch, run->records, input);
-        const struct outbox_record *error = &run->outbox->items[first + i];
+        const char *topic =
+            definition_error_topic(&run->batch->definition, run->batch->ranges[input->range].input);
+        int32_t partition = 0;
 
+        if (topic[0] != '\0') { /* the dead letters come last */
+            partition = run->outbox->items[run->outbox->count - run->aside_count + i].partition;
+        }
         ok = ledger_set_aside(job->runtime.ledger, job->active.plan.number, &record,
-                              run->asides[i].reason, run->outbox->topics[error->topic],
-                              error->partition, wall_ms, err);
+                              run->asides[i].reason, topic, partition, wall_ms, err);
     }
     return ok;
 }
@@ -492,11 +497,34 @@ void stage_stored(struct job *job)
     job->staging = NULL;
 }
 
+/* Once in a process: no dead-letter topic shows that there are bad records. */
+static void staging_warn_of_kept(const struct staging *staging)
+{
+    static bool is_said;
+    const struct config *config = staging->job->runtime.config;
+    const struct batch_run *run = &staging->run;
+    char *name;
+
+    if (is_said || config->on_bad_record != ON_BAD_RECORD_KEEP || run->aside_count == 0) {
+        return;
+    }
+    name = bad_records_name(run, run->asides[0].record);
+    log_warning(
+        "%s is set aside (%s). The %s has it, and all further bad records. To try them again: %s",
+        name, run->asides[0].reason,
+        config_shares_database(config) ? "table oncesink_set_aside"
+                                       : "ledger's view set_aside_records",
+        advice_command("retry").text);
+    free(name);
+    is_said = true;
+}
+
 static void staging_finish(struct staging *staging)
 {
     struct job *job = staging->job;
 
     staging_note_reached(staging);
+    staging_warn_of_kept(staging);
     retry_tell(staging->retry);
     if (staging->runs_pipeline) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);

@@ -279,7 +279,9 @@ bool stage_plan_retry(struct job *job, const struct retry_source *source, struct
                               .count_max = (size_t)split.records_max};
 
     definition_copy(&job->topics.definition, &retry->from.definition);
-    retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
+    if (retry->from.definition.on_bad_record == ON_BAD_RECORD_STOP) {
+        retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE;
+    }
     if (!loading_run(&loading, job, source, err)) {
         rows_deinit(&loading.rows);
         records_deinit(&records);

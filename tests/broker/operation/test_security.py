@@ -553,6 +553,21 @@ def test_without_describe_configs_it_works_and_says_what_it_cannot_see(at, new_j
     job.assert_exactly_once(COUNT)
 
 
+def test_a_job_that_keeps_its_bad_records_needs_only_to_read(at, new_job):
+    job = new_job(settings={"output.table": "t", "output.create.tables": "true", "on.bad.record": "keep"})
+    service = job.service
+    at("acls", user=job.name, acls=[["group", job.name, "read"], *(["topic", topic, "read"] for topic in job.inputs)])
+    assert service.run("--until-end", "-X", "on.bad.record=set-aside") == 77
+    assert "on.bad.record=keep" in service.log(), service.log_tail()
+    assert service.run("--until-end", failpoint="stage-after-commit:kill") == -signal.SIGKILL, service.log_tail()
+    for command in ["retry", "--yes"], ["restart-from-beginning", "--yes"], ["status"]:
+        assert service.run("--until-end") == 0, service.log_tail()
+        assert len(service.rows("SELECT * FROM set_aside_records")) == COUNT     # none is JSON
+        answer = recover(command[0], service.file, *command[1:])
+        assert answer.code == 0, answer
+    assert subprocess.run([program(), "--check=brokers", service.file], timeout=120).returncode == 0
+
+
 def manuals_rights(job, blocks):
     """The commands of oncesinkd(8) for the job `orders`, for this job."""
     found = []

@@ -155,7 +155,7 @@ def test_a_refused_row_stops_the_job_until_a_person_decides(new_table, database)
     case = new_table("a int")
     case.feed((None, {"a": 1}), (None, {"a": "x"}), (None, {"a": "y"}))
     case.until_end(77)
-    assert "invalid input syntax" in case.service.log() and "on.bad.record=set-aside" in case.service.log()
+    assert "invalid input syntax" in case.service.log() and "on.bad.record=keep" in case.service.log()
     assert database.rows("SELECT * FROM t") == []
     case.service.settings.update(SET_ASIDE)
     case.until_end()
