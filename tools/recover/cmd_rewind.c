@@ -259,8 +259,14 @@ bool run_rewind(struct survey *survey, struct err *err)
     }
     survey_keep(survey, SIDE_INPUTS, is_read, NULL);
     if (!check_topics(survey, err) || !choose_targets(survey, err) ||
-        !limit_targets(survey, &offsets, err) ||
-        (inputs->count > 0 && survey->line.yes && !put_targets(survey, err))) {
+        !limit_targets(survey, &offsets, err)) {
+        return false;
+    }
+    if (inputs->count > 0 && survey->database.fills_only_database && !survey->line.to_cut &&
+        !survey_tell_unsent(survey, survey->line.to_batch - 1, err)) {
+        return false;
+    }
+    if (inputs->count > 0 && survey->line.yes && !put_targets(survey, err)) {
         return false;
     }
     if (inputs->count == 0) {

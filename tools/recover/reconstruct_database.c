@@ -131,7 +131,8 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     int64_t last = reconstruct_last_batch(it);
 
     if (!survey_follow_database(survey, err) || !find_unsure(it, err) ||
-        !(it->is_lost ? find_old_tables(survey, err) : survey_tell_retried(survey, found, err))) {
+        !(it->is_lost ? find_old_tables(survey, err) : survey_tell_retried(survey, found, err)) ||
+        (!it->is_lost && !survey_tell_unsent(survey, found, err))) {
         return false;
     }
     tell_what_is_lacking(it);

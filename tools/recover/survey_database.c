@@ -94,7 +94,7 @@ bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err 
                 advice_command("retry").text, records);
     }
     free(records);
-    return ok && survey_tell_unsent(survey, after_batch, err);
+    return ok;
 }
 
 bool survey_check_database(const struct survey *survey, struct err *err)
