@@ -8,10 +8,10 @@ target_link_libraries(oncesink-recover PRIVATE oncesink)
 # Tests look at its parts, too.
 file(GLOB simulate_sources CONFIGURE_DEPENDS simulate/*.c)
 list(FILTER simulate_sources EXCLUDE REGEX "/main\\.c$")
-add_library(simulate OBJECT ${simulate_sources})
+add_library(simulate OBJECT ${simulate_sources} commands.c)
 target_include_directories(simulate PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(simulate PUBLIC oncesink)
-add_executable(oncesink-simulate simulate/main.c commands.c)
+add_executable(oncesink-simulate simulate/main.c)
 target_link_libraries(oncesink-simulate PRIVATE simulate)
 
 install(TARGETS oncesink-recover oncesink-simulate RUNTIME DESTINATION bin)

@@ -1,8 +1,10 @@
 #include "base/nearest.h"
 
+#include <argp.h>
 #include <assert.h>
 #include <ctype.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -36,6 +38,16 @@ static size_t distance(const char *a, const char *b)
         }
     }
     return row[width];
+}
+
+/* Two neighbours have changed places, and all else is the same. That is one typing error. */
+static bool is_swapped(const char *a, const char *b)
+{
+    while (*a != '\0' && *a == *b) {
+        a++;
+        b++;
+    }
+    return *a != '\0' && *b != '\0' && a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0;
 }
 
 /* ---- words ---- */
@@ -104,6 +116,11 @@ struct nearest nearest_to(const char *wanted)
     return (struct nearest){.wanted = wanted, .distance = (size > 9 ? size / 3 : 3) + 1};
 }
 
+struct nearest nearest_to_word(const char *wanted)
+{
+    return (struct nearest){.wanted = wanted, .distance = (strlen(wanted) + 1) / 3 + 1};
+}
+
 void nearest_try(struct nearest *nearest, const char *name)
 {
     size_t away;
@@ -112,10 +129,34 @@ void nearest_try(struct nearest *nearest, const char *name)
         return;
     }
     if (!has_words(name, nearest->wanted, &away)) {
-        away = distance(nearest->wanted, name);
+        away = is_swapped(nearest->wanted, name) ? 1 : distance(nearest->wanted, name);
     }
     if (away < nearest->distance) {
         nearest->best = name;
         nearest->distance = away;
     }
+}
+
+const char *nearest_option(const struct argp_option *options, const char *word)
+{
+    const char *begin = word + strspn(word, "-");
+    char name[NAME_MAX_BYTES + 1];
+
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(begin, "="), begin);
+
+    struct nearest nearest = nearest_to_word(name);
+
+    for (; options != NULL && options->key != 0; options++) {
+        if (options->name != NULL) {
+            nearest_try(&nearest, options->name);
+        }
+    }
+    nearest_try(&nearest, "help");
+    nearest_try(&nearest, "version");
+    /* The name is right, or cut short: something else is wrong. */
+    if (nearest.best != NULL && begin == word + 2 &&
+        strncmp(nearest.best, name, strlen(name)) == 0) {
+        return NULL;
+    }
+    return nearest.best;
 }

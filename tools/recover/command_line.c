@@ -7,6 +7,8 @@
 #include "base/text.h"
 #include "config/config.h"
 #include "config/config_time.h"
+#include "commands.h"
+#include "connect/connect.h"
 #include "recover/as_service.h"
 
 #include <argp.h>
@@ -451,7 +453,7 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
                                       .to_batch = INT64_MAX,
                                       .to_time_ms = -1,
                                       .wait_ms = (int64_t)WAIT_S * 1000};
-    argp_parse(&argp, argc, argv, 0, NULL, &parsing);
+    commands_parse(&argp, argc, argv, &parsing);
     as_service(argc, argv, line_out);
 }
 
@@ -478,11 +480,18 @@ bool command_line_finds(const char *ledger_path, struct err *err)
                    ledger_path);
 }
 
+static void print_error(const struct err *err)
+{
+    fprintf(stderr, "oncesink-recover: %s\n", err->text);
+}
+
 bool command_line_configure(const struct command_line *line, struct config *config, struct err *err)
 {
     bool ok;
 
     log_set_level(LOG_ERROR); /* the command's answer says what matters */
+    config->report = print_error;
+    config->sink_name = connect_our_name;
     ok = config_flags_read(config, line->file, &line->flags, err);
     for (size_t i = 0; ok && i < line->setting_count; i++) {
         const char *setting = line->settings[i];
@@ -547,7 +556,7 @@ char *command_line_absolute(const char *path)
 
 int command_line_failed(const struct err *err)
 {
-    fprintf(stderr, "oncesink-recover: %s\n", err->text);
+    print_error(err);
     return err_exit_code(err->kind);
 }
 
