@@ -83,5 +83,6 @@ bool config_flags_imply(struct config *config, struct err *err)
     }
     return (config->job_name != NULL || imply_names(config, err)) &&
            imply_setting(config, "output.create.tables", "true", err) &&
-           imply_setting(config, "output.create.columns", "true", err);
+           imply_setting(config, "output.create.columns", "true", err) &&
+           imply_setting(config, "on.bad.record", "keep", err);
 }

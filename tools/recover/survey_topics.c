@@ -66,7 +66,9 @@ static void add_topics(struct survey *survey, bool errors)
         const char *topic = config->input_topics.items[i];
 
         add_topic(survey, SIDE_INPUTS, mem_text(topic));
-        if (config->on_bad_record != ON_BAD_RECORD_KEEP) { /* else the job has no output topic */
+        /* A job that fills only tables may have no right to ask for that topic. */
+        if ((config->output_table == NULL || config->pipeline_sql != NULL) &&
+            config->on_bad_record != ON_BAD_RECORD_KEEP) {
             add_topic(survey, SIDE_OUTPUTS, config_topic_name(config->output_topic, topic));
         }
     }
