@@ -94,7 +94,7 @@ bool group_mark_wait(struct group_mark *mark, struct err *err)
     return true;
 }
 
-static bool group_mark_is_written(const struct group_mark *mark)
+bool group_mark_is_written(const struct group_mark *mark)
 {
     return !mark->owed && group_offsets_idle(mark->writer) && !group_offsets_occupied(mark->writer);
 }

@@ -33,6 +33,9 @@ void group_mark_write(struct group_mark *mark);
  * While consumers are in the group it is tried every 5 s. Call it often. */
 void group_mark_write_owed(struct group_mark *mark, bool at_once);
 
+/* No mark is owed, under way, or refused because of consumers in the group. */
+bool group_mark_is_written(const struct group_mark *mark);
+
 /* Idempotent mode begins: writes the first mark, and waits for it (O5, the mark before the mode). A
  * group with members refuses it. If the job was transactional so far, it waits until they have
  * left. Otherwise it goes on without the mark, also after 3 s without an answer. Nothing may be

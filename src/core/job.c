@@ -487,6 +487,9 @@ static bool loop(struct job *job, struct err *err)
             return false;
         }
     }
+    /* An earlier process may have ended before its last mark. */
+    job->mark.owed |= job->topics.keeper->marks_later && job->mark.written_ms == 0 &&
+                      job->runtime.identity->settled > 0;
     return true;
 }
 
@@ -500,8 +503,10 @@ static void finish_mark(struct job *job)
     int64_t end_ms = clock_now_ms(&runtime->clock) + CLOSE_MARK_MS;
     struct err err;
 
-    while (mark->writer != NULL && !group_offsets_occupied(mark->writer) &&
-           (mark->owed || !group_offsets_idle(mark->writer)) &&
+    if (mark->writer == NULL) {
+        return;
+    }
+    while (!group_offsets_occupied(mark->writer) && !group_mark_is_written(mark) &&
            clock_now_ms(&runtime->clock) < end_ms && !stop_forced(&runtime->loop.stop)) {
         stop_serve(&runtime->loop.stop);
         status_turn(job);
@@ -513,6 +518,11 @@ static void finish_mark(struct job *job)
         if (!group_offsets_idle(mark->writer)) {
             loop_wait(&runtime->loop, JOB_STEP_MS);
         }
+    }
+    if (!group_mark_is_written(mark)) {
+        log_warning("group '%s' may lack the last offsets; the ledger has them, and the next start "
+                    "commits them",
+                    runtime->config->group_id);
     }
 }
 

@@ -15,6 +15,7 @@ from members import SHARED
 from service import SLOWNESS, Service
 
 LOSER_S_MAX = 20 * SLOWNESS
+GROUP_LAGS = "may lack the last offsets"
 MODES = ["idempotent", "transactional"]
 
 
@@ -68,6 +69,17 @@ def test_a_deleted_lock_file_stops_its_owner(new_job):
     job.assert_exactly_once(600)
 
 
+def test_a_run_without_work_commits_the_offsets_that_a_killed_one_owed(new_job, topics):
+    def committed():
+        return sum(each["offset"] for parts in topics("group_offsets", group=job.name).values() for each in parts.values())
+    job = new_job()
+    job.feed(300)
+    assert job.service.run("--until-end", failpoint="mark-before:kill") == -9
+    assert (committed(), job.service.one("SELECT sum(next_offset) FROM lag")[0]) == (0, 300)
+    assert job.service.run("--until-end") == 0
+    assert committed() == 300 and GROUP_LAGS not in job.service.log()
+
+
 def test_consumers_in_the_jobs_group_do_not_stop_an_idempotent_job(new_job, topics):
     job = new_job(settings={"http.listen": LISTEN})
     job.feed(300)
@@ -87,6 +99,11 @@ def test_consumers_in_the_jobs_group_do_not_stop_an_idempotent_job(new_job, topi
             time.sleep(0.3)
         await_told(job.service, f"consumers use the group '{job.name}'", ready=True)
         job.await_relayed(fed)
+        job.service.stop()
+        assert GROUP_LAGS in job.service.log()
+        assert job.service.run("--until-end") == 0 and GROUP_LAGS in job.service.log()
+        job.service.start()
+        await_told(job.service, f"consumers use the group '{job.name}'", ready=True)
     finally:
         consumer.terminate()
         consumer.wait()
