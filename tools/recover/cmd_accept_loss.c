@@ -90,9 +90,8 @@ static bool find_inputs(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "%s[%d] has lost its records from offset %s to %s. The job goes on without "
                    "those that it still needs.",
-                   partition->topic, (int)partition->partition,
-                   command_line_number(partition->from, from),
-                   command_line_number(partition->until - 1, until));
+                   partition->topic, (int)partition->partition, text_number(partition->from, from),
+                   text_number(partition->until - 1, until));
     }
     return true;
 }

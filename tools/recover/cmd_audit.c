@@ -130,8 +130,7 @@ static void tell_progress(struct reading *reading, const struct survey_partition
         reading->told_ms = now_ms;
         fprintf(stderr, "%s[%d], partition %zu of %zu: at offset %s of %s\n", output->topic,
                 (int)output->partition, (size_t)(output - outputs->items) + 1, outputs->count,
-                command_line_number(offset, at),
-                command_line_number(output->log[OFFSET_LOG_END], end));
+                text_number(offset, at), text_number(output->log[OFFSET_LOG_END], end));
     }
 }
 
@@ -392,12 +391,11 @@ static void print_result(const struct audit *audit, const struct result *result)
     }
     printf("batches %" PRId64 " to %" PRId64 ": %s there exactly once, with %s records\n",
            audit->first, audit->first + (int64_t)audit->count - 1,
-           result->there == (int64_t)audit->count ? "all are"
-                                                  : command_line_number(result->there, there),
-           command_line_number(result->records, records));
+           result->there == (int64_t)audit->count ? "all are" : text_number(result->there, there),
+           text_number(result->records, records));
     if (result->different > 0) {
         printf("%s differ, the first is batch %" PRId64 "\n",
-               command_line_number(result->different, number), result->first_different);
+               text_number(result->different, number), result->first_different);
     }
     if (result->database_batch >= 0) {
         printf("the database has the rows up to batch %" PRId64 ", as the ledger says\n",
@@ -406,11 +404,11 @@ static void print_result(const struct audit *audit, const struct result *result)
     if (result->untold > 0) {
         printf("%s can't be told, the last is batch %" PRId64
                ": outputs don't have all their records any more, or the records have no headers\n",
-               command_line_number(result->untold, number), result->last_untold);
+               text_number(result->untold, number), result->last_untold);
     }
     if (audit->behind > 0 && result->different == 0) {
         printf("%s records come after newer ones, as oncesink-recover replay leaves them\n",
-               command_line_number(audit->behind, number));
+               text_number(audit->behind, number));
     }
 }
 

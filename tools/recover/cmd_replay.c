@@ -147,8 +147,8 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     if (why != NULL) {
         answer_add(&replay->unsendable,
                    "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.", input->topic,
-                   (int)input->partition, command_line_number(gap->from, first),
-                   command_line_number((goes_on < gap->until ? goes_on : gap->until) - 1, last),
+                   (int)input->partition, text_number(gap->from, first),
+                   text_number((goes_on < gap->until ? goes_on : gap->until) - 1, last),
                    output->topic, (int)output->partition, why);
         gap->from = goes_on;
     }
@@ -288,7 +288,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
     answer_add(&survey->answer,
                survey->line.yes ? "%s records were sent again."
                                 : "For this, %s input records are looked through.",
-               command_line_number(survey->line.yes ? sent : replay->left, number));
+               text_number(survey->line.yes ? sent : replay->left, number));
     return true;
 }
 

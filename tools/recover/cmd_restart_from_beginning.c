@@ -176,7 +176,7 @@ static void tell_inputs_and_tables(const struct restarting *it)
         char rows[NUMBER_SIZE];
 
         answer_add(&it->survey->answer, "The table %s loses its %s rows%s.", table->name,
-                   command_line_number(table->rows, rows),
+                   text_number(table->rows, rows),
                    table->has_changed ? ", and is made anew, as its definition has changed" : "");
     }
     if (it->survey->database.found.written.batch > 0) {
@@ -219,7 +219,7 @@ static bool tell_outputs(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "The output topics keep %s %s records%s. What the job sends again is there "
                    "twice then.",
-                   is_new ? "their" : "the", command_line_number(figures.outputs, number),
+                   is_new ? "their" : "the", text_number(figures.outputs, number),
                    is_new ? "" : " that the job has sent");
     }
     return true;

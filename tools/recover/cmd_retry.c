@@ -80,7 +80,7 @@ static void tell_reason(struct retrying *it, const char *reason, int64_t count)
     char number[NUMBER_SIZE];
 
     if (it->reasons++ < REASONS_SHOWN) {
-        answer_add(&it->survey->answer, "%s: %s", command_line_number(count, number), reason);
+        answer_add(&it->survey->answer, "%s: %s", text_number(count, number), reason);
     }
 }
 
@@ -449,14 +449,14 @@ static void tell_errors(const struct retrying *it)
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (lines[i].records > 0) {
-            answer_add(&it->survey->answer, "%s: %s", command_line_number(lines[i].records, number),
+            answer_add(&it->survey->answer, "%s: %s", text_number(lines[i].records, number),
                        lines[i].what);
         }
     }
     if (it->is_full) {
         answer_add(&it->survey->answer,
                    "There are more. One call takes %s: call it again for the next ones.",
-                   command_line_number(ERRORS_MAX, number));
+                   text_number(ERRORS_MAX, number));
     }
 }
 
@@ -470,12 +470,12 @@ static void tell_retry(const struct retrying *it)
     if (records > 0) {
         answer_add(&survey->answer,
                    "The next start puts %s record%s through the SQL, before it reads others.",
-                   command_line_number(records, number), records == 1 ? "" : "s");
+                   text_number(records, number), records == 1 ? "" : "s");
     }
     if (it->rows > 0) {
         answer_add(&survey->answer,
                    "The next start retries %s refused row%s, before it reads other records.",
-                   command_line_number(it->rows, number), it->rows == 1 ? "" : "s");
+                   text_number(it->rows, number), it->rows == 1 ? "" : "s");
     }
     survey->nothing = records + it->rows == 0;
     if (survey->nothing) {

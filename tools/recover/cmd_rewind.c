@@ -277,7 +277,7 @@ bool run_rewind(struct survey *survey, struct err *err)
     } else {
         answer_add(&survey->answer,
                    "Up to %s records are sent again. What is in the outputs stays.",
-                   command_line_number(offsets, number));
+                   text_number(offsets, number));
     }
     if (inputs->count > 0 && survey->database.fills_only_database &&
         survey->line.to_batch <= survey->database.found.written.batch) {

@@ -646,8 +646,3 @@ void answer_print(const struct answer *answer, const struct command_line *line,
         printf("nothing was changed; %s\n", shown);
     }
 }
-
-const char *command_line_number(int64_t number, char text[NUMBER_SIZE])
-{
-    return text_number(number, text);
-}

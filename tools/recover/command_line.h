@@ -145,9 +145,6 @@ void answer_print(const struct answer *answer, const struct command_line *line,
 /* Frees what it owns; then it is empty. */
 void answer_reset(struct answer *answer);
 
-/* Writes 903000 as 903,000. Returns `text`. */
-const char *command_line_number(int64_t number, char text[NUMBER_SIZE]);
-
 /* ---- the commands ---- */
 
 int cmd_status(int argc, char **argv);

@@ -59,8 +59,7 @@ static void result_add_counts(struct buffer *result, const int64_t counts[DIFF_K
 
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
         if (counts[kind] > 0) {
-            strbuf_add(result, "%s%s %s", between, command_line_number(counts[kind], number),
-                       words[kind]);
+            strbuf_add(result, "%s%s %s", between, text_number(counts[kind], number), words[kind]);
             between = ", ";
         }
     }
@@ -71,8 +70,8 @@ static void result_add_rows(struct buffer *result, int64_t count, const char *wh
     char number[NUMBER_SIZE];
 
     if (count > 0) {
-        strbuf_add(result, "; %s %s %s", command_line_number(count, number),
-                   count == 1 ? "row" : "rows", what);
+        strbuf_add(result, "; %s %s %s", text_number(count, number), count == 1 ? "row" : "rows",
+                   what);
     }
 }
 
@@ -222,8 +221,7 @@ static void report_text(const struct compare *compare)
 
     for (size_t i = 0; i < diff->count; i++) {
         const struct diff_table *table = &diff->tables[i];
-        int size =
-            (int)(strlen(table->name) + 2 + strlen(command_line_number(table->rows, number)));
+        int size = (int)(strlen(table->name) + 2 + strlen(text_number(table->rows, number)));
 
         width = table->is_chosen && size > width ? size : width;
     }
@@ -234,7 +232,7 @@ static void report_text(const struct compare *compare)
 
         if (table->is_chosen) {
             strbuf_add(&line, "%s%*s  ", table->name, width - (int)strlen(table->name),
-                       table_is_judged(table) ? command_line_number(table->rows, number) : "");
+                       table_is_judged(table) ? text_number(table->rows, number) : "");
             result_add(&line, table);
             report_print(line.at);
             buffer_deinit(&line);

@@ -92,8 +92,8 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
                    (int)loss->partition, losses->moved ? "is on another cluster now, without" : how,
-                   command_line_number(loss->found_offset, from),
-                   command_line_number(loss->known_offset - 1, until), what_next);
+                   text_number(loss->found_offset, from),
+                   text_number(loss->known_offset - 1, until), what_next);
     }
     if (losses->moved && outputs->count == 0) {
         answer_add(&survey->answer, "The outputs are on another cluster now.");

@@ -22,7 +22,7 @@ static void wanting_take(void *arg, const char *reason, int64_t count)
 
     wanting->records += count;
     if (wanting->reasons++ < REASONS_SHOWN) {
-        answer_add(&wanting->survey->answer, "%s: %s", command_line_number(count, number), reason);
+        answer_add(&wanting->survey->answer, "%s: %s", text_number(count, number), reason);
     }
 }
 
@@ -85,7 +85,7 @@ bool shared_retry(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "The job retries %s of the entries of oncesink_set_aside, before it reads other "
                    "records. What fails again stays there.",
-                   command_line_number(wanting.records, number));
+                   text_number(wanting.records, number));
     }
     return true;
 }
