@@ -556,13 +556,17 @@ def test_without_describe_configs_it_works_and_says_what_it_cannot_see(at, new_j
 def test_a_job_that_keeps_its_bad_records_needs_only_to_read(at, new_job):
     job = new_job(settings={"output.table": "t", "output.create.tables": "true", "on.bad.record": "keep"})
     service = job.service
+    ends = {topic: {number: each["high"] for number, each in partitions.items()}
+            for topic, partitions in at("ends", topics=list(job.inputs)).items()}
+    # No value is JSON, but a tombstone is no bad record.
+    bad = sum(record["value"] is not None for record in at("fetch", isolation="read_committed", to=ends)["records"])
     at("acls", user=job.name, acls=[["group", job.name, "read"], *(["topic", topic, "read"] for topic in job.inputs)])
     assert service.run("--until-end", "-X", "on.bad.record=set-aside") == 77
     assert "on.bad.record=keep" in service.log(), service.log_tail()
     assert service.run("--until-end", failpoint="stage-after-commit:kill") == -signal.SIGKILL, service.log_tail()
     for command in ["retry", "--yes"], ["restart-from-beginning", "--yes"], ["status"]:
         assert service.run("--until-end") == 0, service.log_tail()
-        assert len(service.rows("SELECT * FROM set_aside_records")) == COUNT     # none is JSON
+        assert len(service.rows("SELECT * FROM set_aside_records")) == bad > 0
         answer = recover(command[0], service.file, *command[1:])
         assert answer.code == 0, answer
     assert subprocess.run([program(), "--check=brokers", service.file], timeout=120).returncode == 0
