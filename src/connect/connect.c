@@ -353,8 +353,15 @@ static void translate_deletes(struct sink *sink)
                 "a job that deletes leaves __deleted empty; give that column the default 'false'");
         }
     } else if (sink->marks_deletes) {
+        const char *column = "__deleted";
+
+        for (size_t i = 0; i < sink->renames.count; i += 2) {
+            if (strcmp(sink->renames.items[i], "__deleted") == 0) {
+                column = sink_fold(sink, sink_keep(sink, mem_text(sink->renames.items[i + 1])));
+            }
+        }
         sink_set(sink, FROM, "output.table.deletes", "mark");
-        sink_set(sink, FROM, "output.table.deleted.column", "__deleted");
+        sink_set(sink, FROM, "output.table.deleted.column", column);
     } else {
         sink_set(sink, FROM, "output.table.deletes", "ignore");
         if ((sink->kind == SINK_DEBEZIUM || sink->is_flattened) &&

@@ -141,6 +141,13 @@ END
         transforms.f.delete.tombstone.handling.mode=rewrite-with-tombstone
 }
 
+@test "the mark of a delete follows a renamed __deleted" {
+    sink 0 "${flat[@]}" transforms=f,r primary.key.mode=record_key \
+        transforms.f.delete.tombstone.handling.mode=rewrite transforms.r.renames=__deleted:isGone \
+        'transforms.r.type=org.apache.kafka.connect.transforms.ReplaceField$Value'
+    has 'output.table.deleted.column = isgone'
+}
+
 @test "excluded fields add up, and a new name is lowered as the sink does" {
     sink 0 "${flat[@]}" transforms=f,r transforms.r.exclude=a transforms.r.renames=oldB:newB \
         'transforms.r.type=org.apache.kafka.connect.transforms.ReplaceField$Value' \
