@@ -201,6 +201,29 @@ def test_rebuild_without_marks_does_not_guess_the_beginning(taker, partitioner):
     assert refused.code == 77 and "can't be proved" in refused.complaint, refused
 
 
+@pytest.mark.parametrize("start, partitioner", [("group", "same"), ("latest", "same"), ("latest", "key"), ("time", "key")])
+def test_rebuild_after_a_first_batch_sends_nothing_from_before_the_beginning(taker, start, partitioner):
+    job = taker("idempotent")
+    commit(job, dict.fromkeys(range(3), 3))
+    job.service.settings["output.partitioner"] = partitioner
+    if start != "group":
+        job.service.settings["input.start"] = "latest" if start == "latest" else "2200-01-01T00:00:00Z"
+    job.until_end()
+    for partition in range(3):
+        job.feed((None, {"n": 100 + partition}), partition=partition)
+    job.until_end()
+    lose_ledger(job.service)
+    forget(job)
+    rebuilt = recover("rebuild", job.service.file, "--yes")
+    assert rebuilt.code == (77 if partitioner == "key" else 0), rebuilt
+    if partitioner == "key":
+        assert "input.start = earliest" in rebuilt.complaint
+        job.service.file.write_text(job.service.file.read_text().replace(job.service.settings["input.start"], "earliest"))
+        do(job, "rebuild")
+    job.until_end()
+    assert [n for n in job.written() if n >= 100 or partitioner == "same"] == [100, 101, 102]
+
+
 def test_a_shared_copy_whose_group_has_forgotten_goes_on_after_its_copies(taker):
     job = taker("shared")
     job.until_end()
