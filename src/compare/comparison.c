@@ -238,7 +238,7 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         comparison->deleted = soft_delete_column(copy, &facts->config->table);
     } else if (comparison->deleted == NULL &&
                table_def_column(source, CHANGE_DELETED_FIELD, flag_size, 0) == NULL) {
-        comparison->deleted = table_def_column(copy, CHANGE_DELETED_FIELD, flag_size, 0);
+        comparison->deleted = table_def_field_column(copy, CHANGE_DELETED_FIELD, flag_size, 0);
     }
     for (size_t i = 0; i < source->count; i++) {
         comparison_add(comparison, &source->columns[i]);
@@ -296,6 +296,23 @@ static bool facts_show_masks(const struct comparison_facts *facts)
     return shows;
 }
 
+/* The job would stop at the table's next event (field_map_check_record). */
+static bool facts_have_misspelt_entry(const struct comparison_facts *facts)
+{
+    const struct table_def *source = facts->defs[IN_SOURCE];
+    struct field_map *map = facts->defs[IN_COPY]->map;
+
+    for (size_t i = 0; map != NULL && i < source->count; i++) {
+        const char *entry =
+            field_map_find(map, source->columns[i].name, source->columns[i].name_size)->misspelt;
+
+        if (entry != NULL && table_def_column(source, entry, strlen(entry), 0) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *comparison_refusal(const struct comparison *comparison, bool deletes)
 {
     const struct comparison_facts *facts = &comparison->facts;
@@ -331,6 +348,11 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     }
     if (settings->deletes == TABLE_DELETES_MARK && comparison->deleted == NULL) {
         return "it lacks the column that output.table.deletes = mark sets";
+    }
+    if (facts_have_misspelt_entry(facts)) {
+        return "output.table.rename, exclude, include or key.fields nearly names one of its "
+               "columns. "
+               "Spell the entry as the source does, and start the job again";
     }
     if (comparison->has_masked_key) {
         return "its key is masked or excluded";

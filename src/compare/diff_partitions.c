@@ -312,6 +312,45 @@ static bool partitions_ask(const struct partitions *all, enum table_side side, c
     "SELECT pg_get_expr(relpartbound, 0), pg_get_partkeydef(id) FROM (SELECT %" PRId64 "::oid)"    \
     " asked (id) LEFT JOIN pg_class ON oid = id"
 
+/* Adds the source's PARTITION BY clause, with the copy's columns. PostgreSQL prints keywords in
+ * capitals, and quotes each name that has one. */
+static void partition_add_key(const struct config *config, const char *topic, const char *key,
+                              struct buffer *sql)
+{
+    const char *last = ""; /* the token before */
+
+    for (const char *at = key, *end; *at != '\0'; at = end) {
+        struct buffer field = {0};
+        char *column;
+
+        end = at + strspn(at, "abcdefghijklmnopqrstuvwxyz_0123456789");
+        strbuf_add(&field, "%.*s", (int)(end - at), at);
+        while ((*at == '"' || *at == '\'') && *end == *at) { /* two quotes stand for one */
+            const char *from = end == at ? at + 1 : end;
+
+            end = strchrnul(end + 1, *at);
+            strbuf_add(&field, "%.*s", (int)(end - from), from);
+            end += *end != '\0';
+        }
+        end += end == at;
+        column = mapping_column(config, topic, strbuf_text(&field));
+        /* A string, a function, a type and a collation keep their names. */
+        if (*at == '\'' || *end == '(' || *last == ':' || *last == '.' || *end == '.' ||
+            (at - key >= 8 && strncmp(at - 8, "COLLATE ", 8) == 0) ||
+            strcmp(column, strbuf_text(&field)) == 0) {
+            strbuf_add(sql, "%.*s", (int)(end - at), at);
+        } else {
+            char *quoted = strbuf_quote(column, '"');
+
+            strbuf_add(sql, "%s", quoted);
+            free(quoted);
+        }
+        last = at;
+        free(column);
+        buffer_deinit(&field);
+    }
+}
+
 /* Adds what makes the source's partition one of the copy, too; first for the tables above it. */
 static bool partition_add_attach(const struct partitions *all, const struct partition *part,
                                  struct buffer *sql, struct err *err)
@@ -340,9 +379,10 @@ static bool partition_add_attach(const struct partitions *all, const struct part
          (id == 0 || partitions_ask(all, IN_COPY, postgres_query(BEFORE_ATTACH_SQL, ":ids", ids),
                                     &answers, err));
     if (ok && id == 0) {
-        strbuf_add(sql, "CREATE TABLE IF NOT EXISTS %s PARTITION OF %s %s PARTITION BY %s; ",
-                   part->table->sql_names[IN_COPY], parent_name, answers.items[BOUND],
-                   answers.items[KEY]);
+        strbuf_add(sql, "CREATE TABLE IF NOT EXISTS %s PARTITION OF %s %s PARTITION BY ",
+                   part->table->sql_names[IN_COPY], parent_name, answers.items[BOUND]);
+        partition_add_key(all->diff->config, part->root->table->topic, answers.items[KEY], sql);
+        strbuf_add(sql, "; ");
     } else if (ok) {
         strbuf_add(sql, "%sALTER TABLE %s ATTACH PARTITION %s %s; ", answers.items[STATEMENTS],
                    parent_name, answers.items[NAME], answers.items[BOUND]);

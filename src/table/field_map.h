@@ -20,11 +20,11 @@ struct mapped_field {
     char *column_name;     /* truncated, as the database does it */
     struct column *column; /* NULL = the table lacks it, or the field is excluded */
     bool is_excluded;
+    char *misspelt; /* as mapping_misspelt gives it */
 
     /* Private to field_map.c. */
     bool is_in_exclude;
     bool shares_column; /* with a field that came earlier */
-    char *misspelt;     /* as mapping_misspelt gives it */
     struct mapped_field *next;
 };
 

@@ -30,3 +30,37 @@ def test_a_partition_is_missed_in_a_root_whose_key_has_another_name(drift):
     drift.run_job()
     drift.copy.run(drift.ask("compare", "--strict", code=2)["s1"]["partition_statements"])
     assert drift.copy.rows("TABLE s") == [(1, 1)]
+
+
+def test_the_statement_for_a_missing_branch_has_the_copy_s_names(drift):
+    drift.source.run("""CREATE TABLE s (id int, "day""No" text, text int) PARTITION BY LIST (id);
+                        CREATE TABLE b PARTITION OF s FOR VALUES IN (1)
+                            PARTITION BY RANGE ("day""No" COLLATE "C", abs(text), ("day""No" || 'X'));
+                        CREATE TABLE s1 PARTITION OF b DEFAULT; INSERT INTO s VALUES (1, 'a', 2)""")
+    drift.copy.run('CREATE TABLE s (id int, "day""no" text, n int) PARTITION BY LIST (id); CREATE TABLE s1 (LIKE s, PRIMARY KEY (id))')
+    drift.send("s1", key=["id"])
+    drift.set(output__table__names="lower", output__table__rename="text:n, abs:other")
+    drift.run_job()
+    drift.copy.run(drift.ask("compare", "--strict", code=2)["s1"]["partition_statements"])
+    assert drift.copy.rows("TABLE s") == [(1, "a", 2)]
+
+
+def test_repair_writes_no_field_that_an_entry_misses_only_by_case(drift):
+    drift.create("t", "id int PRIMARY KEY, pin text", "(1, 'secret'), (2, 'secret')")
+    drift.run_job()
+    drift.set(output__table__exclude="PIN")
+    drift.run_job()
+    drift.copy.run("UPDATE t SET pin = NULL; DELETE FROM t WHERE id = 2")
+    refused = drift.recover("repair", "--yes")
+    assert drift.copy.rows("TABLE t") == [(1, None)]
+    assert refused.code == 77 and "Spell the entry" in str(refused), refused
+
+
+def test_repair_keeps_the_rows_that_a_renamed_field_marks_as_deleted(drift):
+    drift.set(output__table__rename="__deleted:gone")
+    drift.create("t", "id int PRIMARY KEY", "(1), (2), (3)", in_copy="id int PRIMARY KEY, gone text DEFAULT 'false'")
+    drift.run_job()
+    drift.source.run("DELETE FROM t WHERE id < 3")
+    drift.copy.run("UPDATE t SET gone = 'true' WHERE id = 1")
+    drift.ask("repair", "--delete", "--yes", code=0)
+    assert sorted(drift.copy.rows("TABLE t")) == [(1, "true"), (2, "true"), (3, "false")]
