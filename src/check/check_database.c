@@ -104,11 +104,11 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
 /* It is created as the job would create it. */
 static bool checking_try_missing(struct checking *it, struct target *target, struct err *err)
 {
-    const struct targets *targets = output_table_targets(it->pipeline->table);
+    struct targets *targets = output_table_targets(it->pipeline->table);
     char *statement;
     bool ok;
 
-    check_sample_table(it->check, it->scratch, target);
+    check_sample_table(it->check, it->scratch, targets, target);
     if (!database_admin_find_types(it->admin, target, err)) {
         return false;
     }
@@ -127,6 +127,30 @@ static bool checking_try_missing(struct checking *it, struct target *target, str
     ok = database_admin_try_create(it->admin, target, statement, err);
     free(statement);
     return ok;
+}
+
+/* A sample takes time, so a job that has run gets one only if it has a mapping. */
+static void checking_try_names(struct checking *it, struct target *target)
+{
+    struct targets *targets = output_table_targets(it->pipeline->table);
+    const struct table_settings *settings = &targets->config->table;
+    const bool is_new = database_admin_is_new_job(it->admin);
+    const bool may_stop = is_new && settings->upsert == TABLE_UPSERT_REPLACE &&
+                          row_usual_key(target->def, settings) != NULL;
+    struct err err;
+
+    if (is_new || mapping_is_set(settings)) {
+        check_sample_table(it->check, it->scratch, targets, target);
+    }
+    if (target->near_miss.field == NULL) {
+        return;
+    }
+    check_warn(it->check,
+               "the column %s doesn't get the field %s: see output.table.names and rename",
+               target->def->columns[target->near_miss.column].name, target->near_miss.field);
+    if (may_stop && !database_admin_judge_near_miss(it->admin, targets, target, &err)) {
+        check_fault(it->check, "%s", err.text);
+    }
 }
 
 static bool checking_write(struct checking *it, struct err *err)
@@ -148,6 +172,9 @@ static bool checking_write(struct checking *it, struct err *err)
         row_line_add_shape(&rows, targets->items[i], &targets->config->table);
         ok = checking_try_rows(it, &rows.tables[0], err);
         rows_deinit(&rows);
+        if (ok) {
+            checking_try_names(it, targets->items[i]);
+        }
     }
     return ok;
 }

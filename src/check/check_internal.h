@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 struct target;
+struct targets;
 
 struct check {
     const struct config *config;
@@ -44,8 +45,10 @@ void check_fault(struct check *check, const char *format, ...)
 void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
                        bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
 
-/* Notes in the target's `ddl` what the newest records of its first topic ask for. */
-void check_sample_table(struct check *check, struct ledger *ledger, struct target *target);
+/* Notes in the target's `ddl` what the newest records of its first topic ask for. If its table
+ * is there, it looks for a `near_miss` instead. */
+void check_sample_table(struct check *check, struct ledger *ledger, struct targets *targets,
+                        struct target *target);
 
 /* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
 void check_codec(struct check *check);

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "kafka/client.h"
 #include "parts/stage/batch_load.h"
-#include "table/target.h"
+#include "table/near_miss.h"
 
 enum { SAMPLE_MS = 5000, POLL_MS = 100, TABLE_RECORDS = 100 };
 
@@ -39,7 +39,7 @@ void check_read_newest(const struct check *check, const struct listed_offset *en
     client_free(consumer, "ending the consumer that has read a sample");
 }
 
-/* ---- for a table that is missing ---- */
+/* ---- for a table ---- */
 
 enum { TABLE_BYTES = 1 << 20 }; /* see batch_load_is_overfull */
 
@@ -88,7 +88,8 @@ static int64_t table_sample_find(const struct check *check, const char *topic,
     return 0;
 }
 
-void check_sample_table(struct check *check, struct ledger *ledger, struct target *target)
+void check_sample_table(struct check *check, struct ledger *ledger, struct targets *targets,
+                        struct target *target)
 {
     struct definition_input input = {.topic =
                                          target->topics.count > 0 ? target->topics.items[0] : NULL};
@@ -107,12 +108,16 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         check_read_newest(check, &end, offsets < TABLE_RECORDS ? offsets : TABLE_RECORDS,
                           table_sample_take, &sample);
     }
-    map = offsets > 0 ? field_map_new(check->config, &DIALECT_POSTGRES, input.topic) : NULL;
+    map = offsets > 0 ? targets_find_topic(targets, input.topic)->map : NULL;
     for (size_t i = 0; agrees && i < sample.records.count; i++) {
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
-        if (target_takes_form(target, &check->config->table, &change, &refused)) {
+        if (target->def != NULL) {
+            target->def->map = map;
+            near_miss_find_in_sample(targets, target, &change);
+            agrees = map == NULL || field_map_check_record(map, &change, &err);
+        } else if (target_takes_form(target, &check->config->table, &change, &refused)) {
             const char *missing = ddl_add_change(&target->ddl, &DIALECT_POSTGRES, map,
                                                  &check->config->table, &change);
 
@@ -130,7 +135,6 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         check_fault(check, "%s", err.text);
         ddl_deinit(&target->ddl);
     }
-    field_map_free(map);
     records_deinit(&sample.records);
     serde_close(sample.serde);
 }

@@ -102,10 +102,16 @@ static void trial_close(struct trial *trial)
 static bool print_text(const struct trial *trial, FILE *out, struct err *err)
 {
     char *text = NULL;
-    bool ok = output_table_print_sql(trial->pipeline->table, &text, err);
-    char *rest = ok ? text : NULL;
+    char *rest;
     const char *line;
+    bool ok;
 
+    if (stored_mapping_id(trial->config) != 0) {
+        fputs("# No SQL is shown for output.table: it would ignore the job's mapping.\n", out);
+        return true;
+    }
+    ok = output_table_print_sql(trial->pipeline->table, &text, err);
+    rest = ok ? text : NULL;
     while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
         fprintf(out, "#| %s\n", line);
     }

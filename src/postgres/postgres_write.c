@@ -488,7 +488,8 @@ static bool pipelined_send(struct pipelined *pipelined, struct err *err)
     bool ok = true;
 
     pipelined->rows += table->rows->count;
-    if (table->def == NULL || chunk_limit_end(table, 0, pipelined->rows) < pipelined->rows) {
+    if (table->def == NULL || table->has_other_mapping ||
+        chunk_limit_end(table, 0, pipelined->rows) < pipelined->rows) {
         return true;
     }
     chunk->writer = &writer;

@@ -2,8 +2,10 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
 
+#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -405,13 +407,22 @@ static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
     if (table->conflict != ROWS_UPSERT) {
         buffer_put(out, &(char){(char)table->conflict}, 1);
     }
+    if (table->mapping_id != 0) {
+        strbuf_add(out, " %" PRIu64, table->mapping_id);
+    }
 }
 
 /* `rest`: behind the flag. */
 static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
 {
-    int last = rest.size > 0 ? (uint8_t)rest.at[rest.size - 1] : 0;
+    struct bytes id = rest;
+    int last;
 
+    rest = rows_take_until(&id, ' ');
+    for (int64_t i = 0; i < id.size; i++) {
+        table->mapping_id = 10 * table->mapping_id + (uint8_t)(id.at[i] - '0');
+    }
+    last = rest.size > 0 ? (uint8_t)rest.at[rest.size - 1] : 0;
     if (last == ROWS_FIRST_STAYS || last == ROWS_MOVE_REPLACES) {
         table->conflict = (enum rows_conflict)last;
         rest.size--;

@@ -14,7 +14,8 @@
  *     one line     The table's name as PostgreSQL reads it, then the names of the columns.
  *                  output.table adds one value: \R; 1 for a retry, 2 for one that wins ties, else
  *                  0; 1 or 0 for a table that one partition fills; and for each column but the last
- *                  a rows_role. A rows_conflict may follow.
+ *                  a rows_role. A rows_conflict may follow, and then a blank and the mapping_id,
+ *                  unless that is 0.
  *     each row     The record: index of its input topic in the batch's definition, partition and
  *                  offset, with blanks between them. Then one value for each column.
  *     empty line
@@ -96,6 +97,7 @@ struct rows_table {
      * them. Then the primary key tells a row, and beside ROWS_DELETES a null is the default. */
     char *roles;
     enum rows_conflict conflict;
+    uint64_t mapping_id;   /* of the mapping that has made the rows (table/stored_mapping.h) */
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
     bool never_deletes;    /* of a shape: by output.table.deletes, or SQL's ROWS_DELETES is 0 */

@@ -130,9 +130,11 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     map->is_spared = mem_array(def->count, sizeof(*map->is_spared));
     for (size_t i = 0; map->config->table.include != NULL && i < def->count; i++) {
         const struct column *column = &def->columns[i];
+        const enum table_key_setting key = map->config->table.key;
+        const bool is_copy = key == TABLE_KEY_KEY || key == TABLE_KEY_VALUE; /* takes no envelope */
 
         map->is_spared[i] = column->source == FROM_FIELD && !field_map_needs(map, column->name) &&
-                            !change_is_envelope_name(column->name, column->name_size);
+                            (is_copy || !change_is_envelope_name(column->name, column->name_size));
     }
     field_map_spare(map, map->config->table.exclude, true);
     field_map_spare(map, map->config->table.include, false);

@@ -35,6 +35,7 @@ void fk_order_init(struct fk_order *fk_order, struct rows *rows, const struct ta
     assert(rows->table_count == 0);
     *fk_order = (struct fk_order){.rows = rows,
                                   .settings = &targets->config->table,
+                                  .mapping_id = targets->mapping_id,
                                   .is_retry = is_retry,
                                   .tables = mem_array(targets->count, sizeof(*fk_order->tables)),
                                   .table_count = targets->count};
@@ -153,7 +154,9 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
                                                     .rank = target->rank,
                                                     .target = target->index,
                                                     .index = index};
-    return row_line_add_table(fk_order->rows, target, fk_order->settings, roles);
+    row_line_add_table(fk_order->rows, target, fk_order->settings, roles)->mapping_id =
+        fk_order->mapping_id;
+    return &fk_order->rows->tables[index];
 }
 
 void fk_order_add(struct fk_order *fk_order, const struct target *target, const struct row *row,

@@ -23,6 +23,7 @@
 struct fk_order {
     struct rows *rows;
     const struct table_settings *settings;
+    uint64_t mapping_id;
     bool is_retry;
     size_t size; /* bytes of all lines */
 

@@ -5,6 +5,7 @@
 #include "table/field_map.h"
 
 #include <ctype.h>
+#include <yyjson.h>
 
 #define SEPARATORS "_-. "
 
@@ -22,34 +23,59 @@ bool near_miss_names(const char *a, const char *b)
     }
 }
 
-bool near_miss_find(const struct targets *targets, struct target *target, const struct row *row)
+/* For a field without a column. */
+static void near_miss_find_column(const struct targets *targets, struct target *target,
+                                  const struct table_key *key, const char *field)
 {
-    const bool replaces = row->key != NULL && targets->config->table.upsert == TABLE_UPSERT_REPLACE;
-
-    if (row->extra_count == 0 ||
-        (!targets->hides_moves && (!replaces || target->warnings.has_batch))) {
-        return false;
-    }
-    for (size_t i = 0; i < target->def->count; i++) {
+    for (size_t i = 0; i < target->def->count && target->near_miss.field == NULL; i++) {
         const struct column *column = &target->def->columns[i];
 
         if (column->has_field || field_map_spares(target->def, i) || column->source != FROM_FIELD ||
             column->generation != GENERATED_NEVER ||
             was_warned(column->warned, WARN_OF_NEAR_MISS) ||
-            (table_key_has(row->key, i) && !targets->hides_moves)) {
+            (table_key_has(key, i) && !targets->hides_moves)) {
             continue;
         }
-        for (size_t extra = 0; extra < row->extra_count && target->near_miss.field == NULL;
-             extra++) {
-            const char *field = change_json_name(row->extras[extra]);
+        if (near_miss_names(column->name, field_map_column_name(target->def->map, field))) {
+            target->near_miss.field = mem_text(field);
+            target->near_miss.column = i;
+        }
+    }
+}
 
-            if (near_miss_names(column->name, field_map_column_name(target->def->map, field))) {
-                target->near_miss.field = mem_text(field);
-                target->near_miss.column = i;
+bool near_miss_find(const struct targets *targets, struct target *target, const struct row *row)
+{
+    const bool replaces = row->key != NULL && targets->config->table.upsert == TABLE_UPSERT_REPLACE;
+
+    if (!targets->hides_moves && (!replaces || target->warnings.has_batch)) {
+        return false;
+    }
+    for (size_t i = 0; i < row->extra_count; i++) {
+        near_miss_find_column(targets, target, row->key, change_json_name(row->extras[i]));
+    }
+    return target->near_miss.field != NULL;
+}
+
+void near_miss_find_in_sample(const struct targets *targets, struct target *target,
+                              const struct change *change)
+{
+    const struct table_def *def = target->def;
+
+    for (int pass = 0; pass < 2; pass++) { /* the first one notes which columns have a field */
+        yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+
+        for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+            const char *field = change_json_name(name);
+            struct column *column = table_def_field_column(def, field, yyjson_get_len(name), 0);
+
+            if (column != NULL) {
+                column->has_field = true;
+            } else if (pass == 1 && !field_map_excludes(def->map, field)) {
+                near_miss_find_column(targets, target, row_usual_key(def, &targets->config->table),
+                                      field);
             }
         }
     }
-    return target->near_miss.field != NULL;
 }
 
 /* The setting that gives the field that column; the caller frees it. */

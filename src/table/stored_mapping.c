@@ -82,6 +82,19 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     return strbuf_take(&text);
 }
 
+/* FNV-0, which must stay the same in all releases. */
+uint64_t stored_mapping_id(const struct config *config)
+{
+    char *text = stored_mapping_write(config, "");
+    uint64_t id = 0;
+
+    for (const char *at = text; *at != '\0'; at++) {
+        id = (id * UINT64_C(1099511628211)) ^ (uint8_t)*at;
+    }
+    free(text);
+    return id;
+}
+
 /* In one line, for a message. */
 static char *stored_show(const char *text)
 {

@@ -23,6 +23,9 @@ struct table_catalog {
 /* The text that takes the place of `stored`; the caller frees it. */
 char *stored_mapping_write(const struct config *config, const char *stored);
 
+/* A hash of the settings' text; 0 = the defaults. Staged and refused rows keep it. */
+uint64_t stored_mapping_id(const struct config *config);
+
 /* ERR_SETTINGS: the settings have another mapping. The message shows both, and then `advice`. */
 MUST_CHECK bool stored_mapping_check_same(const struct config *config, const char *stored,
                                           const char *advice, struct err *err);

@@ -7,6 +7,7 @@
 #include "protocol/rows.h"
 #include "table/compat.h"
 #include "table/soft_delete.h"
+#include "table/stored_mapping.h"
 
 #include <ctype.h>
 #include <yyjson.h>
@@ -111,6 +112,7 @@ struct targets *targets_new(const struct config *config)
     struct targets *targets = mem_zero(sizeof(*targets));
 
     targets->config = config;
+    targets->mapping_id = stored_mapping_id(config);
     targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     /* A table with a fixed name is a target even if input.topics' pattern matches nothing yet. */
     if (strchr(config->output_table, '{') == NULL) {
@@ -126,6 +128,10 @@ void targets_free(struct targets *targets)
 {
     if (targets == NULL) {
         return;
+    }
+    if (targets->entries_due_ms != 0) { /* no further record comes */
+        targets->entries_due_ms = INT64_MIN;
+        targets_warn_of_entries(targets);
     }
     for (size_t i = 0; i < targets->count; i++) {
         target_free(targets->items[i]);

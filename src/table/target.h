@@ -69,11 +69,13 @@ struct targets {
     struct topic_target **topics; /* by name */
     size_t topic_count;
     enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (compat.h) */
+    uint64_t mapping_id;                  /* as stored_mapping_id */
     bool hides_moves;                     /* as stored_mapping_hides_moves */
     bool needs_ranks;                     /* a definition has changed */
 
     /* For targets_warn_of_entries. */
     size_t read_topics;
+    int64_t entries_due_ms; /* no entry waits beyond it; 0 = none waits */
     struct strlist judged_entries;
 };
 
@@ -145,7 +147,8 @@ void target_warnings_row(struct target *target, const struct change *change, con
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 
-/* After such a run, too: warns once of each entry of the mapping that has matched no field. */
+/* After such a run, too: warns once of each entry of the mapping that has matched no field. That
+ * waits for a minute, or for targets_free, if a topic without records may have it. */
 void targets_warn_of_entries(struct targets *targets);
 
 /* The names of the row's fields, for a message; the caller frees them. */

@@ -3,6 +3,7 @@
 #include "table/target.h"
 
 #include "base/hash.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
@@ -106,9 +107,31 @@ static void warnings_extras(struct target *target, const struct change *change,
     ddl_deinit(&ddl);
 }
 
+/* A row that is deleted and inserted can't take along what no statement names. */
+static void warnings_excluded(const struct table_def *def, const struct change *change,
+                              const struct row *row)
+{
+    const bool is_anew = row->op == ROW_REPLACE ||
+                         (row->op == ROW_DELETE && change->new_key.json != NULL) ||
+                         (row->op == ROW_MOVE && def->parts[FROM_DELETED] != NULL);
+
+    for (size_t i = 0; is_anew && i < def->count; i++) {
+        struct column *column = &def->columns[i];
+
+        if (field_map_spares(def, i) && column->generation == GENERATED_NEVER &&
+            warn_once(&column->warned, WARN_OF_DEFAULT)) {
+            log_warning(
+                "%s: an update %s became a new row, with the default in the excluded column "
+                "%s. Keep values of your own in another table",
+                def->name, row->key == NULL ? "without a key" : "of a key", column->name);
+        }
+    }
+}
+
 void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
                          size_t index)
 {
+    warnings_excluded(target->def, change, row);
     if (row->op == ROW_SKIP && !row->is_ignored) {
         target->warnings.new_tombstones++;
     }
@@ -213,8 +236,10 @@ static void warnings_columns(struct target *target, const struct change *last)
 
 /* ---- entries without a field ---- */
 
-/* `fields`: for each topic, as mapping_fields gives them. The entry waits while only topics without
- * records could have its field. */
+enum { ENTRIES_WAIT_MS = 60000 }; /* meanwhile a misspelt entry excludes nothing */
+
+/* `fields`: for each topic, as mapping_fields gives them. The entry waits without a limit while
+ * only topics without records could have its field. */
 static void targets_judge_entry(struct targets *targets, const char *setting, const char *entry,
                                 const struct strlist *fields, size_t index)
 {
@@ -231,7 +256,12 @@ static void targets_judge_entry(struct targets *targets, const char *setting, co
         is_missed |= is_meant && map->has_records;
         may_come |= is_meant && !map->has_records;
     }
-    if (strlist_has(&targets->judged_entries, entry) || (may_come && !is_found && !is_missed)) {
+    if (targets->entries_due_ms != 0) {
+        may_come |= targets->config->input_patterns.count > 0;
+    } else {
+        may_come &= !is_missed;
+    }
+    if (strlist_has(&targets->judged_entries, entry) || (may_come && !is_found)) {
         return;
     }
     strlist_add(&targets->judged_entries, mem_text(entry));
@@ -262,13 +292,18 @@ static void targets_judge_list(struct targets *targets, const char *setting, con
 
 void targets_warn_of_entries(struct targets *targets)
 {
+    const int64_t now_ms = clock_monotonic_ms();
+    const bool is_due = targets->entries_due_ms != 0 && now_ms >= targets->entries_due_ms;
     const struct table_settings *settings = &targets->config->table;
     size_t read_topics = 0;
 
     for (size_t i = 0; i < targets->topic_count && targets->topics[i]->map != NULL; i++) {
         read_topics += targets->topics[i]->map->has_records ? 1 : 0;
     }
-    if (read_topics > targets->read_topics) {
+    if (is_due || read_topics > targets->read_topics) {
+        if (is_due || targets->read_topics == 0) {
+            targets->entries_due_ms = is_due ? 0 : now_ms + ENTRIES_WAIT_MS;
+        }
         targets->read_topics = read_topics;
         targets_judge_list(targets, "rename", settings->rename);
         targets_judge_list(targets, "exclude", settings->exclude);

@@ -127,6 +127,15 @@ run_it() {
     [[ $output == *"p.sql can't be read: Permission denied; a service reads as the user oncesink,"*"/etc/oncesink"* ]]
 }
 
+@test "no SQL is printed that would ignore the mapping" {
+    echo 'CREATE TABLE shops (id INTEGER PRIMARY KEY, pin TEXT)' >p.sql
+    for setting in exclude=pin deletes=ignore upsert=ignore; do
+        run oncesinkd --check -X output.table=shops -X "output.table.$setting" job.conf
+        [ "$status" -eq 0 ]
+        [[ $output == *"No SQL is shown"* && $output != *'#|'* ]]
+    done
+}
+
 @test "the SQL that output.table stands for can go on as a pipeline" {
     echo 'CREATE TABLE shops (id INTEGER PRIMARY KEY, city TEXT NOT NULL) STRICT;' >p.sql
     printf '{"key":"%s","payload":%s}\n' 1 '"{\"city\":\"Rome\"}"' 2 null 3 '"{}"' \

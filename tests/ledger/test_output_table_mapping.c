@@ -24,7 +24,7 @@ static void keys_values_and_old_rows_find_their_columns(void **state)
     PLAY(
         "(a_b, c)", SNAKE, BY_KEY, SET(exclude, "c"),
         .records = {"- " INSERT("{'aB':1,'c':1}"), "- " UPDATE("{'aB':1,'c':1}", "{'aB':2,'c':1}")},
-        .rows = "2|NULL");
+        .rows = "2|NULL", .warnings = {"default in the excluded column c"});
     PLAY("(a, b)", SET(rename, "a:b, b:a"), .records = {"- {'a':1,'b':2}"}, .rows = "2|1");
     PLAY("(id INT PRIMARY KEY, kafka_deleted)", SET(rename, "__deleted:kafka_deleted"),
          .records = {"1 {'__deleted':'false'}", "1 {'__deleted':'true'}"}, .rows = "1|1");
@@ -42,6 +42,11 @@ static void a_change_of_a_key_moves_the_row(void **state)
               "{'id':2} " INSERT(
                   "{'id':2,'a':'__debezium_unavailable_value'}") " __debezium.oldkey={'id':1}"},
          .rows = "2|'x'");
+    PLAY("(id INT PRIMARY KEY, c)", BY_KEY, SET(exclude, "c"),
+         .before = "INSERT INTO t VALUES (1, 'ours')",
+         .records = {"{'id':1} " DELETE("{'id':1}") " __debezium.newkey={'id':2}",
+                     "{'id':2} " INSERT("{'id':2,'c':'x'}") " __debezium.oldkey={'id':1}"},
+         .rows = "2|'ours'");
 }
 
 static void nothing_touches_the_column_of_an_excluded_field(void **state)
@@ -54,6 +59,9 @@ static void nothing_touches_the_column_of_an_excluded_field(void **state)
          .before = "INSERT INTO t VALUES (1, 0, 5, 6)",
          .records = {"{'id':1} {'a':1,'source':1}", "{'id':2} {'a':2,'c':2}"},
          .rows = "1|1|5|6; 2|2|NULL|NULL");
+    PLAY("(id INT PRIMARY KEY, a, source)", BY_KEY, SET(include, "a"),
+         .before = "INSERT INTO t VALUES (1, 0, 'ours')", .records = {"{'id':1} {'a':1}"},
+         .rows = "1|1|'ours'");
 }
 
 static void new_columns_follow_the_mapping(void **state)

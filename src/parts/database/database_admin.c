@@ -4,6 +4,7 @@
 #include "parts/database/database_columns.h"
 #include "postgres/postgres_source.h"
 #include "postgres/postgres_write.h"
+#include "table/near_miss.h"
 
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@ struct database_admin {
     const struct config *config;
     struct postgres *postgres;
     struct postgres_tables tables;
+    bool is_new_job;
 };
 
 struct database_admin *database_admin_new(const struct config *config, struct patience patience)
@@ -154,6 +156,7 @@ bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipel
               (postgres_job_read_mapping(admin->postgres, admin->config->job_name, &stored, err) &&
                database_columns_check_moves(&columns, &stored, err));
 
+    admin->is_new_job = !stored.has_rows;
     free(stored.text);
     if (!ok || !database_columns_load(&columns, NULL, err) ||
         !postgres_run(admin->postgres, mem_text("BEGIN"), err)) {
@@ -171,6 +174,20 @@ bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipel
         return false;
     }
     return postgres_job_try(admin->postgres, err);
+}
+
+bool database_admin_is_new_job(const struct database_admin *admin)
+{
+    return admin->is_new_job;
+}
+
+bool database_admin_judge_near_miss(struct database_admin *admin, const struct targets *targets,
+                                    struct target *target, struct err *err)
+{
+    struct database_columns columns = {.postgres = admin->postgres};
+    const struct table_catalog catalog = database_columns_catalog(&columns);
+
+    return near_miss_judge(targets, target, false, &catalog, err);
 }
 
 bool database_admin_find_table(struct database_admin *admin, const char *name,

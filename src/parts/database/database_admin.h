@@ -90,6 +90,15 @@ MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
 MUST_CHECK bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
                                        const struct database_progress *progress, struct err *err);
 
+/* The job has written no batch yet. */
+bool database_admin_is_new_job(const struct database_admin *admin);
+
+/* As near_miss_judge, for such a job. */
+struct targets;
+MUST_CHECK bool database_admin_judge_near_miss(struct database_admin *admin,
+                                               const struct targets *targets, struct target *target,
+                                               struct err *err);
+
 /* *def_out belongs to `admin`. ERR_SETTINGS: there is no such table. */
 MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const char *name,
                                           struct table_def **def_out, struct err *err);

@@ -4,8 +4,10 @@
 #include "parts/database/database_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
+#include "parts/stage/pipeline.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -44,6 +46,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
                               struct database_refused *refused, struct err *err)
 {
     const struct rows *rows = &database->job->active.outbox.rows;
+    const struct targets *targets = output_table_targets(database->job->pipeline->table);
     const char **names = mem_array(rows->table_count, sizeof(*names));
     size_t count = rows_count(rows);
     size_t first = 0;
@@ -56,10 +59,13 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
         const struct rows_table *table = &rows->tables[i];
 
         if (table->count > 0) {
+            const bool is_other = targets != NULL && table->mapping_id != targets->mapping_id;
+
             names[tables->count] = table->name;
             tables->items[tables->count++] =
                 (struct postgres_rows){.rows = table,
                                        .is_small = table->count * COPIES_MAX < count,
+                                       .has_other_mapping = is_other,
                                        .left_out = tables->left_out + first,
                                        .rows_max = (size_t)database->limit.rows,
                                        .refused = database_refused_add,
@@ -124,11 +130,29 @@ static bool batch_tables_commit_warnings(struct batch_tables *tables, struct err
 }
 
 /* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
- * no longer has their columns. */
+ * no longer has their columns. So are those of another mapping: they may have a field that is
+ * excluded now, or delete a row that should stay. */
 static bool database_write_table(struct database *database, const struct postgres_rows *table,
                                  struct database_refused *refused, struct err *err)
 {
     refused->table = table->rows;
+    if (table->has_other_mapping) {
+        err_set(err, ERR_SETTINGS, 0,
+                "%s: the row was made with another mapping, and its record is gone. Retry it with "
+                "the earlier output.table settings, or write it yourself",
+                table->rows->name);
+        if (database_refused_add_table(refused, table->left_out, err)) {
+            return true;
+        }
+        if (err->kind != ERR_SETTINGS) {
+            return false;
+        }
+        if (refused->first == 0) {
+            log_warning("batch %" PRId64 " was staged with another mapping. Its rows keep their "
+                        "fields and deletes; the new settings hold from the next batch on",
+                        database->job->active.plan.number);
+        }
+    }
     if (table->def == NULL) {
         postgres_table_refuse_missing(database->postgres, table->rows->name, err);
     } else if (postgres_write(database->postgres, table, err)) {

@@ -214,6 +214,30 @@ def test_a_delete_that_is_retried_as_a_row_spares_a_newer_version(new_story, dat
     assert "delete: it isn't retried" in story.case.rows("SELECT reason FROM set_aside_records")[0][0]
 
 
+@pytest.mark.parametrize("old, new", [({}, {"exclude": "b"}), ({}, {"deletes": "mark", "deleted.column": "gone"}), ({"rename": "b:c"}, {})],
+                         ids=["exclude", "mark", "rename"])
+def test_a_row_without_its_record_is_retried_only_with_its_own_mapping(new_story, database, old, new):
+    old, new = ({f"output.table.{name}": value for name, value in each.items()} for each in (old, new))
+    story = new_story([10], table=f"(id int PRIMARY KEY, {SMALL}, b text, c text, gone boolean)", **SET_ASIDE)
+    database.run("INSERT INTO t VALUES (1, 1); CREATE TABLE child (id int REFERENCES t); INSERT INTO child VALUES (1)")
+    story.case.feed(("1", None))
+    plain = story.service.settings
+    story.service.settings = {**plain, **old}
+    story.die("stage-after-commit")
+    story.lose_input(2)
+    story.service.settings = {**plain, **new}
+    story.run()
+    log = story.service.log()
+    database.run(f"{MEND}; DROP TABLE child")
+    for mapping, expected, reasons in [(new, [1], 2), (new, [1], 2), (old, [10], 0)]:
+        story.service.settings = {**plain, **mapping}
+        story.do("retry")
+        story.run()
+        assert story.table() == expected
+        assert story.case.rows("SELECT count(*) FROM set_aside_records WHERE reason LIKE '%another mapping%'") == [(reasons,)]
+    assert log.count("was staged with another mapping") == 1
+
+
 def test_a_retried_change_of_a_key_revives_only_its_own_copy(new_story, database):
     def change(old, new):
         return [(old, {"op": "d", "before": {"id": old}, "after": None}, {"__debezium.newkey": {"id": new}}),

@@ -1,8 +1,13 @@
 """output.table.deletes, and output.table.upsert = ignore, in PostgreSQL."""
 
+import json
+import subprocess
+
 import pytest
 
 from changes import UNAVAILABLE
+from recover import do
+from service import program
 from sql_case import encoded
 
 PLAIN = "id int PRIMARY KEY, v text"
@@ -52,6 +57,33 @@ def test_a_batch_that_is_staged_at_a_kill_keeps_its_rules(new_job, database, set
 def test_a_shared_job_with_a_batch_for_each_record_gives_the_same_rows(new_job, database, settings, records, expected):
     new_job(records, {**settings, "group.share": "true", "delivery.mode": "transactional", "batch.max.records": 1}).until_end()
     assert database.rows(SELECT) == expected
+
+
+@pytest.mark.parametrize("settings, expected", [
+    (IGNORE, [(1, "a"), (2, "bad")]), (MARK, [(1, "a", "true"), (2, "bad", "false")]), (FIRST, [(2, "b")]),
+    ({"output.table.exclude": "v"}, [(2, "b")])], ids=["ignore", "mark", "first", "exclude"])
+def test_a_refused_record_is_retried_by_the_rules_of_today(new_job, database, settings, expected):
+    case = new_job([event("d", 1), event("u", 2, "bad")], {"on.bad.record": "set-aside", "output.create.topics": "true"},
+                   f"({PLAIN} CONSTRAINT good CHECK (v <> 'bad'))")
+    database.run("INSERT INTO t VALUES (1, 'a'), (2, 'b'); CREATE TABLE child (id int REFERENCES t); INSERT INTO child VALUES (1)")
+    case.until_end()
+    database.run("DROP TABLE child; ALTER TABLE t DROP CONSTRAINT good")
+    case.service.settings.update(settings)
+    do("retry", case.service.ledger, case.service.file)
+    case.until_end()
+    assert (database.rows(SELECT), case.rows("SELECT * FROM set_aside_records")) == (expected, [])
+
+
+@pytest.mark.parametrize("settings, deletes", [(IGNORE, []), (MARK, [{"id": "1", "v": None, "__deleted": "true"}]),
+                                               (FIRST, [{"id": "1", "v": None}])], ids=["ignore", "mark", "first"])
+def test_check_and_try_follow_the_rules_and_change_nothing(new_job, database, settings, deletes):
+    case = new_job(MOVE, settings)
+    database.run("INSERT INTO t VALUES (1, 'a')")
+    assert case.service.run("--check=brokers") == 0, case.service.log()
+    tried = subprocess.run([program(), "--try", case.service.file], capture_output=True, text=True, timeout=60, check=True,
+                           input='{"key":"1","payload":null}\n')
+    assert [json.loads(line)["was"] for line in tried.stdout.splitlines()] == deletes
+    assert database.rows(SELECT) == [(1, "a")]
 
 
 def test_a_duplicate_for_another_partition_is_left_out(new_job, database):

@@ -73,6 +73,42 @@ def test_avro_has_its_types_under_the_new_names(new_job, database, tmp_path):
     assert database.rows("SELECT *, dueday + 1 FROM t") == [("k", "1970-01-02", "1970-01-03")]
 
 
+def test_protobuf_has_its_types_under_the_new_names(new_job, database, tmp_path):
+    schema = tmp_path / "value.proto"
+    schema.write_text('syntax = "proto3"; message R { int32 pin_code = 1; int64 lineNo = 2; bytes raw_data = 3; }')
+    job = new_job({**CREATE, "value.format": f"protobuf:{schema}"},
+                  names="snake", exclude="pin_code", rename="raw_data:b", key="value", key_fields="lineNo")
+    job.feed((None, "\x08\x07\x10\x02\x1a\x01A"), (None, "\x08\x07\x10\x02\x1a\x01B"))
+    job.until_end()
+    assert database.rows("SELECT to_json(t) FROM t") == [({"line_no": 2, "b": "\\x42"},)]
+
+
+def test_the_warning_of_an_entry_waits_for_the_other_topics(new_job, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY)")
+    job = new_job({}, ["x", "y", "idle"], exclude="pin, typo")
+    job.feed(("1", {"id": 1}), topic="x")
+    job.service.start()
+    database.await_rows("SELECT count(*) FROM t", [(1,)])
+    job.feed(("2", {"id": 2, "pin": 0}), topic="y")
+    database.await_rows("SELECT count(*) FROM t", [(2,)])
+    job.service.stop()
+    assert re.findall(r"(\w+) has matched no field", job.service.log()) == ["typo"]
+
+
+def test_check_holds_the_newest_records_against_a_table_that_is_there(new_job, database):
+    def check(code, *settings):
+        assert job.service.run("--check=brokers", *(f"--set=output.table.{each}" for each in settings)) == code, job.service.log()
+        return " ".join(job.service.log().split())
+
+    database.run("CREATE TABLE t (id int PRIMARY KEY, first_name text); INSERT INTO t VALUES (1, 'Ada')")
+    job = new_job({})
+    job.feed(("1", {"firstName": "Bea", "Card": 1}))
+    assert "output.table.names = snake" in check(77)
+    assert "firstName" in check(0, "upsert=merge")
+    assert "firstName" not in check(0, "names=snake")
+    assert "has the field Card" in check(77, "names=snake", "exclude=card")
+
+
 def test_check_and_try_ask_the_mapping_and_a_misspelt_entry_creates_nothing(new_job, database):
     statement = 'CREATE TABLE IF NOT EXISTS "t" ("b" bigint, "a" bigint, PRIMARY KEY ("b"))'
     value = {"A": 1, "B": 2, "Card": 3}
