@@ -474,8 +474,9 @@ const char *connect_our_name(const char *name)
 {
     for (size_t i = 0; i < COUNT(CONNECT_NAMES); i++) {
         if (fnmatch(CONNECT_NAMES[i].theirs, name, 0) == 0) {
-            return CONNECT_NAMES[i].ours;
+            return CONNECT_NAMES[i].ours != NULL ? CONNECT_NAMES[i].ours : "";
         }
     }
-    return NULL;
+    return fnmatch("@(connector.class|transforms*|predicates*)", name, FNM_EXTMATCH) == 0 ? ""
+                                                                                          : NULL;
 }

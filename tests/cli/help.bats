@@ -112,6 +112,10 @@ wrong_lines() { grep -oP ': job.conf:\K\d+' <<<"$output" | xargs; }
 @test "a JDBC sink's name and a kind of records get a suggestion" {
     suggests 78 output.database oncesinkd --check -X connection.url=jdbc:x job.conf
     suggests 78 output.table.key oncesink-recover status -X pk.mode=record_key job.conf
+    for name in tasks.max connector.class; do
+        suggests 78 '' oncesinkd --check -X $name=1 job.conf
+        [[ $output == *--from-connect* ]]
+    done
     suggests 78 plain oncesinkd --check -X value.format=json job.conf
     suggests 78 registry oncesinkd --check -X key.format=Avro job.conf
 }
