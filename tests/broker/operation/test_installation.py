@@ -91,7 +91,7 @@ def await_copied(machine, at, count, topic="orders"):
 
 
 def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured):
-    steps, *_ = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
     *_, said = run(machine, steps)
     assert "Active: active (running)" in said
@@ -135,9 +135,9 @@ def grant(secured, folder, *lines):
 
 
 def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, machine, secured, tmp_path):
-    steps, password, _, check = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+    steps, password, _, check = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     at("password", user="orders", password=PASSWORD)
-    grant(secured, tmp_path, blocks(PAGE, "PERMISSIONS IN KAFKA")[0])
+    grant(secured, tmp_path, blocks("oncesink-security.7", "PERMISSIONS IN KAFKA")[0])
     edit(machine, broker_address(secured.at("SCRAM")), r"s/^#\(security\|ssl\|sasl\)/\1/")
     before, after = steps.split("systemctl daemon-reload\n")
     run(machine, before)
@@ -168,7 +168,7 @@ def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, m
 
 
 def test_a_job_that_ran_by_hand_goes_on_as_a_service(at, machine, secured):
-    steps, _, move, _ = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+    steps, _, move, _ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     settings = machine.path("/root/orders.conf")
     settings.write_text(f"job.name = orders\nbootstrap.servers = {secured.bootstrap}\n"
                         "input.topics = orders\noutput.topic = {topic}-copy\n")
@@ -192,10 +192,10 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
     topics = {topic: {"partitions": 3} for topic in ("returns", "returns-copy")}
     at("create_topics", topics=topics)
     at("feed", topics={"returns": [0, 1, 2]}, count=COUNT, seed=3)
-    steps, *_ = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
     run(machine, steps)
-    run(machine, blocks(PAGE, "Several jobs")[0])
+    run(machine, blocks("oncesink-systemd.7", "Several jobs")[0])
     machine.run("systemctl enable --now oncesinkd@returns")
     await_copied(machine, at, COUNT, "returns")
     await_copied(machine, at, COUNT)
@@ -205,14 +205,14 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
 
 def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, secured):
     """oncesink-recover(8): its commands as they stand there, typed by root."""
-    steps, *_ = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
     run(machine, steps)
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
-    mend, _, stop, _ = blocks(recover, "WHEN A JOB HAS STOPPED WITH 77")
-    with_backup, without = blocks(recover, "A lost or damaged ledger")
+    mend, _, stop, _ = blocks("oncesink-troubleshooting.7", "WHEN A JOB HAS STOPPED WITH 77")
+    with_backup, without = blocks("oncesink-troubleshooting.7", "A lost or damaged ledger")
 
     def shell(*lines):
         return machine.run("set -e\n" + stop + "".join(lines), timeout_s=120 * SLOWNESS).stdout

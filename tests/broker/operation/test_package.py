@@ -46,7 +46,7 @@ def test_lintian_finds_no_error(package):
 def test_it_installs_upgrades_and_goes(package, new_job):
     job = new_job()
     job.feed(COUNT)
-    steps, = blocks("oncesinkd.8", "The Debian package")
+    steps, = blocks("oncesink-systemd.7", "The Debian package")
     with Machine() as machine:
         editor = machine.path("/usr/local/bin/editor")
         machine.path("/root/settings").write_text(settings_of(job))

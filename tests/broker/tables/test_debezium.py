@@ -66,8 +66,8 @@ def typed(line, job, *more):
 
 def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):
     _, _, compare, _ = blocks(GUIDE, "3. Compare")
-    plan, repair = blocks(GUIDE, "Repair")[0].splitlines()
-    plan_deletes, delete = blocks(GUIDE, "After a lost slot")[0].splitlines()
+    plan, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
+    plan_deletes, delete = blocks("oncesink-drift.7", "After a lost slot")[0].splitlines()
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
     whole_database_job.settings["output.database"] = database.address_for(f"{name}:p")
     source.run(SHOP)
@@ -114,7 +114,7 @@ def test_the_recipe_for_mysql_sets_the_sequences(database):
     sequences = "SELECT sequencename, last_value FROM pg_sequences ORDER BY 1"
     database.run(f"""{tables} INSERT INTO orders VALUES (5); INSERT INTO "Old Shop"."it's" VALUES (3)""")
 
-    database.run(blocks(GUIDE, "With MySQL or MariaDB")[1])
+    database.run(blocks("oncesink-drift.7", "With MySQL or MariaDB")[1])
     assert database.rows(sequences) == [("empty_id_seq", None), ("it's_Id_seq", 3), ("orders_id_seq", 5)]
 
 
@@ -130,8 +130,8 @@ def run_recipe(recipe_sql, recipe_settings, folder, topics, name, database):
 
 
 def test_the_recipes_of_the_guide_fill_a_history_and_an_inbox(source, new_capture, database, topics, tmp_path, name):
-    history_table, *history_job = blocks(GUIDE, "A history table")
-    outbox_table, router, inbox_table, *inbox_job = blocks(GUIDE, "An inbox for the outbox router")
+    history_table, *history_job = blocks("oncesink-recipes.7", "A history table")
+    outbox_table, router, inbox_table, *inbox_job = blocks("oncesink-recipes.7", "An inbox for the outbox router")
     source.run(f"{outbox_table} CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"
                "INSERT INTO orders VALUES (1, 12.50, '2026-03-01')")
     database.run(history_table + inbox_table)

@@ -91,8 +91,8 @@ def shop(name, source, database, whole_database_job, new_capture):
 
 
 def test_the_application_goes_on_in_the_copy_after_a_cut_over(shop):
-    grant, diff, compare, sequences = blocks(GUIDE, "Cut-over")
-    _, repair = blocks(GUIDE, "Repair")[0].splitlines()
+    grant, diff, compare, sequences = blocks("oncesink-drift.7", "Cut-over")
+    _, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
 
     # No event has come since the job got source.database.
     shop.in_copy("DELETE FROM orders WHERE id = 1")
@@ -135,7 +135,7 @@ def test_the_application_goes_on_in_the_copy_after_a_cut_over(shop):
 
 
 def test_the_copy_is_equal_again_after_a_lost_slot(shop):
-    commands, tables = blocks(GUIDE, "After a lost slot")
+    commands, tables = blocks("oncesink-drift.7", "After a lost slot")
     plan, delete = commands.splitlines()
     shop.ask_connector("PUT", "stop")
     shop.source.await_rows(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{shop.name}'", [(False,)])
@@ -158,7 +158,7 @@ def test_the_copy_is_equal_again_after_a_lost_slot(shop):
 
 
 def test_the_job_goes_on_after_a_changed_key(shop):
-    fill, rekey, settings, repair = blocks(GUIDE, "A changed key")
+    fill, rekey, settings, repair = blocks("oncesink-drift.7", "A changed key")
     shop.change("""UPDATE orders SET state = 'paid';
                    ALTER TABLE orders ADD tenant int DEFAULT 1, DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (tenant, id);
                    DELETE FROM orders WHERE id = 2; INSERT INTO orders (id, tenant) VALUES (1, 2)""", code=77)
