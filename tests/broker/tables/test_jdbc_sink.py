@@ -149,7 +149,7 @@ class Takeover:
         commands, settings = self.steps("Translate")
         self.shell(commands)
         with (self.folder / "sink.conf").open("a") as file:
-            file.write(settings)
+            file.write(settings.replace("/etc/oncesink", str(self.folder)))
         (self.folder / "sink.password").touch(0o600)
         (self.folder / "sink.password").write_text(PASSWORD)
 
