@@ -1,6 +1,6 @@
 # NAME.SECTION.md, which GitHub shows as it is, becomes the page man/NAME.SECTION.
 
-file(GLOB manuals RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.md)
+file(GLOB manuals RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.[1-9].md)
 set(manual_pages "")
 foreach(manual IN LISTS manuals)
   string(REGEX MATCH "^(.+)\\.([1-9])\\.md$" matched ${manual})

@@ -16,7 +16,7 @@ setup() {
 # ── all manuals ─────────────────────────────────────────────────────────────────────────────────
 
 @test "the examples print what the manuals say" {
-    for page in "$man"/*.md; do
+    for page in "$man"/*.[1-9].md; do
         cp -r "$root/src/man/examples" "$(basename "$page")"
         (cd "$(basename "$page")" && examples_hold "$page")
     done
@@ -29,7 +29,7 @@ setup() {
         -passout pass:secret -keyout key -out certificate 2>/dev/null
     export CREDENTIALS_DIRECTORY=$PWD RUNTIME_DIRECTORY=$PWD
     checked=0
-    for page in "$man"/*.md; do
+    for page in "$man"/*.[1-9].md; do
         # One block a line, its lines separated by \x01; files that are named lie here.
         while IFS= read -r block; do
             tr '\001' '\n' <<<"$block" | sed "s|/etc/oncesink/\(secrets/\)\?|$PWD/|g" >example.conf
@@ -68,7 +68,7 @@ setup() {
 
 @test "what the manuals show as JSON is JSON" {
     checked=0
-    for page in "$man"/*.md; do
+    for page in "$man"/*.[1-9].md; do
         blocks json "$page" >policy
         [ -s policy ] || continue
         /usr/bin/python3 -m json.tool policy >/dev/null || { echo "$page"; return 1; }
@@ -78,7 +78,7 @@ setup() {
 }
 
 @test "a manual begins with its name and what it is, for whatis and apropos" {
-    for page in "$man"/*.md; do
+    for page in "$man"/*.[1-9].md; do
         name=$(basename "$page" .md)
         [[ $(head -n 3 "$page") == $'# NAME\n\n'"${name%.*} - "* ]] || { echo "$page"; return 1; }
     done
