@@ -14,7 +14,8 @@
  * translation: each has a line "TODO: …" then, with which no job starts. */
 MUST_CHECK bool connect_translate(const char *path, const char *text, FILE *out, struct err *err);
 
-/* Our setting for a JDBC sink's setting; its values may differ. "" = we have none. NULL = no sink has this setting. */
+/* Our setting for a JDBC sink's setting; its values may differ. "" = we have none. NULL = no
+ * sink has this setting. */
 const char *connect_our_name(const char *name);
 
 #endif

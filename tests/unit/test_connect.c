@@ -17,7 +17,7 @@ static void a_sink_s_name_gives_ours(void **state)
     assert_string_equal(connect_our_name("pk.fields"), "output.table.key.fields");
     assert_string_equal(connect_our_name("key.converter.schema.registry.url"),
                         "schema.registry.url");
-    assert_null(connect_our_name("tasks.max"));
+    assert_string_equal(connect_our_name("tasks.max"), "");
     assert_null(connect_our_name("pk"));
 }
 
