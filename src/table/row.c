@@ -224,6 +224,24 @@ static bool make_without_key(struct row_builder *builder)
     return row_builder_fill_values(builder);
 }
 
+/* If the rest of a record's key changes, the delete and the insert mean one row. They may be in two
+ * partitions, and then the delete or its tombstone may come last. */
+static void warn_of_partial_key(const struct row_builder *builder)
+{
+    struct table_def *def = builder->def;
+
+    if (!builder->source->is_one_partition && field_map_key(def) != NULL &&
+        yyjson_obj_size(builder->change->key.json) > builder->row->key->count &&
+        warn_once(&def->warned, WARN_OF_KEY)) {
+        copy_warning_add(
+            def->warnings, COPY_WRONG_KEY,
+            "%s: a changed key may lose its row, since output.table.key.fields is only "
+            "a part of it, and several partitions fill the table. Name the same fields "
+            "in the connector's message.key.columns",
+            def->name);
+    }
+}
+
 /* Debezium sends a change of a primary key as a delete and an insert, and the insert doesn't have
  * the unchanged large values (TOAST). So the delete moves the row to its new key, and the insert
  * finds it there. */
@@ -246,6 +264,7 @@ static bool make_deletion(struct row_builder *builder)
         row->fault[0] = '\0';
     }
     if (change->new_key.json != NULL) {
+        warn_of_partial_key(builder);
         row_builder_mark_toast_in_before(builder);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);

@@ -136,6 +136,19 @@ static void key_fields_are_the_key_of_a_created_table(void **state)
          .refused = "names no field for the topic");
 }
 
+#define REST_CHANGES "{'id':1,'n':1} " DELETE("{'id':1,'n':1}") " __debezium.newkey={'id':1,'n':2}"
+
+static void a_part_of_a_changed_key_warns_with_several_partitions(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"),
+         .records = {REST_CHANGES, "{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2");
+    PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"), .has_partitions = true,
+         .is_one_by_one = true,
+         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}") " @1", REST_CHANGES}, .rows = "",
+         .warnings = {"a changed key may lose its row"});
+}
+
 static void an_existing_table_must_have_that_key(void **state)
 {
     (void)state;
@@ -167,6 +180,7 @@ int main(void)
         cmocka_unit_test(an_entry_without_a_field_warns_and_a_misspelt_one_stops),
         cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),
         cmocka_unit_test(key_fields_are_the_key_of_a_created_table),
+        cmocka_unit_test(a_part_of_a_changed_key_warns_with_several_partitions),
         cmocka_unit_test(an_existing_table_must_have_that_key),
         cmocka_unit_test(an_excluded_field_gives_no_sign_of_drift),
     };
