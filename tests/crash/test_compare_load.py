@@ -21,7 +21,7 @@ import time
 import pytest
 
 from campaign import MINUTES, new_seed
-from copies import EQUAL_S_MAX, GUIDE, await_equal, guide_connector, guide_reader, whole_database
+from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
 from full import FULL

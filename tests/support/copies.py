@@ -35,9 +35,9 @@ END $$;
 """
 
 
-def guide_settings(heading):
+def guide_settings(heading, page=GUIDE):
     """Those of the first block below that heading."""
-    return dict(re.findall(r"^(\S+) += (\S+)$", blocks(GUIDE, heading)[0], re.M))
+    return dict(re.findall(r"^(\S+) += (\S+)$", blocks(page, heading)[0], re.M))
 
 
 def guide_connector(name, source):
@@ -49,6 +49,7 @@ def guide_connector(name, source):
 def whole_database(bootstrap, name, target):
     """The settings of the job that the guide begins with. It reads the topics NAME.public.…"""
     settings = guide_settings("2. The job")
+    del settings["source.database"]     # guide_reader() has it
     prefix = guide_settings("1. The connector")["topic.prefix"]
     return {**settings, "job.name": name, "bootstrap.servers": bootstrap, "output.database": target.address,
             "input.topics": settings["input.topics"].replace(prefix, name)}
@@ -58,8 +59,7 @@ def guide_reader(name, source):
     """Creates the guide's role in the source, under a name of its own. Returns the guide's setting for it."""
     role = f"{name}_reader"
     source.run(blocks(GUIDE, "3. Compare")[0].replace("reader", role))
-    setting, _ = blocks(GUIDE, "3. Compare")[1].split(" = ")
-    return {setting: source.address_for(f"{role}:secret")}
+    return {"source.database": source.address_for(f"{role}:secret")}
 
 
 def texts_as(database, types):

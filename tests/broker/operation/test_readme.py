@@ -100,8 +100,8 @@ def test_the_debezium_guide_leads_to_an_equal_copy(machine, kafka, source, new_c
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
     machine.path("/root/shop.conf").write_text(
         block("Debezium to PostgreSQL", "ini").replace(ADDRESS, kafka.bootstrap).replace("^shop", f"^{name}")
-        .replace("postgresql://loader@localhost/copy", database.address_for(f"{name}:p")) +
-        "".join(f"{setting} = {value}\n" for setting, value in guide_reader(name, source).items()))
+        .replace("postgresql://loader@localhost/copy", database.address_for(f"{name}:p"))
+        .replace("postgresql://reader@localhost/shop", guide_reader(name, source)["source.database"]))
 
     assert "CREATE TABLE" in machine.run(check).stdout
     machine.run(f"systemd-run --unit=guide --working-directory=/root {run}")

@@ -51,10 +51,10 @@ INSERT INTO offers VALUES (2, NULL, '14 months 3 days');
 
 def test_the_readme_shows_the_job_of_the_guide():
     lines, _ = blocks(GUIDE, "2. The job")
-    assert len(lines.splitlines()) == 8
+    assert len(lines.splitlines()) == 9
     readme = (pathlib.Path(__file__).resolve().parents[3] / "README.md").read_text()
     assert f"```ini\n{lines}```" in readme
-    assert f"```sh\n{blocks(GUIDE, '3. Compare')[2]}```" in readme
+    assert f"```sh\n{blocks(GUIDE, '3. Compare')[1]}```" in readme
 
 
 def typed(line, job, *more):
@@ -65,14 +65,14 @@ def typed(line, job, *more):
 
 
 def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):
-    _, _, compare, _ = blocks(GUIDE, "3. Compare")
+    _, compare = blocks(GUIDE, "3. Compare")
     plan, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
     plan_deletes, delete = blocks("oncesink-drift.7", "After a lost slot")[0].splitlines()
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
     whole_database_job.settings["output.database"] = database.address_for(f"{name}:p")
     source.run(SHOP)
     capture = new_capture(source, settings=guide_connector(name, source))
-    whole_database_job.settings.update({**guide_reader(name, source), **guide_settings("Migrations")})
+    whole_database_job.settings.update({**guide_reader(name, source), **guide_settings("Migrations", "oncesink-drift.7")})
     capture.catch_up()
 
     assert whole_database_job.run("--check=brokers") == 0, whole_database_job.log()

@@ -1,4 +1,4 @@
-"""The procedures of oncesink-debezium(7) work after migrations, behind a real Debezium.
+"""The procedures of oncesink-drift(7) work after migrations, behind a real Debezium.
 
 The commands come from the guide's text. The copy has the tables of pg_dump. Neither `loader` nor `reader` is a superuser.
 """
@@ -41,10 +41,10 @@ class Shop:
         source.run(f"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {name}_reader")
         dump, = blocks(GUIDE, "TABLES OF YOUR OWN")
         self.shell(dump.replace("sudo -u postgres ", "").replace(" shop ", f" {self.reader} "))
-        job.settings.update(guide_settings("Migrations"))
+        job.settings.update(guide_settings("Migrations", "oncesink-drift.7"))
         job.settings["output.database"] = self.localized(guide_settings("Foreign keys and triggers")["output.database"])
         self.change("")
-        job.settings["source.database"] = self.reader       # as in the guide, after the first run
+        job.settings["source.database"] = self.reader       # a job may get it after its first run
         self.run_job()
 
     def localized(self, text):
