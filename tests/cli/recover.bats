@@ -373,23 +373,16 @@ first_column() {
         "$root/src/man/$1.md" | cut -d'|' -f2 | grep -o '`[^`]*`' | tr -d '`'
 }
 
-@test "every message in the manual's tables is one that the service can print" {
-    first_column oncesink-recover.8 'WHEN A JOB HAS STOPPED WITH 77' COMMANDS >messages
-    [ "$(wc -l <messages)" -ge 20 ]
-    while IFS= read -r message; do
-        for part in "${message%% ... *}" "${message##* ... }"; do
-            grep -qaF -- "$part" "$build/oncesinkd" || { echo "nothing says '$part'"; return 1; }
-        done
-    done <messages
-}
-
 @test "the manuals have every command and every option" {
     for command in $("$build/oncesink-recover" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
         grep -qx "## $command" "$root/src/man/oncesink-recover.8.md"
         grep -q "^oncesink-recover $command " "$root/src/man/oncesink-recover.8.md"
         "$build/oncesink-recover" "$command" --help
     done | grep -oE '^ +(-., )? *--[a-z-]+' | grep -oE -- '--.*' | sort -u >there
-    diff <(first_column oncesink-recover.8 OPTIONS 'EXIT STATUS' | grep -oE -- '^--[a-z-]+' | sort) there
+    {
+        sed -n '/^# SYNOPSIS/,/^# DESCRIPTION/p' "$root/src/man/oncesink-recover.8.md"
+        first_column oncesink-recover.8 OPTIONS 'JSON OUTPUT'
+    } | grep -oE -- '--[a-z-]+' | sort -u | diff - there
     "$build/oncesinkd" --help | grep -oE '^ +(-., )? *--[a-z-]+' | grep -oE -- '--.*' |
         grep -v failpoints | sort >there
     diff <(first_column oncesinkd.8 OPTIONS 'EXIT STATUS' | grep -oE -- '^--[a-z-]+' | sort) there

@@ -204,14 +204,14 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
 
 
 def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, secured):
-    """oncesink-recover(8): its commands as they stand there, typed by root."""
+    """oncesink-troubleshooting(7): its commands as they stand there, typed by root."""
     steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
     run(machine, steps)
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
-    mend, _, stop, _ = blocks("oncesink-troubleshooting.7", "WHEN A JOB HAS STOPPED WITH 77")
+    stop, mend = blocks("oncesink-troubleshooting.7", "WHEN A JOB HAS STOPPED WITH 77")
     with_backup, without = blocks("oncesink-troubleshooting.7", "A lost or damaged ledger")
 
     def shell(*lines):
@@ -232,7 +232,7 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     shell("systemctl start oncesinkd@orders\n")
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)
     await_copied(machine, at, 3 * COUNT)
-    assert "nothing has to be decided" in machine.run(mend, timeout_s=120 * SLOWNESS).stdout
+    assert "nothing has to be decided" in machine.run(stop + mend, timeout_s=120 * SLOWNESS).stdout
 
 
 def test_the_repair_gets_the_password_but_no_ledger_and_waits_for_a_person_after_78(machine):

@@ -1,0 +1,31 @@
+#!/usr/bin/env bats
+# oncesink-troubleshooting(7) and the source's messages agree: see messages.py. No Kafka.
+
+setup() {
+    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+    cd "$BATS_TEST_TMPDIR" || return
+}
+
+@test "each quoted message is in the source, and each warning on the troubleshooting page" {
+    /usr/bin/python3 "$root/tests/cli/messages.py" "$root"
+}
+
+@test "a new warning and a reworded message are noticed" {
+    mkdir tools
+    cp -r "$root/src" .
+    cp -r "$root/tools/recover" tools
+    cat >>src/table/target.c <<'END'
+    log_warning("a new " "warning");
+    log_warning("%s", text);
+    log_warning("another one that has no effect");
+    log_line(is_bad ? LOG_WARNING : LOG_INFO, "a new line");
+    copy_warning_add(warnings, COPY_ZERO_KEY, "a new loss");
+    drift_add_sign(drift, "a new sign", names, effect);
+END
+    sed -i 's/the ledger is stale/the ledger is dusty/' src/man/oncesink-troubleshooting.7.md
+    run /usr/bin/python3 "$root/tests/cli/messages.py" .
+    [ "$status" -eq 1 ]
+    for words in 'a new '{warning,line,loss,sign} 'page: %s' 'has no effect' 'is dusty'; do
+        [[ $output == *"$words"* ]] || { echo "$words: $output"; return 1; }
+    done
+}

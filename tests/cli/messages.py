@@ -1,0 +1,145 @@
+"""Holds oncesink-troubleshooting(7) against the source, both ways; messages.bats runs it.
+
+    messages.py TOP    prints what disagrees, and exits with 1 then
+
+A quote is code in a table's column "message"; `...` in it stands for a value. A new warning needs a
+quote, or an entry in UNLISTED.
+"""
+
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+
+# Warnings that the page leaves out, by reason.
+UNLISTED = {
+    "asks nothing: the job tries again, or recovers by itself": [
+        "replacing the producer", "with a new producer", "fatal for this handle", "a replica is slow",
+        "the ledger wins", "carries no mark", "takes its partitions over again", "fetching it again",
+        "no fresh consumer", "the estimator starts over", "refuse records in lz4",
+        "that the ledger has kept", "need no registry", "the job goes on, and tries again",
+    ],
+    "asks nothing: the job is ending, and its next start goes on": [
+        "may lack the last offsets", "stop could not be noted", "whoever has the partitions next",
+        "everything is settled", "is unsettled", "no goodbye",
+    ],
+    "asks nothing: tells what holds from now on": [
+        "takes effect at the next start", "staged with another mapping", "is another schema than",
+        "values are shown unconverted", "nobody read the log", "the service manager",
+    ],
+    "has its whole fix: the setting to change": [
+        "has no effect", "should be below", "is in an address", "gets no new dead letters",
+        "no format is registry", "only the number before", "can read a command line",
+        "the first batch of this new ledger", "gives them a cap",
+    ],
+    "has its whole fix: what to write in the SQL or the sample": [
+        "a string that isn't UTF-8", "Write an ordinary space", "finds nothing", "more than 64 bits",
+        "U+0000", "has no such field",
+    ],
+}
+
+# Warnings whose words are made elsewhere: for each one of a file, a part of these words.
+# None: it has no words of its own to look up.
+RELAYED: dict[str, list[str | None]] = {
+    "client_events.c": ["security.protocol may have to be", None],  # librdkafka's log
+    "config_quotes.c": ["belongs to the value"],
+    "config_renew.c": ["stays as it was"],
+    "copy_warning.c": [None],  # its callers count
+    "database.c": ["has a foreign key to"],
+    "database_limit.c": ["fails even with one row"],
+    "database_shared.c": ["writes the missing rows again"],
+    "drift.c": [None],  # drift_add_sign(), whose callers count
+    "log.c": ["nobody read the log"],
+    "output_table_source.c": ["may differ from its source now"] * 2,
+    "patterns.c": ["isn't there any more"],
+    "postgres.c": ["PostgreSQL doesn't answer"],
+    "sink.c": [None],  # --from-connect repeats the comments that it prints
+    "slow_fetch_probe.c": [None],  # why a spare consumer is missing
+    "start_group.c": ["both read the records between"],
+    "takeover_member.c": ["both read the records between"],
+    "target.c": ["gives the topics ... the same table"],
+    "topic_pause.c": [None],  # the ledger's error
+    "topics_definition.c": ["isn't there: the job goes on"],
+}
+RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs of drift", re.I)
+
+# Quotes that fit several warnings, and how many: a new warning can't hide behind an old quote.
+SHARED = {
+    "isn't there": 2, "waiting for it for": 2, "a transaction is open": 2, "set aside": 5,
+    "nothing came": 2, "take each other's place": 2, "may differ from its source now": 2,
+    "became the default": 3, "gets Debezium's placeholder": 2, "a recovery would then stop": 2,
+    "both read the records between": 2, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
+    "with a new producer": 2, "the service manager": 3, "has no effect": 4, "should be below": 2,
+    "the first batch of this new ledger": 2,
+}
+
+STRING = r'"(?:\\.|[^"\\\n])*"'
+# Each log_line() counts, but for the line that tells of a settled batch.
+CALL = re.compile(
+    r"^ +(?:\w+ = )?(?:log_warning\(|\w+\(LOG_WARNING|copy_warning_add\(|drift_add_sign\("
+    r'|log_line\((?!level,\s+"batch %s settled)'
+    rf'|strlist_add\(\s*&[\w>.-]*signs,)((?:{STRING}|[^;"])*);', re.M)
+
+
+def code_of(file: pathlib.Path) -> str:
+    """Without comments and characters, and with adjacent strings joined."""
+    code = re.sub(rf"({STRING})|'(?:\\.|[^'\\])'|/\*.*?\*/|//[^\n]*|\\\n", lambda m: m[1] or "",
+                  file.read_text(), flags=re.S)
+    code = re.sub(r"\bPRI[dux]\d+", '"s"', code)
+    return re.sub(rf"{STRING}(?:\s*{STRING})*", lambda m: '"' + "".join(strings(m[0])) + '"', code)
+
+
+def strings(code: str) -> list[str]:
+    return [string[1:-1] for string in re.findall(STRING, code)]
+
+
+def quotes_of(page: pathlib.Path) -> dict[str, str]:
+    """Each quote, with its row."""
+    tables = re.findall(r"^\| message \|.*\n((?:\|.*\n)+)", page.read_text(), re.M)
+    return {quote: row for row in "".join(tables).splitlines()
+            for quote in re.findall("`(.*?)`", row.split("|")[1])}
+
+
+def says(text: str, quote: str) -> bool:
+    return re.search(".*".join(map(re.escape, quote.split("..."))), text) is not None
+
+
+def faults(top: pathlib.Path) -> Iterator[str]:
+    sources = {file: code_of(file) for folder in ("src", "tools/recover")
+               for file in sorted((top / folder).rglob("*.[ch]"))}
+    texts = "\n".join(string for code in sources.values() for string in strings(code))
+    quotes = quotes_of(top / "src/man/oncesink-troubleshooting.7.md")
+    unlisted = [quote for group in UNLISTED.values() for quote in group]
+    relayed = {name: list(words) for name, words in RELAYED.items()}
+    warnings = []
+
+    for quote in [*quotes, *quotes_of(top / "src/man/oncesink-recover.8.md"),
+                  *(words for group in RELAYED.values() for words in group if words)]:
+        if not says(texts, quote):
+            yield f"no message says: {quote}"
+
+    for file, code in sources.items():
+        for arguments in CALL.findall(code):
+            parts = strings(arguments) or [""]
+            is_relayed = RELAYS.match(parts[0]) and relayed.get(file.name)
+            text = relayed[file.name].pop(0) if is_relayed else " ".join(parts)
+            if text is None:
+                continue
+            warnings.append(text)
+            rows = [row for quote, row in quotes.items() if says(text, quote)]
+            if kind := re.search(r"\bCOPY_(\w+),", arguments):
+                name = kind[1].lower().replace("_", "-")
+                if not any(f"| `{name}` |" in row for row in rows):
+                    yield f"{file.name}: not in the row of {name}: {text}"
+            elif not rows and not any(says(text, quote) for quote in unlisted):
+                yield f"{file.name}: not on the page: {text}"
+
+    yield from (f"RELAYED has too much for {name}" for name, left in relayed.items() if left)
+    for quote in dict.fromkeys([*quotes, *unlisted, *SHARED]):
+        count = sum(says(text, quote) for text in warnings)
+        if count != SHARED.get(quote, 1) and (count or quote not in quotes or quote in SHARED):
+            yield f"fits {count} warnings (see SHARED): {quote}"
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join(faults(pathlib.Path(sys.argv[1]))) or 0)
