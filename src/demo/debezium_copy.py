@@ -1,4 +1,4 @@
-"""The demo of README's first job: Debezium reads the database `shop` under load, and the job keeps `copy` equal to it,
+"""The demo of README's CDC job: Debezium reads the database `shop` under load, and the job keeps `copy` equal to it,
 through a kill and a migration. The job's settings are read from README.md, and the connector's from the guide.
 
 It runs on the tests' servers, which `tools/setup demo` fetches. All files are in one temporary folder, which goes with
@@ -105,7 +105,7 @@ class Demo:
         show(f"$ {typed}\n{answer.text}")
 
     def start(self) -> None:
-        tell("oncesinkd runs shop.conf: README's 8 lines, and one more for compare")
+        tell("oncesinkd runs README's shop.conf")
         show("\n".join(f"{name:21} = {value}" for name, value in self.job.settings.items()))
         self.job.start()
         self.wait_for("the tables", lambda: {f"public.{table}" for table in TABLES} <= self.copy.types().keys())

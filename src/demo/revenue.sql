@@ -1,7 +1,7 @@
 -- What each shop has taken in.
 CREATE TABLE IF NOT EXISTS revenue (shop TEXT PRIMARY KEY, cents INTEGER);
 
--- Orders without a price go to an error topic.
+-- Orders without a price go to a dead-letter topic.
 INSERT INTO set_aside
 SELECT topic, partition, offset, 'no price' FROM batch
 WHERE NOT json_valid(value) OR json_type(value, '$.cents') IS NOT 'integer';

@@ -1,5 +1,5 @@
-"""The front page (README.md) and the Debezium guide work as they stand, on a machine that gets the package as the front
-page says. Only the servers' addresses are other ones."""
+"""The front page (README.md) and the guides' first jobs work as they stand, on a machine that gets the package as the
+manual says. Only the servers' addresses are other ones."""
 
 import re
 import shlex
@@ -42,7 +42,7 @@ def await_true(machine, unit, condition, timeout_s=120):
 def machine():
     """With the package, and with Kafka's tools."""
     with Machine() as made:
-        made.run("set -e\n" + block("Install"), folder=CHECKOUT, timeout_s=300 * SLOWNESS)
+        made.run("set -e\n" + blocks("oncesink-install.7", "THE PACKAGE")[0], folder=CHECKOUT, timeout_s=300 * SLOWNESS)
         assert made.run("command -v oncesinkd").stdout.startswith("/usr/")
         for name, program in TOOLS.items():
             tool = made.path(f"/usr/local/bin/{name}")
@@ -53,14 +53,21 @@ def machine():
 
 @pytest.fixture(scope="module")
 def follow(machine, kafka):
-    """Types the commands under a heading; returns what they said."""
-    return lambda heading: machine.run("set -e\n" + block(heading).replace(ADDRESS, kafka.bootstrap),
-                                       timeout_s=120 * SLOWNESS).stdout
+    """Types commands; returns what they said."""
+    return lambda commands: machine.run("set -e\n" + commands.replace(ADDRESS, kafka.bootstrap),
+                                        timeout_s=120 * SLOWNESS).stdout
 
 
 @pytest.fixture(scope="module")
 def copied(follow):
-    return follow("A copy")
+    return follow(blocks("oncesink-mirror.7", "In one cluster")[0])
+
+
+def test_one_line_puts_a_topic_into_sqlite(follow, topics):
+    topics("create_topics", topics={"clicks": {"partitions": 1}})
+    follow(f"""echo '{{"page": "/cart", "ms": 12}}' | kafka-console-producer.sh --bootstrap-server {ADDRESS} --topic clicks""")
+    said = follow(block("A topic in sqlite3"))
+    assert re.search(r"│ +page +│ +ms +│.*│ /cart +│ +12 ", said, re.S), said
 
 
 def test_the_first_job_copies_every_record(copied, topics):
@@ -70,8 +77,9 @@ def test_the_first_job_copies_every_record(copied, topics):
 
 
 def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
-    machine.path("/root/revenue.sql").write_text(block("With SQL", "sql"))
-    said = follow("With SQL")
+    sql, commands = blocks("oncesink-sql.7", "A first pipeline")
+    machine.path("/root/revenue.sql").write_text(sql)
+    said = follow(commands)
     assert re.findall(r"(\w+) +│ +(\d+) ", said) == [("Oslo", "1250"), ("Porto", "900")], said
     ends = topics("ends", topics=["sales_out", "sales_error"])
     assert {name: sum(each["high"] for each in parts.values()) for name, parts in ends.items()} == {
@@ -79,7 +87,7 @@ def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
 
 
 def test_the_same_job_goes_on_as_a_service(machine, follow, copied, topics):
-    said = follow("As a service")
+    said = follow(blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")[1])
     assert "active (running)" in said, said
 
     topics("feed", topics={"orders": [0, 1, 2]}, count=RECORDS, seed=3)
