@@ -420,7 +420,7 @@ pasted() {
 
 @test "the alert of the manual tells of a job that is behind" {
     make_ledger orders.db
-    alert=$(grep -A1 '^sqlite3 .*\\$' "$root/src/man/oncesinkd.8.md")
+    alert=$(grep -A1 '^sqlite3 .*\\$' "$root/src/man/oncesink-monitoring.7.md")
     [[ $alert == *lag* ]]
     alert=${alert//\/var\/lib\/oncesink\/orders\//}
     sqlite3 orders.db "INSERT INTO oncesink_input (topic, partition, first_offset, next_offset, end_offset, end_ms) VALUES ('a', 0, 0, 5, 100005, 1)"

@@ -1,6 +1,6 @@
 """What the manuals in src/man and CHANGELOG.md tell people to type.
 
-    steps, password, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
+    new_job, move, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
 """
 
 import pathlib

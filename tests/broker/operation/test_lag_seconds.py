@@ -9,6 +9,7 @@ import urllib.parse
 import urllib.request
 
 import pytest
+import yaml
 
 import prometheus_text
 from debezium import FORMS
@@ -133,7 +134,8 @@ def test_the_manuals_alert_tells_a_stopped_debezium_from_an_idle_source(source, 
     port, jobs_port = free_ports(2)
     service = new_copy(**{"http.listen": f"127.0.0.1:{jobs_port}", "output.create.tables": "true"}).service
     service.start()
-    rule = blocks("oncesink-monitoring.7", "Lag in seconds")[0].replace("shop", name).replace("300", str(limit_s))
+    alert, = yaml.safe_load(blocks("oncesink-monitoring.7", "The lag alert")[0])
+    rule = alert["expr"].replace("shop", name).replace("300", str(limit_s))
     (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "oncesink", "rules": [
         {"alert": "BehindTheSource", "expr": rule, "for": "5s"}]}]}))
     (tmp_path / "prometheus.yml").write_text(json.dumps({

@@ -1,4 +1,4 @@
-"""The Debian package: on a machine with systemd as oncesinkd(8) tells, and from a clone on bare Debians."""
+"""The Debian package: on a machine with systemd as oncesink-systemd(7) tells, and from a clone on bare Debians."""
 
 import functools
 import http.server
@@ -46,7 +46,7 @@ def test_lintian_finds_no_error(package):
 def test_it_installs_upgrades_and_goes(package, new_job):
     job = new_job()
     job.feed(COUNT)
-    steps, = blocks("oncesink-systemd.7", "The Debian package")
+    steps = "".join(blocks("oncesink-systemd.7", heading)[0] for heading in ("The Debian package", "RUNNING A JOB AS A SERVICE"))
     with Machine() as machine:
         editor = machine.path("/usr/local/bin/editor")
         machine.path("/root/settings").write_text(settings_of(job))
