@@ -10,7 +10,11 @@
  * In the end all of it is rolled back. The caller runs the pipeline over the whole batch again,
  * without the bad records, and only this run counts. If it fails, some records only fail together
  * and were in different parts: then the search begins again. Each search finds one at least, as its
- * first part is the whole batch. */
+ * first part is the whole batch.
+ *
+ * A rollback to a savepoint holds all pages that it restores in memory, and with random keys each
+ * row has changed another page. So the first part is undone with its whole transaction, and the
+ * later parts of output.table are short. */
 #include "parts/stage/bad_records.h"
 
 #include "base/advice.h"
@@ -23,7 +27,8 @@
 enum {
     /* So much later is the next part's batch_time(): a table may have a row for each time. */
     PART_MS = 1000,
-    TOLD_MAX = 10, /* the log names so many records; the ledger has all */
+    TOLD_MAX = 10,                 /* the log names so many records; the ledger has all */
+    PART_RECORD_BYTES = 64 * 1024, /* of the run's memory, for each record of a short part */
 };
 
 struct search {
@@ -42,7 +47,12 @@ static bool try_until(struct search *search, size_t until, struct err *err)
 {
     struct err why;
 
-    if (!ledger_undo(search->ledger, &search->is_lost, err)) {
+    if (search->from == 0) {
+        ledger_rollback(search->ledger);
+        if (!ledger_begin(search->ledger, err)) {
+            return false;
+        }
+    } else if (!ledger_undo(search->ledger, &search->is_lost, err)) {
         return false;
     }
     search->run->first = search->from;
@@ -94,10 +104,15 @@ static bool find_bad(struct search *search, size_t fails, size_t *bad_out, struc
 static bool find_part(struct search *search, size_t size, size_t *until_out, struct err *err)
 {
     size_t count = search->run->records->count;
+    size_t size_max = search->pipeline->table != NULL && search->run->memory_max > 0
+                          ? (size_t)search->run->memory_max / PART_RECORD_BYTES + 1
+                          : count;
 
     for (search->fails = false; !search->fails && search->from < count; size *= 2) {
-        size_t until = size < count - search->from ? search->from + size : count;
+        size_t until;
 
+        size = size < size_max ? size : size_max;
+        until = size < count - search->from ? search->from + size : count;
         search->run->time_ms += PART_MS;
         if (!ledger_savepoint(search->ledger, err) || !try_until(search, until, err)) {
             return false;
@@ -268,8 +283,7 @@ bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
     struct search search = {
         .ledger = ledger, .pipeline = pipeline, .run = run, .fails = true, .why = *err};
     int64_t time_ms = run->time_ms;
-    bool ok =
-        ledger_begin(ledger, err) && ledger_savepoint(ledger, err) && search_all(&search, err);
+    bool ok = ledger_begin(ledger, err) && search_all(&search, err);
 
     if (ok) {
         tell_of_more(config, run, search.aside_count);
