@@ -16,6 +16,7 @@ enum {
     REST_STEP_MS = 1000,  /* with nothing under way only signals and ticks are waited for */
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
+    BACKLOG_WAL_BYTES = 256 * 1024 * 1024,
 };
 
 /* Gives free memory back to the system once no batch has come for a while. */
@@ -35,7 +36,10 @@ bool job_keep_ledger_small(struct job *job, struct err *err)
 {
     struct err trouble;
 
-    ledger_checkpoint_wal(job->runtime.ledger);
+    /* Large batches write the same pages again and again. A later checkpoint copies each once. */
+    if (!job->has_large_batches || ledger_wal_bytes(job->runtime.ledger) >= BACKLOG_WAL_BYTES) {
+        ledger_checkpoint_wal(job->runtime.ledger);
+    }
     if (ledger_prune(job->runtime.ledger, job->runtime.config->ledger_keep_batches, &trouble) ||
         trouble.kind == ERR_LEDGER_FULL) { /* the next transaction waits for room, and says so */
         return true;

@@ -29,6 +29,7 @@ struct job {
     struct next_batch next;    /* planned while the batch before is delivered */
     struct read_ahead ahead;   /* reads its input */
     bool retries;              /* stage_retry.c: records wait to go through the SQL again */
+    bool has_large_batches;    /* stage_memory.c: it works off a backlog of random keys */
 
     /* rebalance.c: several processes share the job. */
     int64_t look_ms;  /* job clock: when to look at the group's members next */

@@ -108,7 +108,7 @@ static void say_when_large(struct ledger *ledger)
         return;
     }
     ledger_tell_reader(ledger, reader);
-    if (!ledger->wal_large_said && reader[0] != '\0') {
+    if (!ledger->wal_large_said && ledger->wal_tidied != ledger->wal_pages && reader[0] != '\0') {
         ledger->wal_large_said = true;
         log_warning("ledger %s: its WAL has grown to %" PRId64 " MiB: %s", ledger->path,
                     bytes / (1024 * 1024), reader);

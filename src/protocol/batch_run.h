@@ -15,6 +15,9 @@
     "needs more memory than memory.max.bytes: raise it, or set a smaller batch.max.bytes, then "   \
     "start again"
 
+/* A large batch may take so many times the bytes of a usual one, and the time. */
+enum { BATCH_RUN_LARGE_FACTOR = 4 };
+
 /* An input record that was set aside. */
 struct batch_aside {
     size_t record; /* index into the records */
@@ -31,6 +34,7 @@ struct batch_run {
     bool is_retry;              /* the records were set aside earlier */
     struct later_events *later; /* of a retry (table/later_events.h); else NULL */
     bool can_keep;              /* messages may advise on.bad.record = keep */
+    bool is_large;              /* in a backlog of random keys */
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
     int64_t memory_max;         /* bytes that SQLite may have meanwhile; 0 = no limit */

@@ -17,7 +17,8 @@ void user_sql_enter_run(struct user_sql *sql, struct batch_run *run)
     sql->last = NULL;
     sql->was_default_topic = false;
     sql->is_stopped = false;
-    sql->until_ms = clock_monotonic_ms() + RUN_MS_MAX;
+    sql->until_ms =
+        clock_monotonic_ms() + (int64_t)RUN_MS_MAX * (run->is_large ? BATCH_RUN_LARGE_FACTOR : 1);
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
 }
 

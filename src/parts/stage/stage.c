@@ -28,6 +28,7 @@
 #include "base/wait.h"
 #include "core/keeper.h"
 #include "kafka/client.h"
+#include "ledger/ledger_cache.h"
 #include "ledger/ledger_database.h"
 #include "parts/stage/bad_records.h"
 #include "parts/stage/batch_load.h"
@@ -63,6 +64,7 @@ bool stage_open(struct job *job, struct err *err)
     if (!pipeline_open(runtime->config, runtime->ledger, clock_wall_ms(&runtime->clock),
                        &job->pipeline, err) ||
         !serde_open(runtime->config, runtime->ledger, runtime, &patience, &job->serde, err) ||
+        !ledger_grow_cache(runtime->ledger, stage_cache_bytes(job), err) ||
         !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
         return false;
     }
@@ -77,7 +79,7 @@ bool stage_open(struct job *job, struct err *err)
 struct batch_loader stage_loader(const struct job *job)
 {
     return (struct batch_loader){
-        .bytes_max = (size_t)job->runtime.config->batch_max_bytes,
+        .bytes_max = (size_t)stage_batch_bytes(job),
         .serde = job->serde,
         .is_short = job->pipeline->sql == NULL && job->serde == NULL &&
                     !output_table_stores_schemas(job->pipeline->table),
@@ -187,6 +189,7 @@ static bool load(struct staging *staging, struct err *err)
 
     loader.records = &job->active.records;
     loader.patience = &patience;
+    stage_make_room(job);
 
     staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
     if (staging->is_read_ahead) {
@@ -392,9 +395,10 @@ struct staging *staging_new(struct job *job)
     staging->default_topic = pipeline_default_topic(job->runtime.config);
     staging->run = (struct batch_run){
         .default_topic = staging->default_topic,
+        .is_large = job->has_large_batches,
         .two_clusters = job->runtime.config->two_clusters,
         .time_ms = clock_wall_ms(&job->runtime.clock),
-        .memory_max = job->runtime.config->memory_max_bytes,
+        .memory_max = job->runtime.config->memory_max_bytes + stage_cache_bytes(job),
         .stopped = is_stopped,
         .stopped_arg = &job->runtime.loop,
     };
@@ -526,6 +530,7 @@ static void staging_finish(struct staging *staging)
     staging_note_reached(staging);
     staging_warn_of_kept(staging);
     retry_tell(staging->retry);
+    stage_size_next(job);
     if (staging->runs_pipeline) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }

@@ -42,6 +42,20 @@ struct batch_loader stage_loader(const struct job *job);
 /* How many partitions each input has; the caller frees the array. */
 int32_t *stage_count_partitions(const struct job *job, const struct definition *definition);
 
+/* ---- stage_memory.c ---- */
+
+/* The size of SQLite's cache; 0 = the ledger's own is enough. */
+int64_t stage_cache_bytes(const struct job *job);
+
+/* The most that the batch which is read next may take; 0 = no limit. */
+int64_t stage_batch_bytes(const struct job *job);
+
+/* Before a batch is read. A large one needs the cache's memory to sort its records. */
+void stage_make_room(struct job *job);
+
+/* The pipeline's run is committed: decides whether the next batch is a large one. */
+void stage_size_next(struct job *job);
+
 /* ---- stage_retry.c ---- */
 
 /* The ranges that its records came from. */

@@ -67,7 +67,7 @@ void stage_plan_next(struct job *job)
     struct err again;
 
     tick_settled(&planner->tick, at_once);
-    if (!at_once || job->retries || !plan_is_due(planner)) {
+    if (!at_once || job->has_large_batches || job->retries || !plan_is_due(planner)) {
         return;
     }
     *next = (struct next_batch){.tick_before = planner->tick,

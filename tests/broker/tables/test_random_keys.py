@@ -1,0 +1,63 @@
+"""A backlog of random keys goes into a table of the ledger in large batches (parts/stage/stage_memory.c)."""
+
+import hashlib
+
+import pytest
+
+MEMORY = 4 * 1024 * 1024
+ROWS = 20_000
+USUAL_MAX = 2500        # records in a ninth of the memory, and one more take from the client's queue
+TABLE = "CREATE TABLE t (id TEXT PRIMARY KEY, n INT CHECK (n >= 0)) STRICT;"
+SENDS = "CREATE TEMP TRIGGER tell AFTER INSERT ON t WHEN new.n = 1 BEGIN INSERT INTO output (value) VALUES ('x'); END"
+LARGEST = "SELECT max(planned) FROM oncesink_batch"
+
+
+def random_key(number):
+    return "k" + hashlib.sha512(str(number).encode()).hexdigest()
+
+
+def rising_key(number):
+    return f"k{number:0128}"
+
+
+def backlog(new_case, records, sql="", **settings):
+    case = new_case({"in": 1}, sql=TABLE + sql, **{"output.table": "t", "memory.max.bytes": MEMORY,
+                                                   "output.create.topics": "true", **settings})
+    case.feed(*((key, None if n is None else {"n": n}) for key, n in records))
+    return case
+
+
+def test_large_batches_leave_the_rows_of_single_records_through_kills(new_case):
+    """Some keys come twice, some are deleted, and the table refuses some rows: the search for them must fit
+    into the memory. The rowids keep the records' order."""
+    records = [(random_key(n - 50 if n % 7 == 0 else n), None if n % 91 == 0 else n) for n in range(4 * ROWS)]
+    refused = range(len(records) - 5, len(records) - 15_000, -3500)
+    for n in refused:
+        records[n] = ("refused", -1)
+    rows = {}
+    for key, n in records:
+        if n is None:
+            rows.pop(key, None)
+        elif n >= 0:
+            rows[key] = n
+    case = backlog(new_case, records, **{"on.bad.record": "set-aside"})
+    for failpoint in "stage-before-commit:kill@8", "stage-after-commit:kill@2":
+        assert case.service.run("--until-end", failpoint=failpoint) == -9, case.service.log_tail()
+    assert case.rows("SELECT planned FROM in_doubt")[0][0] > USUAL_MAX
+    case.until_end()
+    assert case.rows("SELECT * FROM t ORDER BY rowid") == list(rows.items())
+    assert case.read("error") == [("refused", '{"n": -1}')] * len(refused)
+
+
+@pytest.mark.parametrize("key, settings, most", [
+    (rising_key, {}, USUAL_MAX),
+    (random_key, {"batch.max.bytes": MEMORY // 9}, USUAL_MAX),
+    (random_key, {"batch.max.records": 3000}, 3000),
+    (random_key, {"rate.max.per.partition": 1_000_000}, USUAL_MAX),
+    (random_key, {"sql": SENDS}, USUAL_MAX),
+], ids=["rising keys", "bytes", "records", "a rate limit", "a trigger that sends"])
+def test_other_batches_keep_their_size(new_case, key, settings, most):
+    case = backlog(new_case, ((key(n), n) for n in range(ROWS)), **settings)
+    case.until_end()
+    assert case.rows("SELECT count(*) FROM t") == [(ROWS,)]
+    assert case.rows(LARGEST)[0][0] <= most
