@@ -16,7 +16,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
   - name: recover
-    image: registry.example.com/oncesink:0.5
+    image: registry.example.com/oncesink:0.6
     command: [sleep, infinity]
     workingDir: /var/lib/oncesink
     resources:
