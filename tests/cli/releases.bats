@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What a release has promised holds today, too. tests/releases has a folder for each release, made by make_surface. What is
 # another thing today needs a line in tests/releases/changes, with the reason. Its lines about `results` are for people: they
-# list the records that give something else today, which CHANGELOG.md tells. Those about `values` and
+# list the records that give something else today, which oncesink-upgrade(7) tells. Those about `values` and
 # `costs` are for test_releases.py.
 
 setup_file() {

@@ -1,4 +1,4 @@
-"""A job as a service, as oncesinkd(8) tells an administrator to set it up: its commands as they stand
+"""A job as a service, as oncesink-systemd(7) tells an administrator to set it up: its commands as they stand
 there, the sample of the settings with no other edits than it names, the unit with all that it forbids,
 under a systemd, on a real Kafka."""
 
@@ -112,7 +112,7 @@ def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured
 
     # An upgrade leaves the user's settings alone, and the job goes on.
     settings = machine.path("/etc/oncesink/orders.conf").read_text()
-    run(machine, blocks("CHANGELOG", "Every upgrade")[0])
+    run(machine, blocks("oncesink-upgrade.7", "Every upgrade")[0])
     assert machine.path("/etc/oncesink/orders.conf").read_text() == settings
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)
     await_copied(machine, at, 3 * COUNT)
