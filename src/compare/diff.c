@@ -273,7 +273,7 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
         return err_set(
             err, ERR_SETTINGS, 0,
             "the events of '%s' are from %s, and only a source in PostgreSQL can be read. "
-            "Let Debezium take a new snapshot instead: see oncesink-debezium(7)",
+            "Let Debezium take a new snapshot instead: see oncesink-drift(7)",
             table->topic, source_table->connector);
     }
     if (is_one_database && copy->id != 0 && copy->id == source->id) {

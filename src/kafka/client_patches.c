@@ -11,7 +11,7 @@ const char *client_unpatched_cost(void)
 #ifdef ONCESINK_RDKAFKA_STOCK
     return "This librdkafka is unpatched: an idempotent job can lose old records in one rare\n"
            "case, compressed records may exceed the memory limit, and jobs are slower.\n"
-           "See \"What it relies on\" in oncesinkd(8).\n";
+           "See oncesink-guarantee(7), What it relies on.\n";
 #else
     return "";
 #endif

@@ -28,7 +28,7 @@ static const char LIST_SQL[] =
 static const char MARK_SQL[] =
     "SELECT group_concat(printf('CREATE TRIGGER main.\"oncesink_origin_%w\" "
     "AFTER UPDATE OF oncesink_origin ON \"%w\" "
-    "BEGIN SELECT ''This table is from an earlier release: see CHANGELOG.md''; END', "
+    "BEGIN SELECT ''This table is from an earlier release: see oncesink-upgrade(7)''; END', "
     "name, name), ';') FROM pragma_table_list WHERE schema = 'main' AND type = 'table' "
     "AND name NOT GLOB 'oncesink_*' AND name NOT GLOB 'sqlite_*'";
 

@@ -1,6 +1,6 @@
 /* Which release's results a ledger and its tables get. Releases have made different rows of the
  * same record. A table that one of them has filled goes on by that one's rules, so that its rows
- * are still found by their keys: CHANGELOG.md, "Tables of earlier releases".
+ * are still found by their keys: oncesink-upgrade(7), "Tables of earlier releases".
  *
  * A scratch ledger answers as its file would. Main thread. */
 #ifndef LEDGER_ORIGIN_H

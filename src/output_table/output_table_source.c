@@ -171,12 +171,12 @@ void output_table_committed(struct output_table *table)
 
             /* compare leaves such a table out. */
             if (topic->target->topics.count > 1 || topic->drift.source.mixes_tables) {
-                log_warning("%s; see oncesink-tables(7), Signs of drift", text);
+                log_warning("%s; see oncesink-troubleshooting(7), Signs of drift", text);
             } else {
                 log_warning(
                     "%s. If source and copy are in PostgreSQL, %s finds the rows that differ. "
                     "Otherwise fill the table again from a new snapshot of Debezium; see "
-                    "oncesink-tables(7), Signs of drift",
+                    "oncesink-troubleshooting(7), Signs of drift",
                     text, advice_command("compare").text);
             }
             free(text);

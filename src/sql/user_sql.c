@@ -107,8 +107,8 @@ static bool note_sqlite_version(const struct user_sql *sql, int64_t wall_ms, str
         ok = ledger_state_put(sql->ledger, KIND, "", now, wall_ms, err);
         if (ok && before != NULL) {
             log_warning("%s: SQLite has changed from %s to %s. Some functions, such as round(), "
-                        "sum() and date(), may give other results: see \"SQLite's versions\" in "
-                        "oncesink-sql(7)",
+                        "sum() and date(), may give other results: see "
+                        "oncesink-sql(7), SQLite's versions",
                         sql->file, before, now);
         }
     }

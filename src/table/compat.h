@@ -1,7 +1,7 @@
 /* The rules of earlier releases, for the tables that these releases have filled. Such a table keeps
  * its old rules: otherwise an update wouldn't find its row, or a column would have values in two
- * forms. A table that is filled from scratch gets today's rules. See "Tables of earlier
- * releases" in CHANGELOG.md. Any thread. */
+ * forms. A table that is filled from scratch gets today's rules. See oncesink-upgrade(7),
+ * "Tables of earlier releases". Any thread. */
 #ifndef COMPAT_H
 #define COMPAT_H
 

@@ -12,7 +12,7 @@
 
 #include <stddef.h>
 
-/* oncesink-tables(7) has the cause and the fix of each. */
+/* oncesink-troubleshooting(7) has the cause and the fix of each. */
 enum copy_warning_kind {
     COPY_DRIFT,
     COPY_ERASED_VALUE,

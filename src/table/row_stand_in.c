@@ -255,8 +255,8 @@ void row_warn_of_no_row(struct table_def *def)
             "%s: an update has found no row with its key, and has added one. If the source's table "
             "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
             "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
-            "insert, as without a snapshot or from a compacted topic. See oncesink-tables(7), When "
-            "the copy may be wrong",
+            "insert, as without a snapshot or from a compacted topic. See "
+            "oncesink-troubleshooting(7), When the copy may be wrong",
             def->name);
     }
 }

@@ -29,6 +29,27 @@ anchors_of() {
     [ "$links" -ge 10 ]
 }
 
+# A citation is "PAGE(7)", "man PAGE", or "PAGE(7), HEADING". It may run over several lines.
+@test "the manuals and headings that messages, comments and installed files cite are there" {
+    /usr/bin/python3 - <<'END'
+import pathlib, re, subprocess
+
+files = subprocess.check_output(["git", "grep", "-lI", "oncesink", "src", "tools", ":!*.md"], text=True).split()
+wrong, headings = [], 0
+for file in files:
+    text = re.sub(r'"\s*\n\s*"|\n *[*#](?= )', "", pathlib.Path(file).read_text())
+    text = re.sub(r"\bman (oncesink[a-z.-]*[a-z])", r"\1(?)", text)
+    for name, section, rest in re.findall(r"""(oncesink[a-z.-]*)\(([1-9?])\)(?=, [\\'"]*(.*)|)""", text):
+        page = next(pathlib.Path("src/man").glob(f"{name}.{section}.md"), None)
+        if not page or rest and not any(re.match(re.escape(heading) + r"(?! ?\w)", rest, re.I)
+                                        for heading in re.findall(r"^#+ (.+)", page.read_text(), re.M)):
+            wrong.append(f"{file}: {name}({section}) {rest}")
+        headings += bool(rest)
+assert not wrong, "\n".join(wrong)
+assert headings >= 15
+END
+}
+
 @test "the front page is short" {
     [ "$(wc -l <README.md)" -le 185 ]
     [ "$(wc -w <README.md)" -le 1200 ]

@@ -1,4 +1,4 @@
-/* oncesink-tables(7), "Events of other forms". */
+/* oncesink-events(7), "Events of other forms". */
 #include "support_ledger.h"
 #include "support_scene.h"
 

@@ -1,4 +1,4 @@
-/* oncesink-tables(7), "Types" and "Creating tables and columns", for a table of the ledger. */
+/* oncesink-types(7) and oncesink-tables(7), "Creating tables and columns", for the ledger. */
 #include "support_ledger.h"
 #include "support_scene.h"
 

@@ -1,6 +1,6 @@
 /* oncesink-recover translate CONF --group GROUP: consumers that have read an input go on in its
  * copy, and neither miss a record nor read one again. Each copied record's header names its input
- * record, so the group's offsets are found in the copy (translate_search.c). With --yes they are
+ * record, so the group's offsets are found in the output (translate_search.c). With --yes they are
  * committed for the same group on the outputs' cluster.
  *
  *     settings judged → the group's offsets, on both clusters → topics judged → search → commit
@@ -19,16 +19,16 @@
 #include <string.h>
 
 static const struct command_line_usage USAGE = {
-    .doc = "Finds where a consumer group of the inputs goes on in their copies, so that it neither "
+    .doc = "Finds where a consumer group goes on in a mirror's outputs, so that it neither "
            "misses a record nor reads one again. Prints for each partition the group's offset and "
-           "that in the copy. With --yes these are committed for the same group on the outputs' "
-           "cluster. FILE is the job's settings. The service may run; stop the group's "
+           "that in the output. With --yes these are committed for the same group on the "
+           "outputs' cluster. FILE is the job's settings. The service may run; stop the group's "
            "consumers.\v"
            "Each output partition must have the records of one input partition, and these must "
            "have headers.\n\n"
-           "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job copies nothing "
-           "that the group reads; 75 a record isn't copied yet, consumers are in the group, or no "
-           "broker answers; 77 no offset in the copy fits, and why; 65, 78 ledger or settings "
+           "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job mirrors nothing "
+           "that the group reads; 75 a record isn't mirrored yet, consumers are in the group, or "
+           "no broker answers; 77 no offset in the output fits, and why; 65, 78 ledger or settings "
            "can't be used.",
     .takes = TAKES_YES | TAKES_GROUP,
 };
@@ -104,8 +104,8 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
     }
     return partitions == copied ||
            err_set(err, ERR_DECISION, 0,
-                   "%s has %d partitions and its copy %s has %d. For each there must be one", topic,
-                   (int)partitions, output, (int)copied);
+                   "%s has %d partitions and its output %s has %d. For each there must be one",
+                   topic, (int)partitions, output, (int)copied);
 }
 
 /* ---- the group ---- */
@@ -131,7 +131,7 @@ static bool judge_members(struct survey *survey, struct err *err)
     answer_add(&survey->answer, "%s",
                here == 0 ? ""
                          : "The group still reads the inputs. What it reads from now on comes "
-                           "again in the copies.");
+                           "again in the outputs.");
     return true;
 }
 
@@ -211,7 +211,7 @@ static bool choose_pairs(struct translating *it, struct err *err)
         }
     }
     return ok && (it->count > 0 ||
-                  err_set(err, ERR_USAGE, 0, "group '%s' has read nothing that this job copies",
+                  err_set(err, ERR_USAGE, 0, "group '%s' has read nothing that this job mirrors",
                           survey->line.group));
 }
 
@@ -284,9 +284,10 @@ static bool describe_pairs(const struct translating *it, bool *same_out, struct 
             memcpy(first, text, sizeof(first));
         }
     }
-    return hitches == 0 || err_set(err, later ? ERR_TEMPORARY : ERR_DECISION, 0,
-                                   "%zu of %zu partitions have no offset in the copy that fits. %s",
-                                   hitches, it->count, first);
+    return hitches == 0 ||
+           err_set(err, later ? ERR_TEMPORARY : ERR_DECISION, 0,
+                   "%zu of %zu partitions have no offset in the output that fits. %s", hitches,
+                   it->count, first);
 }
 
 static bool commit_offsets(const struct translating *it, struct err *err)
@@ -333,7 +334,7 @@ static bool translate_offsets(struct translating *it, struct err *err)
     if (survey->line.yes && !same && !commit_offsets(it, err)) {
         return false;
     }
-    survey->answer.next = "start the group's consumers with the copies";
+    survey->answer.next = "start the group's consumers with the outputs";
     survey->nothing = same;
     return true;
 }

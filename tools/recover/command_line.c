@@ -60,7 +60,7 @@ static const struct {
      {"output", 'o', "TOPIC[PARTITION]", 0, "Decide this output partition only; may be given again",
       0}},
     {TAKES_INPUT, {"input", 'i', "TOPIC", 0, "The input topic that was created again", 0}},
-    {TAKES_GROUP, {"group", 'g', "GROUP", 0, "The consumer group that moves to the copy", 0}},
+    {TAKES_GROUP, {"group", 'g', "GROUP", 0, "The consumer group that moves to the output", 0}},
     {TAKES_ACCEPT_LOSS,
      {"accept-loss", 'l', NULL, 0, "Go on without the records that can't be sent again", 0}},
     {TAKES_BATCHES, {"from-batch", 'f', "N", 0, "The first batch; without this, the oldest", 0}},

@@ -64,7 +64,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
             err, ERR_SETTINGS, 0,
             "source.database isn't set: name the PostgreSQL database that Debezium reads. "
             "For another source, let Debezium take a new snapshot: see "
-            "oncesink-debezium(7)");
+            "oncesink-drift(7)");
     }
     return true;
 }

@@ -278,7 +278,7 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
     }
     if (!diff->is_caught_up) {
         fputs("oncesink-recover: no new event has come, so the connector may be behind, and a late "
-              "change may look like a difference. See oncesink-debezium(7), The heartbeat\n",
+              "change may look like a difference. See oncesink-drift(7), The heartbeat\n",
               stderr);
     }
     return true;

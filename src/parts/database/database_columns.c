@@ -51,7 +51,7 @@ static bool columns_define_target(const struct database_columns *columns, struct
             "group.share = true can't go with the table %s: it is filled by the rules of "
             "an earlier release, which only this ledger knows. Other processes might "
             "write its keys in another form. Fill a new table, or run one process; see "
-            "share/doc/oncesink/CHANGELOG.md, Tables of earlier releases",
+            "oncesink-upgrade(7), Tables of earlier releases",
             target->def->name);
     }
     return target_check(output_table_targets(columns->pipeline->table), target, err);

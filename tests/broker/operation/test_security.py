@@ -573,7 +573,7 @@ def test_a_job_that_keeps_its_bad_records_needs_only_to_read(at, new_job):
 
 
 def manuals_rights(job, blocks):
-    """The commands of oncesinkd(8) for the job `orders`, for this job."""
+    """The commands of oncesink-security(7) for the job `orders`, for this job."""
     found = []
     for line in "".join(blocks).splitlines():
         if not line.startswith("$grant "):
