@@ -413,9 +413,9 @@ class PausingScene(Scene):
         assert not self.tables.wrong()
         for round_ in rounds:
             self.play(round_)
+        self.tables.change(CHANGES)     # a new column is unproven until an event has it, also in an empty table
+        self.catch_up()
         if self.tables.wrong():
-            self.tables.change(CHANGES)     # repair fills a new column only after an event that has it
-            self.catch_up()
             self.ask("repair", "--yes", "--delete")
         assert not self.tables.wrong(), "repair can't make the copy equal"
         assert self.ask("compare", "--strict", again=(75, UNPROVEN))[0] == 0, "the copy is equal, but compare doesn't say so"
