@@ -18,10 +18,12 @@ from secured import SecuredKafka
 from service import PRESET, SLOWNESS
 from trouble import await_true
 
-PAGE = "oncesinkd.8"
+PAGE = "oncesink-systemd.7"
 COUNT = 3000
 PASSWORD = "correct horse ${battery} # staple"
 INSTALL = "cmake --install build/release"
+SET_UP, = blocks(PAGE, "A build of your own")
+NEW_JOB, MOVE, STORE_PASSWORD, CHECK = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
 
 
 @pytest.fixture(scope="module")
@@ -91,9 +93,8 @@ def await_copied(machine, at, count, topic="orders"):
 
 
 def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured):
-    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
-    *_, said = run(machine, steps)
+    *_, said = run(machine, SET_UP + NEW_JOB)
     assert "Active: active (running)" in said
     await_copied(machine, at, COUNT)
 
@@ -135,21 +136,20 @@ def grant(secured, folder, *lines):
 
 
 def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, machine, secured, tmp_path):
-    steps, password, _, check = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     at("password", user="orders", password=PASSWORD)
     grant(secured, tmp_path, blocks("oncesink-security.7", "PERMISSIONS IN KAFKA")[0])
     edit(machine, broker_address(secured.at("SCRAM")), r"s/^#\(security\|ssl\|sasl\)/\1/")
-    before, after = steps.split("systemctl daemon-reload\n")
+    before, after = (SET_UP + NEW_JOB).split("systemctl enable")
     run(machine, before)
     machine.path("/etc/oncesink/ca.crt").write_text(secured.authority.text("ca.crt"))
     # It asks at a terminal.
-    machine.run(f"script -qec {shlex.quote(password)} /dev/null", typed=PASSWORD + "\n")
-    run(machine, "systemctl daemon-reload\n" + after)
+    machine.run(f"script -qec {shlex.quote(STORE_PASSWORD)} /dev/null", typed=PASSWORD + "\n")
+    run(machine, "systemctl enable" + after)
     await_copied(machine, at, COUNT)
     warned = machine.run("journalctl -u oncesinkd@orders -p warning -q").stdout.splitlines()
     assert not [line for line in warned if "sasl.password has ' #' in it" not in line], warned
 
-    checked, = run(machine, check)
+    checked, = run(machine, CHECK)
     assert "sasl.password = [hidden]" in checked and "sasl.username = orders" in checked
 
     # What a message tells to type works for root, with the service's password and exit codes.
@@ -168,15 +168,13 @@ def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, m
 
 
 def test_a_job_that_ran_by_hand_goes_on_as_a_service(at, machine, secured):
-    steps, _, move, _ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     settings = machine.path("/root/orders.conf")
     settings.write_text(f"job.name = orders\nbootstrap.servers = {secured.bootstrap}\n"
                         "input.topics = orders\noutput.topic = {topic}-copy\n")
     machine.run(f"{CHECKOUT}/build/{PRESET}/oncesinkd --until-end orders.conf")
     await_copied(machine, at, COUNT)
-    machine.run(move)
-    tool(machine, "editor", 'cp /root/orders.conf "$1"')     # no path in it: the defaults fit, too
-    run(machine, steps)
+    run(machine, SET_UP)
+    machine.run("set -e\n" + MOVE)     # no path in the settings: the defaults fit, too
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=COUNT)
     await_copied(machine, at, 2 * COUNT)
     assert machine.run("sqlite3 /var/lib/oncesink/orders/orders.db "
@@ -192,9 +190,8 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
     topics = {topic: {"partitions": 3} for topic in ("returns", "returns-copy")}
     at("create_topics", topics=topics)
     at("feed", topics={"returns": [0, 1, 2]}, count=COUNT, seed=3)
-    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
-    run(machine, steps)
+    run(machine, SET_UP + NEW_JOB)
     run(machine, blocks("oncesink-systemd.7", "Several jobs")[0])
     machine.run("systemctl enable --now oncesinkd@returns")
     await_copied(machine, at, COUNT, "returns")
@@ -205,9 +202,8 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
 
 def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, secured):
     """oncesink-troubleshooting(7): its commands as they stand there, typed by root."""
-    steps, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
     edit(machine, broker_address(secured.bootstrap))
-    run(machine, steps)
+    run(machine, SET_UP + NEW_JOB)
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
@@ -237,15 +233,17 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
 
 def test_the_repair_gets_the_password_but_no_ledger_and_waits_for_a_person_after_78(machine):
     """The unit alone, with a stand-in for the program."""
-    run(machine, f"{INSTALL}\nsystemd-sysusers\nsystemctl daemon-reload")
+    run(machine, SET_UP)
     machine.run("echo secret | install -D -m 600 /dev/stdin /etc/credstore/oncesinkd.orders.password;"
                 "install -d -o oncesink /var/lib/oncesink/orders")
     tool(machine, "oncesink-recover", 'echo "$(id -un) $(cat "$CREDENTIALS_DIRECTORY/password") $*" >/tmp/said\n'
+         'touch "$5" && stat -c %a "${5%/*/*}" "${5%/*}" >>/tmp/said\n'
          'touch /var/lib/oncesink/orders/file 2>>/tmp/said\ncat /tmp/said; sleep 1; exit 78')
     machine.run("systemctl enable --now oncesink-repair@orders")
     await_true("it has ended for good", lambda: machine.run(
         "systemctl show --value -p SubState oncesink-repair@orders").stdout == "failed\n")
     said = machine.run("journalctl --sync; journalctl -o cat -u oncesink-repair@orders").stdout
-    assert "oncesink secret repair --watch --yes /etc/oncesink/orders.conf\n" in said, said
+    assert ("oncesink secret repair --watch --yes --metrics /run/oncesink-repair/orders/orders.prom "
+            "/etc/oncesink/orders.conf\n755\n755\n") in said, said
     assert "Read-only file system" in said, said
     assert machine.run("systemctl show --value -p ExecMainStatus oncesink-repair@orders").stdout == "78\n"
