@@ -72,8 +72,9 @@ CASES = {
     "0.3": SINCE_0_2,
     "0.4": SINCE_0_2,
     "0.5": SINCE_0_2,
+    "0.6": SINCE_0_2,
 }
-WITH_TABLES = ["0.3", "0.4", "0.5"]     # these have the cases of release_tables.py and release_values.py, too
+WITH_TABLES = ["0.3", "0.4", "0.5", "0.6"]  # these have the cases of release_tables.py and release_values.py, too
 
 
 def clusters(release):
