@@ -55,9 +55,9 @@ END
     [ "$(wc -w <README.md)" -le 1200 ]
 }
 
-@test "the demo ends well, and prints the SQL and the figures of the front page" {
+@test "the demo ends well, and prints the manual's SQL and the front page's figures" {
     TMPDIR=$BATS_TEST_TMPDIR "build/${ONCESINK_PRESET:-debug}/oncesink-demo" >"$BATS_TEST_TMPDIR/printed"
-    { blocks sql README.md; blocks text README.md | grep -v '^ *…$'; } >"$BATS_TEST_TMPDIR/shown"
+    { blocks sql src/man/oncesink-sql.7.md; blocks text README.md | grep -v '^ *…$'; } >"$BATS_TEST_TMPDIR/shown"
     [ "$(wc -l <"$BATS_TEST_TMPDIR/shown")" -ge 12 ]
     while IFS= read -r line; do
         grep -qxF -- "$line" "$BATS_TEST_TMPDIR/printed" || { echo "the demo doesn't print: $line"; return 1; }
