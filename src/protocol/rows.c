@@ -405,7 +405,9 @@ static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
     buffer_put(out, table->is_one_partition ? "1" : "0", 1);
     buffer_put(out, table->roles, strlen(table->roles));
     if (table->conflict != ROWS_UPSERT) {
-        buffer_put(out, &(char){(char)table->conflict}, 1);
+        const char conflict = (char)table->conflict;
+
+        buffer_put(out, &conflict, 1);
     }
     if (table->mapping_id != 0) {
         strbuf_add(out, " %" PRIu64, table->mapping_id);

@@ -26,8 +26,12 @@ static inline bool column_takes(const struct table_def *def, const struct column
 yyjson_val *row_part_name(const struct table_def *def, const struct change_part *part,
                           const struct column *column)
 {
-    yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
+    yyjson_obj_iter names;
 
+    if (part->json == NULL) {
+        return NULL;
+    }
+    names = yyjson_obj_iter_with(part->json);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (column_takes(def, column, change_json_name(name), yyjson_get_len(name))) {
             return name;
