@@ -83,7 +83,7 @@ class Bench:
         copy.run(DDL)
         job = Case(topics, folder, "shop", {"in": 1}, **{"output.table": TABLE, "output.table.key": "key",
                                                          "output.database": copy.address, "source.database": source.address})
-        job.feed(EVENTS.event(2, 0, 0, "", ""))
+        job.feed(EVENTS.event(2, 0, 0, "", "", lsn=int(source.run("SELECT pg_current_wal_lsn() - '0/0'"))))
         job.until_end()
         self.settings = str(job.service.file)
 
