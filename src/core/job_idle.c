@@ -16,7 +16,7 @@ enum {
     REST_STEP_MS = 1000,  /* with nothing under way only signals and ticks are waited for */
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
-    BACKLOG_WAL_BYTES = 256 * 1024 * 1024,
+    BACKLOG_WAL_BYTES = 512 * 1024 * 1024,
 };
 
 /* Gives free memory back to the system once no batch has come for a while. */
