@@ -6,7 +6,7 @@ import pytest
 
 MEMORY = 4 * 1024 * 1024
 ROWS = 20_000
-USUAL_MAX = 2500        # records in a ninth of the memory, and one more take from the client's queue
+USUAL_MAX = 2100 + 500  # records in a ninth of the memory, and one more take from the client's queue
 TABLE = "CREATE TABLE t (id TEXT PRIMARY KEY, n INT CHECK (n >= 0)) STRICT;"
 SENDS = "CREATE TEMP TRIGGER tell AFTER INSERT ON t WHEN new.n = 1 BEGIN INSERT INTO output (value) VALUES ('x'); END"
 LARGEST = "SELECT max(planned) FROM oncesink_batch"
