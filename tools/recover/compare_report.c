@@ -375,7 +375,8 @@ static bool report_check_tables(const struct compare *compare, struct err *err)
     for (size_t i = 0; i < compare->diff->count; i++) {
         const struct relation *relations = compare->diff->tables[i].relations;
 
-        if (relations[IN_COPY].id != 0 && relations[IN_SOURCE].id != 0) {
+        if (relations[IN_COPY].id != 0 && relations[IN_SOURCE].id != 0 &&
+            !compare->diff->tables[i].has_unknown_topic) {
             return true;
         }
     }
