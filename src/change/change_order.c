@@ -43,36 +43,43 @@ static void entry_read_log(struct entry *entry, struct change_schemas *schemas,
 }
 
 /* The end of the sorted run that begins at `at`. */
-static size_t entries_run_end(const struct entry *entries, size_t at, size_t count)
+static size_t entries_run_end(const struct entry *entries, const uint32_t *order, size_t at,
+                              size_t count)
 {
-    while (at + 1 < count && !entry_is_after(&entries[at], &entries[at + 1])) {
+    while (at + 1 < count && !entry_is_after(&entries[order[at]], &entries[order[at + 1]])) {
         at++;
     }
     return at < count ? at + 1 : count;
 }
 
-/* A stable merge sort. Each partition's entries are a sorted run already. Takes `entries`; the
- * caller frees the result. */
-static struct entry *entries_sort(struct entry *entries, size_t count)
+/* A stable merge sort. Each partition's entries are a sorted run already. Returns their indexes;
+ * the caller frees them. */
+static uint32_t *entries_sort(const struct entry *entries, size_t count)
 {
-    while (entries_run_end(entries, 0, count) < count) {
-        struct entry *merged = mem_grow(NULL, count, sizeof(*merged));
+    uint32_t *order = mem_array(count + 1, sizeof(*order));
+
+    for (size_t i = 0; i < count; i++) {
+        order[i] = (uint32_t)i;
+    }
+    while (entries_run_end(entries, order, 0, count) < count) {
+        uint32_t *merged = mem_array(count + 1, sizeof(*merged));
 
         for (size_t to = 0; to < count;) {
-            size_t middle = entries_run_end(entries, to, count);
-            size_t end = entries_run_end(entries, middle, count);
+            size_t middle = entries_run_end(entries, order, to, count);
+            size_t end = entries_run_end(entries, order, middle, count);
 
             for (size_t left = to, right = middle; to < end; to++) {
                 bool is_left = right == end ||
-                               (left < middle && !entry_is_after(&entries[left], &entries[right]));
+                               (left < middle &&
+                                !entry_is_after(&entries[order[left]], &entries[order[right]]));
 
-                merged[to] = entries[is_left ? left++ : right++];
+                merged[to] = order[is_left ? left++ : right++];
             }
         }
-        free(entries);
-        entries = merged;
+        free(order);
+        order = merged;
     }
-    return entries;
+    return order;
 }
 
 /* `run`: NULL = the source's log doesn't count. */
@@ -107,10 +114,9 @@ static uint32_t *records_order(const struct records *records, size_t first, size
         entry->record = (uint32_t)i;
         count++;
     }
-    entries = entries_sort(entries, count);
-    order = mem_grow(NULL, count + 1, sizeof(*order));
+    order = entries_sort(entries, count);
     for (size_t i = 0; i < count; i++) {
-        order[i] = entries[i].record;
+        order[i] = entries[order[i]].record;
     }
     free(entries);
     change_schemas_deinit(&schemas);
