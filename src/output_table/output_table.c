@@ -222,8 +222,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         return true;
     }
     if (target->def->dialect->is_ledger) {
-        return sqlite_table_write(table_run->sqlite, target, input, &table_run->row,
-                                  is_one_partition, err);
+        return sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
+                                err);
     }
     fk_order_add(&table_run->fk_order, target, &table_run->row,
                  &(struct rows_origin){
@@ -502,8 +502,9 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     batch_run_begin(run, &(struct rows){0});
     ok = table->run != NULL || table_run_begin(table, run, err);
     if (ok && table->sqlite != NULL) {
-        sqlite_tables_begin_run(table->sqlite, run);
-        ok = table_run_take_some(table->run, SIZE_MAX, err);
+        ok = sqlite_tables_begin_run(table->sqlite, run, err) &&
+             table_run_take_some(table->run, SIZE_MAX, err) &&
+             (table->run->needs_ddl || sqlite_tables_flush(table->sqlite, err));
         sqlite_tables_end_run(table->sqlite);
     } else if (ok) {
         ok = table_run_take_some(table->run, SIZE_MAX, err);

@@ -38,6 +38,7 @@ struct batch_run {
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
     int64_t memory_max;         /* bytes that SQLite may have meanwhile; 0 = no limit */
+    int64_t sort_bytes;         /* to write the ledger's rows in key order; 0 = they aren't */
     bool (*stopped)(void *);    /* asked now and then while a statement runs; NULL = never */
     void *stopped_arg;
 

@@ -2,8 +2,8 @@
  * triggers. So their statements run as the user's do, with the same limits.
  *
  *     sqlite_tables_open → sqlite_table_describe | sqlite_table_run_ddl → sqlite_table_prepare
- *     → (sqlite_tables_begin_run → sqlite_table_write… → sqlite_tables_end_run)…
- *     → sqlite_tables_close
+ *     → (sqlite_tables_begin_run → sqlite_table_add… → sqlite_tables_flush
+ *     → sqlite_tables_end_run)… → sqlite_tables_close
  *
  * Main thread. */
 #ifndef SQLITE_TABLE_H
@@ -50,15 +50,20 @@ MUST_CHECK bool sqlite_table_prepare(struct sqlite_tables *tables, const struct 
 /* Frees the target's statements, before it gets another definition. */
 void sqlite_table_forget(struct sqlite_tables *tables, const struct target *target);
 
-/* [txn] Rows are written between these two calls. */
-void sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run);
+/* [txn] Rows are written between these two calls. The run must be ended after a failure, too. */
+MUST_CHECK bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run,
+                                        struct err *err);
 void sqlite_tables_end_run(struct sqlite_tables *tables);
 
-/* Writes the row of the record `input`. Errors are those of user_sql_run. True with row->fault:
- * nothing was written, because the old row that this change needs isn't in the table. */
-MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
-                                   struct input_record *input, struct row *row,
-                                   bool is_one_partition, struct err *err);
+/* ---- sqlite_table_sort.c ---- */
+
+/* Writes the row of the record `input`. With the run's `sort_bytes` a copy of it may wait, at most
+ * until the flush. Errors are those of user_sql_run, and may be an earlier row's. True with
+ * row->fault: nothing is written, because the old row that this change needs isn't in the table. */
+MUST_CHECK bool sqlite_table_add(struct sqlite_tables *tables, const struct target *target,
+                                 struct input_record *input, struct row *row, bool is_one_partition,
+                                 struct err *err);
+MUST_CHECK bool sqlite_tables_flush(struct sqlite_tables *tables, struct err *err);
 
 /* ---- sqlite_table_print.c ---- */
 

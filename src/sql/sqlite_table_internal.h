@@ -27,13 +27,31 @@ struct sqlite_table {
     unsigned lookups; /* of old rows in this run, for row_warn_of_reset */
 };
 
+/* The rows that wait in a run. Zero if it doesn't sort. */
+struct sqlite_sort {
+    bool *is_order_free; /* by target index */
+    struct buffer rows;
+    size_t count;
+};
+
 struct sqlite_tables {
     struct user_sql *sql;
     const struct targets *targets;
     struct sqlite_table *items; /* by target index; grown on demand */
     size_t count;
     void *written; /* a tree of tsearch: names of the rows that this run of a retry has written */
+    struct sqlite_sort sort;
 };
+
+/* [txn] Before user_sql_enter_run. sqlite_sort_deinit drops the rows that still wait. */
+MUST_CHECK bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run,
+                                  struct err *err);
+void sqlite_sort_deinit(struct sqlite_sort *sort);
+
+/* As sqlite_table_add, but at once. */
+MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
+                                   struct input_record *input, struct row *row,
+                                   bool is_one_partition, struct err *err);
 
 /* True: the user's SQL has a CREATE TABLE for that table. */
 bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table);

@@ -541,16 +541,20 @@ static bool writer_delete(const struct sqlite_writer *writer, struct row *row,
     return true;
 }
 
-void sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run)
+bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run, struct err *err)
 {
+    bool ok = sqlite_sort_begin(tables, run, err);
+
     for (size_t i = 0; i < tables->count; i++) {
         tables->items[i].lookups = 0;
     }
     user_sql_enter_run(tables->sql, run);
+    return ok;
 }
 
 void sqlite_tables_end_run(struct sqlite_tables *tables)
 {
+    sqlite_sort_deinit(&tables->sort);
     tdestroy(tables->written, free);
     tables->written = NULL;
     user_sql_leave_run(tables->sql);

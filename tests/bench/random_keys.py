@@ -99,7 +99,7 @@ def main() -> int:
                 peak_mib = max(each["peak_mib"] for each in runs)
                 print(f"{rows:9,} {keys}: {rows / wall_s / 1000:4.0f} k/s, {ratio['median']:.2f} ({ratio['least']:.2f} to "
                       f"{ratio['most']:.2f}) of .import; CPU {cpu_s:5.1f} s; {written_gib:5.2f} GiB written; "
-                      f"{peak_mib:.0f} MiB  {build or '.import'}", flush=True)
+                      f"{peak_mib:.1f} MiB  {build or '.import'}", flush=True)
                 if build == asked.builds[0]:
                     missed |= peak_mib > PEAK_MIB_MAX
                     missed |= (rows, keys) == GOAL_CASE and (ratio["median"] < RATIO_MIN or written_gib > WRITTEN_GIB_MAX)

@@ -12,7 +12,8 @@
 
 #include <cmocka.h>
 
-enum { LOG_SIZE = 8192 };
+enum { LOG_SIZE = 8192, SORT_BYTES = 4096 };
+enum turn { IN_ONE_BATCH, IN_KEY_ORDER, ONE_BY_ONE };
 
 static char *replace_all(char *text, char from, char to)
 {
@@ -94,11 +95,12 @@ static struct sql_input input_read(char *line, char **headers_out)
 
 /* ---- the run ---- */
 
-static const char *scene_run(const struct scene *scene, bool is_one_by_one, char *log)
+static const char *scene_run(const struct scene *scene, enum turn turn, char *log)
 {
     const struct table_job job = {.settings = scene->settings,
                                   .is_retry = scene->is_retry,
-                                  .is_one_by_one = is_one_by_one,
+                                  .is_one_by_one = turn == ONE_BY_ONE,
+                                  .sort_bytes = turn == IN_KEY_ORDER ? SORT_BYTES : 0,
                                   .is_one_partition = !scene->has_partitions};
     struct sql_input inputs[SCENE_RECORDS_MAX];
     char *lines[SCENE_RECORDS_MAX];
@@ -188,23 +190,25 @@ static bool scene_is_told(const struct scene *scene, const char *answer, const c
 
 void scene_play(const struct scene *scene, const char *file, int line)
 {
-    /* To make an old ledger takes long. */
-    int turns = scene->is_one_batch || scene->schema != 0 ? 1 : 2;
+    static const char *const NAMES[] = {"in one batch", "in key order", "one by one"};
+    enum turn first = scene->is_one_by_one ? ONE_BY_ONE : IN_ONE_BATCH;
+    enum turn last = scene->is_one_batch ? IN_KEY_ORDER : ONE_BY_ONE;
 
-    for (int turn = scene->is_one_by_one ? 1 : 0; turn < turns; turn++) {
+    /* To make an old ledger takes long. */
+    for (enum turn turn = first; turn <= (scene->schema != 0 ? first : last); turn++) {
         char log[LOG_SIZE] = "";
         char *answer;
         char *rows;
         bool is_right;
 
         scene_make_table(scene);
-        answer = replace_all(mem_text(scene_run(scene, turn == 1, log)), '"', '\'');
+        answer = replace_all(mem_text(scene_run(scene, turn, log)), '"', '\'');
         rows = scene_rows(scene);
         is_right = strcmp(rows, scene->rows) == 0 &&
                    scene_is_told(scene, answer, replace_all(log, '"', '\''));
         if (!is_right) {
-            print_error("%s:%d, %s\nrows: %s\nrefused: %s\n", file, line,
-                        turn == 1 ? "one by one" : "in one batch", rows, answer);
+            print_error("%s:%d, %s\nrows: %s\nrefused: %s\n", file, line, NAMES[turn], rows,
+                        answer);
             print_error("log: %s\n", log);
         }
         free(answer);

@@ -1,6 +1,6 @@
 /* A scene is a table of the ledger, some records for output.table, and what must come of them. It
- * is played twice: with all records in one batch, and with a batch for each. Both times the rows
- * and the log must be as the scene says.
+ * is played with all records in one batch, the same in key order, and with a batch for each. Each
+ * time the rows and the log must be as the scene says.
  *
  * In records and in what is expected, ' stands for ". */
 #ifndef SUPPORT_SCENE_H

@@ -40,6 +40,7 @@ struct table_job {
     bool is_retry;
     bool is_one_by_one;    /* each record is a batch */
     bool is_one_partition; /* of `orders`, which is the only input */
+    int64_t sort_bytes;    /* as in struct batch_run */
     /* With output.database: each table as its catalog tells it, by the order of the inputs. */
     const char *defs[2];
     bool is_ahead;         /* its rows are made before the batch's turn (output_table_begin) */

@@ -399,6 +399,7 @@ struct staging *staging_new(struct job *job)
         .two_clusters = job->runtime.config->two_clusters,
         .time_ms = clock_wall_ms(&job->runtime.clock),
         .memory_max = job->runtime.config->memory_max_bytes + stage_cache_bytes(job),
+        .sort_bytes = stage_sort_bytes(job),
         .stopped = is_stopped,
         .stopped_arg = &job->runtime.loop,
     };

@@ -47,6 +47,9 @@ int32_t *stage_count_partitions(const struct job *job, const struct definition *
 /* The size of SQLite's cache; 0 = the ledger's own is enough. */
 int64_t stage_cache_bytes(const struct job *job);
 
+/* For the next batch's run. */
+int64_t stage_sort_bytes(const struct job *job);
+
 /* The most that the batch which is read next may take; 0 = no limit. */
 int64_t stage_batch_bytes(const struct job *job);
 

@@ -5,8 +5,7 @@
  * Only fewer commits write less. So in a backlog such a job takes large batches. They fit into the
  * half of memory.max.bytes that other jobs have for their outputs, and none is read ahead.
  *
- * Rows in key order would need less CPU time, but as many writes. They would also get other rowids,
- * so they stay in the records' order.
+ * Their rows are written in key order (sql/sqlite_table_sort.c). That saves only CPU time.
  *
  * Each batch decides the size of the next one. Nothing is stored: a start begins with the usual
  * size. */
@@ -16,7 +15,8 @@
 #include "ledger/ledger_cache.h"
 
 enum {
-    CACHE_OF_MEMORY = 12,   /* the cache is this part of memory.max.bytes */
+    CACHE_OF_MEMORY = 32,   /* the cache is this part of memory.max.bytes */
+    SORT_OF_MEMORY = 20,    /* … and the rows that are sorted at once */
     DEAD_LETTERS_PART = 10, /* with more than this part of a batch, the outputs need their memory */
     /* Rows with rising keys read hardly a page, and updates in key order about their own size. */
     READ_BATCHES_MIN = 2,
@@ -31,6 +31,11 @@ static bool job_fills_ledger(const struct job *job)
 int64_t stage_cache_bytes(const struct job *job)
 {
     return job_fills_ledger(job) ? job->runtime.config->memory_max_bytes / CACHE_OF_MEMORY : 0;
+}
+
+int64_t stage_sort_bytes(const struct job *job)
+{
+    return job->has_large_batches ? job->runtime.config->memory_max_bytes / SORT_OF_MEMORY : 0;
 }
 
 int64_t stage_batch_bytes(const struct job *job)

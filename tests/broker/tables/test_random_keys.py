@@ -29,7 +29,7 @@ def backlog(new_case, records, sql="", **settings):
 
 def test_large_batches_leave_the_rows_of_single_records_through_kills(new_case):
     """Some keys come twice, some are deleted, and the table refuses some rows: the search for them must fit
-    into the memory. The rowids keep the records' order."""
+    into the memory. The rowids show the key order."""
     records = [(random_key(n - 50 if n % 7 == 0 else n), None if n % 91 == 0 else n) for n in range(4 * ROWS)]
     refused = range(len(records) - 5, len(records) - 15_000, -3500)
     for n in refused:
@@ -45,7 +45,9 @@ def test_large_batches_leave_the_rows_of_single_records_through_kills(new_case):
         assert case.service.run("--until-end", failpoint=failpoint) == -9, case.service.log_tail()
     assert case.rows("SELECT planned FROM in_doubt")[0][0] > USUAL_MAX
     case.until_end()
-    assert case.rows("SELECT * FROM t ORDER BY rowid") == list(rows.items())
+    written = case.rows("SELECT * FROM t ORDER BY rowid")
+    assert sorted(written) == sorted(rows.items())
+    assert sum(one < other for one, other in zip(written, written[1:])) > 0.8 * len(written)    # by chance: a half
     assert case.read("error") == [("refused", '{"n": -1}')] * len(refused)
 
 
@@ -60,4 +62,6 @@ def test_other_batches_keep_their_size(new_case, key, settings, most):
     case = backlog(new_case, ((key(n), n) for n in range(ROWS)), **settings)
     case.until_end()
     assert case.rows("SELECT count(*) FROM t") == [(ROWS,)]
+    if most == USUAL_MAX:
+        assert case.rows("SELECT n FROM t ORDER BY rowid") == [(n,) for n in range(ROWS)]
     assert case.rows(LARGEST)[0][0] <= most
