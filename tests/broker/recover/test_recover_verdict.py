@@ -48,6 +48,14 @@ def test_it_is_an_error_if_no_table_is_on_both_sides(drift):
     assert answer.code == 77 and "nothing was compared" in answer.complaint, answer
 
 
+def test_it_is_an_error_if_the_pattern_matches_no_topic(drift):
+    drift.create("t", PLAIN, TWO)
+    drift.run_job()
+    drift.set(input__topics="^mistyped[.].*")
+    answer = drift.recover("compare")
+    assert answer.code == 77 and "nothing was compared" in answer.complaint, answer
+
+
 def test_a_table_with_rows_is_unproven_if_its_topic_would_be_an_input(drift):
     drift.create("t", PLAIN, TWO)
     drift.run_job()
