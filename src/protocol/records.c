@@ -193,16 +193,31 @@ struct raw_bytes records_raw(const struct records *records, const struct input_r
 
 /* ---- all records ---- */
 
+/* Fills the place `first`, then the one that this has emptied, and so on. */
+static void records_move_cycle(struct input_record *items, size_t *from, size_t first)
+{
+    const struct input_record kept = items[first];
+
+    for (size_t at = first; from[at] != at;) {
+        size_t emptied = from[at];
+
+        items[at] = emptied == first ? kept : items[emptied];
+        from[at] = at;
+        at = emptied;
+    }
+}
+
+/* In place: a second array would add a third to the memory of small records. */
 void records_sort(struct records *records, size_t ranges)
 {
     size_t *next; /* where the range's next record goes */
-    struct input_record *sorted;
+    size_t *from; /* the record that belongs at each place */
 
     if (!records->is_unsorted) {
         return;
     }
     next = mem_array(ranges + 1, sizeof(*next));
-    sorted = mem_grow(NULL, records->count, sizeof(*sorted));
+    from = mem_array(records->count, sizeof(*from));
 
     for (size_t i = 0; i < records->count; i++) {
         assert(records->items[i].range < ranges);
@@ -212,12 +227,15 @@ void records_sort(struct records *records, size_t ranges)
         next[r + 1] += next[r];
     }
     for (size_t i = 0; i < records->count; i++) {
-        sorted[next[records->items[i].range]++] = records->items[i];
+        from[next[records->items[i].range]++] = i;
+    }
+    for (size_t i = 0; i < records->count; i++) {
+        if (from[i] != i) {
+            records_move_cycle(records->items, from, i);
+        }
     }
     free(next);
-    free(records->items);
-    records->items = sorted;
-    records->room = records->count;
+    free(from);
     records->is_unsorted = false;
 }
 

@@ -110,6 +110,27 @@ static void a_record_is_found_by_its_range_and_offset(void **state)
     records_deinit(&records);
 }
 
+/* Each way in which six records can come from three ranges. */
+static void the_sort_keeps_each_ranges_order(void **state)
+{
+    enum { COUNT = 6, RANGES = 3, WAYS = 729 };
+
+    (void)state;
+    for (uint32_t way = 0; way < WAYS; way++) {
+        struct records records = {0};
+
+        for (uint32_t i = 0, digits = way; i < COUNT; i++, digits /= RANGES) {
+            add(&records, digits % RANGES, "k", "v");
+            records.items[i].offset = digits % RANGES * COUNT + i;
+        }
+        records_sort(&records, RANGES);
+        for (size_t i = 1; i < COUNT; i++) {
+            assert_true(records.items[i - 1].offset < records.items[i].offset);
+        }
+        records_deinit(&records);
+    }
+}
+
 static void add_translated(struct records *records, const char *raw_key, const char *raw_value,
                            const char *key, const char *value)
 {
@@ -242,6 +263,7 @@ int main(void)
         cmocka_unit_test(a_translated_record_keeps_its_raw_bytes),
         cmocka_unit_test(the_end_of_the_raw_bytes_needs_no_copy),
         cmocka_unit_test(a_record_is_found_by_its_range_and_offset),
+        cmocka_unit_test(the_sort_keeps_each_ranges_order),
         cmocka_unit_test(a_text_finds_its_raw_bytes_unless_other_bytes_have_given_it_too),
         cmocka_unit_test(only_a_second_cursor_mixes_records),
         cmocka_unit_test(short_values_are_whole_again_byte_for_byte),
