@@ -290,6 +290,7 @@ struct result {
     int64_t different, first_different;
     char *difference;       /* owned; NULL = none */
     int64_t database_batch; /* −1 = the job has no database, or that differs */
+    bool has_database;
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
@@ -364,9 +365,9 @@ static bool judge_database(struct survey *survey, struct result *result, struct 
     if (!survey_ask_database(survey, true, err) || !survey_ask_sql(survey, err)) {
         return false;
     }
+    result->has_database = survey->database_admin != NULL;
     if (survey_check_database(survey, &why)) {
-        result->database_batch =
-            survey->database_admin != NULL ? survey->database.found.written.batch : -1;
+        result->database_batch = result->has_database ? survey->database.found.written.batch : -1;
     } else if (result->different++ == 0) {
         result->first_different = survey->database.found.written.batch + 1;
         result->difference = mem_text(why.text);
@@ -389,10 +390,11 @@ static void print_result(const struct audit *audit, const struct result *result)
     if (result->difference != NULL) {
         printf("%s\n", result->difference);
     }
-    printf("batches %" PRId64 " to %" PRId64 ": %s there exactly once, with %s records\n",
+    printf("batches %" PRId64 " to %" PRId64 ": %s there exactly once, with %s records%s\n",
            audit->first, audit->first + (int64_t)audit->count - 1,
            result->there == (int64_t)audit->count ? "all are" : text_number(result->there, there),
-           text_number(result->records, records));
+           text_number(result->records, records),
+           result->has_database ? " (topics only; rows aren't read)" : "");
     if (result->different > 0) {
         printf("%s differ, the first is batch %" PRId64 "\n",
                text_number(result->different, number), result->first_different);

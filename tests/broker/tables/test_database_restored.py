@@ -66,7 +66,8 @@ def test_a_restored_database_is_filled_again(new_case, database, mode, staged):
     database.restore()
     story.case.until_end(77)
     assert "lacks the rows of the batches 2 to 3" in story.service.log()
-    assert recover("audit", story.service.file).code == 2
+    audit = recover("audit", story.service.file)
+    assert audit.code == 2 and "with 0 records (topics only" in audit.text, audit
     command, file, *arguments = shlex.split(re.search(r"oncesink-recover (rewind \S+ --to-batch \d+)", story.service.log())[1])
     do(command, story.service.ledger, file, *arguments)
     story.assert_goes_on_to(1, 2, 3, 4)
