@@ -151,9 +151,12 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
     if (!change_writes_row(change)) {
         return true;
     }
-    row_refuse(&table_run->row, missing != NULL ? missing : "value",
-               missing != NULL ? "missing"
-                               : "no JSON object with fields, of which a table could be created");
+    if (!row_refuse_schema_id(&table_run->row, &change->row, "value")) {
+        row_refuse(&table_run->row, missing != NULL ? missing : "value",
+                   missing != NULL
+                       ? "missing"
+                       : "no JSON object with fields, of which a table could be created");
+    }
     return table_run_set_aside(table_run, record, table_run->row.fault, err);
 }
 

@@ -54,6 +54,16 @@ void row_warn_of_reset(const struct table_def *def, struct column *column)
     }
 }
 
+bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name)
+{
+    if (part->text.size <= 0 || part->text.at[0] != '\0') {
+        return false;
+    }
+    snprintf(row->fault, ROW_FAULT_SIZE,
+             "%s: begins with a schema registry's id: %s.format = registry reads it", name, name);
+    return true;
+}
+
 bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why)
 {
     row_refuse(builder->row, subject, why);
@@ -69,10 +79,7 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
     if (change_part_is_null(part)) {
         return row_builder_refuse(builder, name, "missing");
     }
-    if (part->text.size > 0 && part->text.at[0] == '\0') {
-        snprintf(builder->row->fault, ROW_FAULT_SIZE,
-                 "%s: begins with a schema registry's id: %s.format = registry reads it", name,
-                 name);
+    if (row_refuse_schema_id(builder->row, part, name)) {
         return false;
     }
     doc = change_json_read(part->text);

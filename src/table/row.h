@@ -107,6 +107,9 @@ const struct table_key *row_usual_key(const struct table_def *def,
 /* Fills `fault` with "SUBJECT: WHY". */
 void row_refuse(struct row *row, const char *subject, const char *why);
 
+/* True, and fills `fault`, if the "key" or "value" begins with a schema registry's id. */
+bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name);
+
 /* Warns, once for each column, that a CELL_MISSING has overwritten a value. */
 void row_warn_of_reset(const struct table_def *def, struct column *column);
 
