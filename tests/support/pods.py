@@ -122,7 +122,7 @@ class Pod:
 
     def _is_running(self, name):
         try:
-            return pathlib.Path(f"/proc/{self._pid()}/comm").read_text() == f"{name}\n"
+            return pathlib.Path(f"/proc/{self._pid()}/comm").read_text() == f"{name[:15]}\n"      # Linux cuts it
         except (FileNotFoundError, ProcessLookupError):
             return False
 

@@ -7,6 +7,8 @@ import socket
 
 import pytest
 
+from comparing import Drift
+from full import in_full_size
 from manual import blocks
 from peer import PeerError
 from pods import MANIFESTS, PAGE, Node, manifest
@@ -23,6 +25,7 @@ SECRET = START.splitlines()[0]
 TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
 BACK_UP, RESTORE = blocks(PAGE, "Backups")
 START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A SHARED JOB")
+FROM_SOURCE, START_REPAIR = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
 
 
 @pytest.fixture(scope="module")
@@ -191,3 +194,23 @@ def test_pods_without_volumes_fill_postgres_and_retry(at, node, database):
     database.run("ALTER TABLE orders DROP CONSTRAINT small")
     node.kubectl("kubectl exec orders-1 -- oncesink-recover retry /etc/oncesink/job/job.conf --yes")
     database.await_rows("SELECT count(*), count(DISTINCT id) ids FROM orders", [(COUNT, COUNT)])
+
+
+@in_full_size
+def test_the_repair_pod_mends_a_copy_without_the_ledger(at, node, source, database):
+    at("acls", user="orders", acls=[["topic", "shop.", right, "prefixed"] for right in ("read", "describe_configs")])
+    source.run("CREATE ROLE reader LOGIN PASSWORD 'read' IN ROLE pg_read_all_data")
+    database.run("CREATE ROLE filler LOGIN PASSWORD 'fill'; GRANT CREATE ON SCHEMA public TO filler;"
+                 "ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO filler")
+    (node.folder / "source.password").write_text("read\n")
+    (node.folder / "database.password").write_text("fill\n")
+    node.settings.update(re.findall(r"(?m)^(\S+) += (\S+)$", TO_POSTGRES + FROM_SOURCE))
+    node.settings.update({"input.topics": "shop.public.orders", "output.topic": "", "output.table.key": "key",
+                          "output.database": database.address_for("filler"), "source.database": source.address_for("reader")})
+    with Drift(at, node.folder, "shop", source, database) as drift:
+        drift.create("orders", "id int PRIMARY KEY, city text", "(1, 'Oslo')")
+        node.kubectl(f"{SECRET} --from-file=database.password --from-file=source.password\nkubectl apply -f job.yaml")
+        database.await_rows("SELECT * FROM orders", [(1, "Oslo")])
+        database.run("UPDATE orders SET city = 'Porto'; INSERT INTO orders VALUES (2, 'surplus')")
+        node.kubectl(START_REPAIR)
+        database.await_rows("SELECT * FROM orders ORDER BY id", [(1, "Oslo"), (2, "surplus")])
