@@ -135,3 +135,21 @@ char *advice_ledger_files(const char *path)
     free(folder);
     return words;
 }
+
+struct advice advice_wrong_folder(const char *ledger_path)
+{
+    struct advice advice = {""};
+
+    if (ledger_path[0] != '/') {
+        char *path = advice_path(ledger_path);
+
+        snprintf(
+            advice.text, ADVICE_SIZE,
+            "this may be the wrong folder, since ledger.path is relative and means %.600s here. "
+            "Run this in the job's folder (a service has /var/lib/oncesink/NAME). If you are "
+            "there, ",
+            path);
+        free(path);
+    }
+    return advice;
+}

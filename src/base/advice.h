@@ -33,4 +33,8 @@ char *advice_path(const char *path);
 /* The same for all files of a ledger, and no others: PATH* may match another job's ledger. */
 char *advice_ledger_files(const char *path);
 
+/* Goes before the advice for a job that has run with another ledger. If the ledger's path is
+ * relative, the likely cause is the working directory; else the text is empty. */
+struct advice advice_wrong_folder(const char *ledger_path);
+
 #endif

@@ -271,14 +271,13 @@ void check_ledger(struct check *check)
     if (access(check->config->ledger_path, F_OK) != 0) {
         check_folder(check, true);
         if (has_run_alone) {
-            check_fault(
-                check,
-                "the job has run with another ledger: use that one (ledger.path), or, if "
-                "it is lost, %s%s",
-                config_stages_batches(check->config) ? "start over, with empty tables: " : "",
-                advice_command(config_stages_batches(check->config) ? "restart-from-beginning"
-                                                                    : "rebuild")
-                    .text);
+            check_fault(check,
+                        "the job has run with another ledger: %suse that ledger (ledger.path), or, "
+                        "if it is lost, %s%s",
+                        advice_wrong_folder(check->config->ledger_path).text,
+                        ownership_has_tables(check->config) ? "start over, with empty tables: "
+                                                            : "",
+                        ownership_command(check->config).text);
         }
         return;
     }
@@ -291,7 +290,7 @@ void check_ledger(struct check *check)
               ledger_identity(ledger)->settled);
     if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
-                    ownership_use_that(check->config), ownership_command(check->config).text);
+                    ownership_use_that(check->config).text, ownership_command(check->config).text);
     }
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||

@@ -76,7 +76,7 @@ static bool refuse(const struct recovery *recovery, enum found found,
                        "%s was written by this job's name '%s' with another ledger (%s…, ours is "
                        "%.12s…): %s %s",
                        where, config->job_name, provenance->ledger,
-                       recovery->runtime->identity->uuid, ownership_use_that(config),
+                       recovery->runtime->identity->uuid, ownership_use_that(config).text,
                        ownership_command(config).text);
     }
     if (found == FOUND_AHEAD) {

@@ -49,26 +49,29 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
     }
 }
 
-#define USE_THAT                                                                                   \
-    "use that ledger (another job.name is for another job, which copies everything from its "      \
-    "beginning); if it is lost, "
-
-static bool has_own_tables(const struct config *config)
+bool ownership_has_tables(const struct config *config)
 {
     return config_kind(config)->keeps_state && config->database == NULL;
 }
 
 struct advice ownership_command(const struct config *config)
 {
-    return advice_command(has_own_tables(config) ? "restart-from-beginning" : "rebuild");
+    return advice_command(ownership_has_tables(config) ? "restart-from-beginning" : "rebuild");
 }
 
-const char *ownership_use_that(const struct config *config)
+struct advice ownership_use_that(const struct config *config)
 {
-    return has_own_tables(config) ? USE_THAT
-               "replace this one with a backup of it and reconcile that; without one, "
-               "start over, with empty tables:"
-                                  : USE_THAT "move this one away and recreate it:";
+    struct advice advice = advice_wrong_folder(config->ledger_path);
+    const size_t used = strlen(advice.text);
+
+    snprintf(advice.text + used, ADVICE_SIZE - used,
+             "use that ledger (another job.name is for another job, which copies everything from "
+             "its beginning); if it is lost, %s",
+             ownership_has_tables(config)
+                 ? "replace this one with a backup of it and reconcile that; "
+                   "without one, start over, with empty tables:"
+                 : "move this one away and recreate it:");
+    return advice;
 }
 
 /* Whoever types the same line gets the same group. Each has the rows in a file of their own, so a
@@ -104,7 +107,7 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "oncesink-sharing(7)",
                        group, mark->uuid);
     }
-    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && has_own_tables(config)) {
+    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && ownership_has_tables(config)) {
         return refuse_same_line(recovery->runtime, err);
     }
     if (verdict == MARK_OTHER_LEDGER) {
@@ -113,7 +116,7 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "; ours is %s%s): %s %s",
                        group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
                        recovery->runtime->identity->settled == 0 ? ", which is new" : "",
-                       ownership_use_that(config), ownership_command(config).text);
+                       ownership_use_that(config).text, ownership_command(config).text);
     }
     if (verdict == MARK_AHEAD) {
         return err_set(err, ERR_DECISION, 0,

@@ -8,9 +8,12 @@
 /* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
 MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
 
+/* The job's tables are in its ledger, and are lost with it. */
+bool ownership_has_tables(const struct config *config);
+
 /* The advice when the job's true ledger is another one. It ends with a command, to which the caller
  * appends ownership_command. */
-const char *ownership_use_that(const struct config *config);
+struct advice ownership_use_that(const struct config *config);
 struct advice ownership_command(const struct config *config);
 
 /* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */

@@ -115,9 +115,10 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_OTHER_LEDGER:
         return err_set(
             err, ERR_DECISION, 0,
-            "the job '%s' has written into the database %s with another ledger (%s): use that one "
-            "(ledger.path), or give this job another job.name. If that ledger is lost: %s",
+            "the job '%s' has written into the database %s with another ledger (%s): %suse that "
+            "one (ledger.path), or give this job another job.name. If that ledger is lost: %s",
             config->job_name, name, progress->found.written.ledger,
+            advice_wrong_folder(config->ledger_path).text,
             advice_command("%s",
                            progress->fills_only_database ? "rebuild" : "restart-from-beginning")
                 .text);

@@ -99,6 +99,26 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
     assert "#|" not in said     # --check prints the table's SQL
 
 
+@pytest.mark.parametrize("fills", ["topic", "database"])
+def test_in_another_folder_the_folder_is_blamed_before_a_lost_ledger(new_case, database, tmp_path, fills):
+    case = new_case({"in": 1})
+    case.feed(("a", "Oslo"))
+    database.run("CREATE TABLE seen (kafka_key text)")
+    service = case.service
+    service.settings.update({"topic": {"output.topic": "{topic}-copy", "output.create.topics": "true"},
+                             "database": {"output.database": database.address, "output.table": "seen"}}[fills])
+    service.settings["ledger.path"] = "ledger.db"
+    assert service.run("--until-end") == 0, service.log_tail()
+
+    # The start leaves an empty ledger there, which the second check finds.
+    for option in ("--check=brokers", "--until-end", "--check=brokers"):
+        said = subprocess.run([program(), option, service.file], cwd=tmp_path, capture_output=True, text=True, timeout=60)
+        advice = re.findall(".*oncesink-recover.*", said.stdout + said.stderr)
+        assert said.returncode == 77 and advice, said
+        for line in advice:
+            assert re.search(f"wrong folder.* {re.escape(str(tmp_path))}/ledger.db .* is lost.* rebuild ", line), line
+
+
 NO_CODEC = {"producer.compression.type": "none"}
 
 
