@@ -142,10 +142,12 @@ bool client_check_login(struct err *err)
             bool has_quotes =
                 trouble->login_quotes != NULL && strstr(trouble->login, "sasl.password") != NULL;
 
-            err_set(err, ERR_SETTINGS, (int)trouble->code, "authentication to %s failed: %s%s%s",
+            err_set(err, ERR_SETTINGS, (int)trouble->code, "authentication to %s failed: %s%s%s%s",
                     side == SIDE_INPUTS ? "Kafka" : "the outputs' cluster (output.*)",
-                    trouble->login, has_quotes ? "; " : "",
-                    has_quotes ? trouble->login_quotes : "");
+                    trouble->login, has_quotes ? "; " : "", has_quotes ? trouble->login_quotes : "",
+                    side == SIDE_INPUTS
+                        ? ""
+                        : "; for this cluster, such settings need the prefix 'output.'");
         }
     }
     pthread_mutex_unlock(&trouble_lock);

@@ -9,6 +9,11 @@ enum { ANSWER_MS = 60000, PAUSE_MS = 1000 };
 /* A process that has died stays in the group until its session ends: that is waited for. */
 static bool refuse(rd_kafka_resp_err_t code, const char *words, struct err *err)
 {
+    if (code == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) { /* it may not be the job's own */
+        return err_set(err, client_errors_kind(code), 0,
+                       "%s; the job's user needs the ACL Read on this group",
+                       rd_kafka_err2str(code));
+    }
     return code == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID
                ? err_set(err, ERR_TEMPORARY, 0, "others are in the group: stop them all")
                : err_set(err, client_errors_kind(code), 0, "%s%s", words,

@@ -175,6 +175,11 @@ def test_a_log_in_that_cannot_work_ends_the_start(secured, tmp_path, how):
     assert PASSWORD not in service.log() and "not-the-password" not in service.log()
 
 
+def test_a_refusal_by_the_outputs_cluster_tells_of_the_prefix(secured, new_job):
+    job = new_job("MTLS", {"output.bootstrap.servers": secured.at("MTLS"), "output.security.protocol": "SSL"})
+    ends_with(job.service, 78, "ssl.ca.location must hold", "need the prefix 'output.'")
+
+
 def test_a_provider_that_gives_no_token_ends_the_start(secured, tmp_path):
     service = bare(secured, tmp_path, "TOKEN", {"sasl.oauthbearer.client.secret": "not-the-secret"})
     ends_with(service, 78, "authentication to Kafka failed", secured.provider.url,
@@ -376,6 +381,14 @@ def test_a_transactional_id_that_may_not_be_used_ends_the_start(at, new_job):
     job.assert_exactly_once(COUNT)
 
 
+def test_translate_asks_for_an_acl_on_the_group_that_moves(at, new_job):
+    job = new_job()
+    at("acls", user=job.name, acls=rights(job))
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    refused = recover("translate", job.service.file, "--group", "billing")
+    assert refused.code == 77 and re.search("'billing'.*Read on this group", refused.complaint), refused
+
+
 def test_the_group_of_input_start_needs_only_describe(at, new_job, name):
     job = new_job(settings={"input.start": f"group:before-{name}"})
     topic, = job.inputs
@@ -406,6 +419,7 @@ def test_the_check_finds_that_a_shared_job_may_not_use_all_its_ids(at, new_job):
     at("acls", user=job.name, acls=rights(job))
     assert job.service.run("--check=brokers") == 77, job.service.log_tail()
     assert f"--operation Write --transactional-id {job.name} --resource-pattern-type prefixed" in job.service.log()
+    assert job.service.run() == 77 and "as a prefix" in job.service.log(), job.service.log_tail()
     at("acls", user=job.name, acls=[["transactional_id", job.name, "write", "prefixed"]])
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     job.service.ledger.unlink()     # as on another machine
