@@ -290,7 +290,8 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
     }
     if (ok && records > 0) {
         log_warning("%s: the table %s is new and empty; the job has already read %" PRId64
-                    " records, which won't come into it. To fill it from the beginning: %s",
+                    " records, which won't come into it. If some belong there, fill it from the "
+                    "beginning: %s",
                     sql->file, table, records, advice_command("restart-from-beginning").text);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err,
                           "%s: the table %s is new; %" PRId64

@@ -68,6 +68,7 @@ def test_a_start_says_what_a_table_lacks(new_case):
         ledger.execute("DROP TABLE t")
     case.until_end()
     assert "the table t is new and empty; the job has already read 4 records" in case.service.log()
+    assert "If some belong there" in case.service.log()     # none do in the table of an added topic
     assert "oncesink-recover restart-from-beginning /" in case.service.log()
 
 
