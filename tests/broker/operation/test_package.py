@@ -79,7 +79,9 @@ def test_it_installs_upgrades_and_goes(package, new_job):
         assert processes() == {"0"}
         assert machine.run("command -v oncesinkd", check=False).returncode != 0
         machine.run("apt-get purge -y oncesink", timeout_s=120)
-        left = machine.run("find /usr /etc /var/lib -name '*oncesink*' -not -path '/usr/local/*'").stdout.split()
+        # apt remembers the lists of mirrors that cli/setup.bats has used.
+        left = machine.run("find /usr /etc /var/lib -name '*oncesink*' "
+                           "-not -path '/usr/local/*' -not -path '/var/lib/apt/*'").stdout.split()
         assert sorted(left) == ["/etc/oncesink", "/var/lib/oncesink"], left
         assert machine.run("ls /var/lib/oncesink/orders").stdout.split()[0].endswith(".db")
     job.assert_exactly_once(2 * COUNT)
