@@ -140,10 +140,19 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
                                    const struct change *change, size_t record, struct err *err)
 {
     const struct config *config = table_run->targets->config;
-    const char *missing =
-        ddl_add_change(&target->ddl, table_run->targets->dialect,
-                       table_run_topic(table_run, record)->map, &config->table, change);
+    const struct dialect *dialect = table_run->targets->dialect;
+    struct field_map *map = table_run_topic(table_run, record)->map;
+    const char *missing;
 
+    /* The primary key would be the text kafka_key, in which PostgreSQL refuses a zero byte. */
+    if (config->table.create_tables && config->table.key == TABLE_KEY_KEY && !dialect->is_ledger &&
+        (map == NULL || map->key_fields.count == 0) && change_writes_row(change) &&
+        change->key.text.size > 0 && change->key.text.at[0] == '\0') {
+        return table_run_set_aside(
+            table_run, record,
+            "key: begins like a schema registry's id or a binary number: set key.format", err);
+    }
+    missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
     if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
         table_run->needs_ddl = target->needs_ddl = true;
         return true;

@@ -80,9 +80,13 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
 
         if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
             memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
+            bool is_key = writer->maps[i].is_key || writer->maps[i].source == FROM_KEY;
+
             snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-                     " (column %s has U+0000: oncesink-sql(7), batch, tells how to take it out)",
-                     column->name);
+                     " (column %s %s)", column->name,
+                     is_key && value.at[0] == '\0'
+                         ? "begins with a zero byte: an encoded key needs key.format"
+                         : "has U+0000: oncesink-sql(7), batch, tells how to take it out");
             return true;
         }
     }

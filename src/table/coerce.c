@@ -11,8 +11,8 @@
 #define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
 #define DEBEZIUM_ADVICE                                                                            \
-    "For Debezium's records without a schema set output.table.types = debezium; else convert it "  \
-    "in SQL"
+    "For Debezium's records without a schema set output.table.types = debezium, which holds for "  \
+    "later batches and retries; else convert it in SQL"
 
 enum {
     TIME_DIGITS_MAX = 15, /* of milliseconds: beyond the year 30000 */

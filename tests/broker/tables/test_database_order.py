@@ -6,7 +6,8 @@ import time
 import pytest
 
 from changes import UNAVAILABLE
-from recover import do
+from recover import do, follow
+from registry import Registry
 from sql_case import encoded
 
 SET_ASIDE = {"on.bad.record": "set-aside", "output.create.topics": "true"}
@@ -93,6 +94,47 @@ def test_the_refusal_of_a_zero_character_names_its_column_and_the_way_out(new_ca
     for column, (reason,) in zip(["body", "document"], reasons, strict=True):
         assert f"column {column} has U+0000: oncesink-sql(7), batch" in reason
     assert database.rows("SELECT a FROM t") == [("fine",)]
+
+
+def retry_with(case, settings):
+    """The settings alone leave the row refused. Follows that message."""
+    case.service.settings.update(settings)
+    case.until_end(77)
+    assert "for a new format or output.table.types, set it aside and retry it" in case.service.log()
+    case.service.settings["on.bad.record"] = "keep"
+    case.until_end()
+    follow(case.service, "retry")
+    case.until_end()
+
+
+def test_the_advice_to_set_debeziums_types_leads_out_of_a_staged_batch(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, day date)")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
+    case.feed(("1", {"day": 20811}))
+    case.until_end(77)
+    assert "output.table.types = debezium, which holds for later batches and retries" in case.service.log()
+    retry_with(case, {"output.table.types": "debezium"})
+    assert database.rows("SELECT id, day FROM t") == [(1, "2026-12-24")]
+
+
+@pytest.mark.parametrize("exists", [False, True], ids=["created", "own"])
+def test_a_forgotten_key_format_is_named(new_case, database, exists):
+    if exists:
+        database.run("CREATE TABLE t (id int PRIMARY KEY, a int)")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "key",
+                                  "output.create.tables": "true"})
+    case.feed(('\0\0\0\0\1{"id":7}', {"a": 1}))
+    case.until_end(77)
+    assert "key.format" in case.service.log() and "U+0000" not in case.service.log()
+    with Registry() as registry:
+        registry.answers["/schemas/ids/1"] = (200, {"schemaType": "JSON", "schema": "{}"})
+        settings = {"key.format": "registry", "schema.registry.url": registry.url}
+        if exists:
+            retry_with(case, settings)
+        else:
+            case.service.settings.update(settings)
+            case.until_end()
+    assert database.texts()["public.t"] == [{"id": "7", "a": "1"}]
 
 
 def test_a_rule_sees_each_record_and_nothing_else(new_case, database):
