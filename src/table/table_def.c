@@ -247,7 +247,7 @@ bool table_def_differs(const struct table_def *def, const struct table_def *old)
     bool has_new_root = strcmp(def->root_name, old->root_name) != 0; /* 0.5 didn't store it */
     bool differs = def->count != old->count;
 
-    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0 && !has_new_root) {
+    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0 && !has_new_root && def->id == old->id) {
         return strcmp(def->text, old->text) != 0;
     }
     for (size_t i = 0; !differs && i < def->count; i++) {

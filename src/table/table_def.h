@@ -239,7 +239,7 @@ void table_def_forget_usual(struct table_def *def);
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
 /* The table has changed. Release 0.4 has stored another text for the same table: if `old` is such a
- * one, only the columns' names and types count. */
+ * one, or has another oid, as before a restore, only the columns' names and types count. */
 bool table_def_differs(const struct table_def *def, const struct table_def *old);
 
 /* The column of that name; NULL = there is none. Case always counts here. The search

@@ -31,6 +31,9 @@ static bool columns_define_target(const struct database_columns *columns, struct
     if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
         columns_warn_of_policies(def, settings->deletes == TABLE_DELETES_MARK);
     }
+    if (def != NULL && target->def != NULL && target->def->id != 0 && def->id != target->def->id) {
+        log_notice("the table %s was restored or recreated: the job goes on with it", def->name);
+    }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
         table_def_differs(def, target->def)) {
         log_notice("the columns of the table %s have changed: the job goes on with them",
