@@ -139,7 +139,14 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
     if (step == &REPLAY && survey->partitions[SIDE_OUTPUTS].count == 0) {
         step = &ACCEPT_LOSS; /* only inputs have lost records */
     }
-    if (survey->must_decide) {
+    /* reconcile tells neither that rows are missing, nor that this may be the wrong database. */
+    if (step == &RECONCILE && survey->database.verdict == ROWS_BEHIND && survey->must_decide &&
+        !survey_check_database(survey, err)) {
+        char *text = mem_print("%s\nwith reconcile, %s", err->text, survey->answer.text);
+
+        add_finding(it, "to decide", text, step);
+        free(text);
+    } else if (survey->must_decide) {
         add_finding(it, "to decide", survey->answer.text, step);
     } else if (!it->yes) {
         add_finding(it, "would do", survey->answer.text, NULL);

@@ -85,6 +85,27 @@ def test_a_job_with_more_outputs_goes_on_without_what_the_database_has_lost(new_
     assert [value for _, value in story.case.read("out")] == list("12345")
 
 
+def test_mend_says_of_a_restored_database_what_the_log_says(new_case, database):
+    story = Story(new_case, database, "idempotent")
+    database.restore()
+    story.add(4, code=77)
+    said = recover("mend", story.service.file, "--yes")
+    assert said.code == 77 and re.search("lacks the rows .* --to-batch 2", story.service.log())[0] in said.text, said
+    assert f"oncesink-recover reconcile {story.service.file}" in said.text
+    do("reconcile", story.service.ledger, story.service.file)
+    story.assert_goes_on_to(1, 2, 3, 4)
+
+
+def test_a_table_with_a_new_oid_has_changed_only_if_its_columns_have(new_case, database):
+    """A restore from a dump gives each table a new oid."""
+    story = Story(new_case, database, "idempotent")
+    for column, has_changed in ("a int", False), ("a bigint", True):
+        database.run(f"DROP TABLE t; CREATE TABLE t ({column})")
+        story.add(4)
+        assert ("the columns of the table t have changed" in story.service.log()) == has_changed
+        assert "the table t was restored or recreated" in story.service.log()
+
+
 def test_a_database_that_is_restored_under_a_running_job_stops_it(new_case, database):
     story = Story(new_case, database, "idempotent")
     story.case.feed((None, {"a": 4}))
