@@ -1,7 +1,7 @@
 /* Each part asks and prints on its own:
  *
  *     brokers, log-in → topics: partitions, settings, permissions → codec → schema registry
- *     → database → group → ledger
+ *     → database → group → ledger → what wasn't tested
  *
  * Warnings begin with "?" (the job runs, but look), faults with "!" (it won't run, or it will
  * stop). */
@@ -15,6 +15,7 @@
 #include "config/config_tools.h"
 #include "core/transaction.h"
 #include "kafka/client.h"
+#include "kafka/create_topic.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
@@ -127,6 +128,15 @@ static void need(struct check *check, enum side side, const char *what, const ch
     free(command);
 }
 
+/* For the default topic of SQL. */
+static void warn_of_acl(struct check *check, const char *operation, const char *topic)
+{
+    char *command = config_tools_grant(check->config, SIDE_OUTPUTS, operation, "topic", topic);
+
+    check_warn(check, "rows that name no other topic need an ACL: %s", command);
+    free(command);
+}
+
 static void check_rights(struct check *check, enum side side, const struct topic_info *info)
 {
     if (info->rights_known && !info->may_read) {
@@ -236,6 +246,31 @@ static bool fills_alone(const struct check *check, const struct topic_info *from
            (strstr(config->output_topic, "{topic}") != NULL || config_inputs_only(config) != NULL);
 }
 
+/* False: the ACL Create is missing. The job also gives the topic settings, which a broker's policy
+ * may ask for: so most other refusals prove nothing. */
+static bool may_create(struct check *check, const char *topic, int32_t partitions, bool is_needed)
+{
+    const struct new_topic wanted = {.name = topic,
+                                     .partitions = partitions,
+                                     .replicas = (int32_t)check->config->output_replicas,
+                                     .validate_only = true};
+    struct err err;
+
+    if (create_topic(check->admin[SIDE_OUTPUTS], &wanted, &check->patience, &err)) {
+        return true;
+    }
+    if (err.cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+        err.cause == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
+        return false;
+    }
+    if (is_needed && err.cause == RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR) {
+        check_fault(check, "lower output.replication.factor: %s", err.text);
+    } else {
+        check_warn(check, "a trial with the brokers' defaults has failed: %s", err.text);
+    }
+    return true;
+}
+
 static void check_target(struct check *check, bool is_copy, const char *topic,
                          const struct topic_info *from)
 {
@@ -244,6 +279,9 @@ static void check_target(struct check *check, bool is_copy, const char *topic,
 
     if (to->partitions == 0 && check->config->create_topics) {
         check_say(check, what, topic, "isn't there: the job will create it");
+        if (from->partitions > 0 && !may_create(check, topic, from->partitions, true)) {
+            need(check, SIDE_OUTPUTS, "create it", "Create", "topic", topic);
+        }
         return;
     }
     if (to->partitions == 0) {
@@ -299,10 +337,9 @@ static void check_default_topic(struct check *check)
     if (to->partitions > 0) {
         check_say(check, "output", topic, "%" PRId32 " partitions, %" PRId32 " replicas",
                   to->partitions, to->replicas);
-        return;
-    }
-    if (check->config->create_topics) {
-        check_say(check, "output", topic, "isn't there: the job will create it");
+        if (to->rights_known && !(to->may_write && to->may_read)) {
+            warn_of_acl(check, to->may_write ? "Read" : "Write", topic);
+        }
         return;
     }
     for (size_t i = 0; i < inputs->count; i++) {
@@ -310,6 +347,13 @@ static void check_default_topic(struct check *check)
             topic_sides_find(&check->metadata, SIDE_INPUTS, inputs->items[i]);
 
         partitions = from->partitions > partitions ? from->partitions : partitions;
+    }
+    if (check->config->create_topics) {
+        check_say(check, "output", topic, "isn't there: the job will create it");
+        if (!may_create(check, topic, partitions, false)) {
+            warn_of_acl(check, "Create", topic);
+        }
+        return;
     }
     command = config_tools_partitions(check->config, SIDE_OUTPUTS, topic, 0, partitions);
     check_say(check, "output", topic, "isn't there");
@@ -384,6 +428,24 @@ static void check_registry(struct check *check)
 
 /* ---- all of it ---- */
 
+static void say_untested(struct check *check, bool sends_rows)
+{
+    const struct config *config = check->config;
+
+    if (config->delivery == DELIVERY_TRANSACTIONAL && !config->group_share) {
+        check_say(check, "ACL", "Write",
+                  "not tested on the transactional id '%s': that would fence a running job",
+                  config->transactional_id);
+    }
+    if (config->create_topics) {
+        check_say(check, "ACL", "Read, Write", "not tested on topics that aren't there yet");
+        check_say(check, "ACL", "Alter", "not tested: it is needed only to add partitions");
+    }
+    if (sends_rows) {
+        check_say(check, "ACL", "all", "not tested on topics that the SQL names itself");
+    }
+}
+
 bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err *err)
 {
     struct check check = {.config = config, .out = out, .patience = {.timeout_ms = PATIENCE_MS}};
@@ -424,6 +486,7 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
             check_database(&check);
         }
         check_ledger(&check);
+        say_untested(&check, sends_rows);
         ok = check.faults == 0 || err_set(err, ERR_DECISION, 0,
                                           "%u thing%s to be fixed before the job can run, "
                                           "marked with !",

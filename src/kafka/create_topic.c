@@ -29,6 +29,7 @@ static void ask_topic(rd_kafka_t *admin, const struct new_topic *topic, rd_kafka
     for (size_t i = 0; i < topic->setting_count; i++) {
         rd_kafka_NewTopic_set_config(wanted, topic->settings[i].name, topic->settings[i].value);
     }
+    rd_kafka_AdminOptions_set_validate_only(options, topic->validate_only, text, sizeof(text));
     rd_kafka_CreateTopics(admin, &wanted, 1, options, queue);
     rd_kafka_AdminOptions_destroy(options);
     rd_kafka_NewTopic_destroy(wanted);
@@ -105,7 +106,7 @@ static bool create_judge(const struct new_topic *topic, bool grows, rd_kafka_eve
         code = rd_kafka_topic_result_error(result);
         words = rd_kafka_topic_result_error_string(result);
     }
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR && !topic->validate_only) {
         create_tell(topic, grows);
     }
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == there) {
@@ -147,7 +148,8 @@ static bool try_until_done(rd_kafka_t *admin, const struct new_topic *topic, boo
 
     wait_init(&wait, patience);
     while (!try_once(admin, topic, grows, &wait, err)) {
-        if (err->kind != ERR_TEMPORARY || !wait_pause(&wait, PAUSE_MS, err)) {
+        if (err->kind != ERR_TEMPORARY || topic->validate_only ||
+            !wait_pause(&wait, PAUSE_MS, err)) {
             return false;
         }
     }

@@ -18,6 +18,7 @@ struct new_topic {
         char value[24];
     } settings[NEW_TOPIC_SETTINGS_MAX]; /* the others are the brokers' */
     size_t setting_count;
+    bool validate_only; /* brokers are asked once whether they would create it, and don't */
 };
 
 /* A topic that is there already stays as it is. Temporary trouble is waited for as `patience`

@@ -427,6 +427,34 @@ def test_the_check_finds_that_a_shared_job_may_not_use_all_its_ids(at, new_job):
     job.assert_exactly_once(COUNT)
 
 
+def test_the_check_finds_that_a_topic_may_not_be_created_and_creates_none(at, new_job, name):
+    job = new_job(settings={"output.topic": f"{name}-new", "output.create.topics": "true"})
+    at("acls", user=name, acls=rights(job) + [["topic", f"{name}-new", each] for each in ("read", "write")])
+    assert job.service.run("--check=brokers") == 77, job.service.log_tail()
+    assert f"--operation Create --topic {name}-new" in job.service.log()
+    at("acls", user=name, acls=[["topic", f"{name}-new", "create"]])
+    assert job.service.run("--check=brokers", "-X", "output.replication.factor=9") == 77, job.service.log_tail()
+    assert job.service.run("--check=brokers") == 0, job.service.log_tail()
+    assert re.search("Read, Write +not tested", job.service.log()) and "was created" not in job.service.log()
+    assert job.service.run("--until-end") == 0 and "was created" in job.service.log(), job.service.log_tail()
+
+
+def test_the_check_warns_of_acls_that_only_some_rows_need(at, new_job, name, tmp_path):
+    (tmp_path / "rows.sql").write_text("INSERT INTO output (value) SELECT value FROM batch;")
+    job = new_job(settings={"pipeline.sql": str(tmp_path / "rows.sql"), "output.create.topics": "true"})
+    at("acls", user=name, acls=[right for right in rights(job) if right[2] != "write"] + [["topic", f"{name}-new", "read"]])
+    for topic, operation in (f"{name}-out", "Write"), (f"{name}-new", "Create"):
+        assert job.service.run("--check=brokers", "-X", f"output.topic={topic}") == 0, job.service.log_tail()
+        assert re.search(f" [?] .* --operation {operation} --topic {topic}", job.service.log()), job.service.log()
+
+
+def test_the_check_says_that_it_leaves_the_transactional_id_alone(at, new_job):
+    job = new_job(settings=TRANSACTIONAL)
+    at("acls", user=job.name, acls=[right for right in rights(job) if right[0] != "transactional_id"])
+    assert job.service.run("--check=brokers") == 0, job.service.log_tail()
+    assert f"not tested on the transactional id '{job.name}'" in job.service.log()
+
+
 MISSING_LATER = {
     "input_read": ("in", ["read"], "-in", {}),
     "output_write": ("out", ["write"], "Write on its outputs", {}),
