@@ -231,8 +231,8 @@ static struct forms forms_of_kind(const struct column_pair *pair)
     if (copy->kind == COLUMN_TIME) {
         is_same =
             (strstr(copy->type, "without") == NULL) == (strstr(source->type, "without") == NULL);
-    } else if (copy->kind != COLUMN_OTHER) {
-        is_same = true;
+    } else if (copy->kind != COLUMN_OTHER || type_is(source, type_name(copy))) {
+        is_same = true; /* the job creates a vector for a vector(3) */
     }
     return is_same ? (struct forms){PLAIN, PLAIN} : (struct forms){0};
 }

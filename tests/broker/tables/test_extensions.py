@@ -5,6 +5,7 @@ import pytest
 from copies import differences, texts_as
 from debezium import LOGICAL, MARK
 from postgres import Postgres
+from recover import recover
 
 COMMON = """CREATE EXTENSION postgis; CREATE SCHEMA elsewhere; CREATE EXTENSION vector SCHEMA elsewhere;
             CREATE TYPE price AS (currency text, amount numeric);"""
@@ -60,3 +61,17 @@ def test_shapes_vectors_and_composites_arrive(postgres, name, new_capture, new_c
     rows, types = source.texts(), copy.target.types()
     assert {table: types[f"public.{table}"]["v"] for table in tables} == {table: kind for table, (kind, _) in tables.items()}
     assert not differences({f"public.{table}": rows[f"public.{table}"] for table in tables}, texts_as(copy.target, {}))
+
+
+def test_created_vectors_are_compared_although_they_have_no_dimensions(postgres, name, new_capture, new_copy):
+    source = postgres.create(f"{name}-source")
+    source.run(COMMON + """CREATE TABLE t (id int PRIMARY KEY, v elsewhere.vector(2), h elsewhere.halfvec(2), s elsewhere.sparsevec(9));
+                           INSERT INTO t VALUES (1, '[1,0.1]', '[1,0.1]', '{7:0.1}/9')""")
+    copy = new_copy(**{"input.topics": f"{name}.public.t", "output.create.tables": "true", "source.database": source.address})
+    copy.target.run(COMMON)
+    new_capture(source).catch_up()
+    copy.until_end()
+    answer = recover("compare", copy.service.file, "--strict")
+    assert answer.code == 0, answer
+    copy.target.run("UPDATE t SET v = '[1,0.2]'")
+    assert recover("compare", copy.service.file, "--strict").code != 0
