@@ -17,7 +17,7 @@ shared          the same with group.share = true, one process alone; 0.8 of it
 
 JSON orders of 190 bytes in 3 partitions, by turns. The time is that of the batches: from the first one's plan to the
 last one's end. Two rounds before the others aren't counted, as the broker compiles its code then.
---sync-ms makes each sync of the ledger so much slower.
+--sync-ms makes each sync of the ledger so much slower. Exit 1 when a goal is missed; a ratio needs both of its rows.
 """
 
 import argparse
@@ -58,8 +58,8 @@ SETTINGS = {
 NAMES = list(PIPELINES | SETTINGS)
 WARM_UP = 2
 BESIDE = {"bad": "fine", "shared": "transactional"}     # the others beside the copy
-GOALS = {"filter": "0.6 of the copy", "orders": "0.22 of the copy", "table": "400 k/s", "bad": "0.33 of fine",
-         "shared": "0.8 of transactional"}
+RATIOS_MIN = {"filter": 0.6, "orders": 0.22, "bad": 0.33, "shared": 0.8}
+RATES_MIN = {"table": 400_000}
 
 
 def run(topics, folder, name, pipeline, records, under):
@@ -106,14 +106,18 @@ def main():
                 print(f"{name:7} {rate / 1000:6.0f} k/s in {batches} batches"
                       + (f", the SQL alone {sql / 1000:.0f} k/s" if sql else ""), flush=True)
     peer.close()
+    missed = False
     for name in names:
         median = statistics.median(found[name])
         other = BESIDE.get(name, "copy")
         # Of each round the ratio, as the machine's speed changes.
         beside = statistics.median(one / by for one, by in zip(found[name], found[other])) if other in found else None
+        figure, goal = (median, RATES_MIN[name]) if name in RATES_MIN else (beside, beside and RATIOS_MIN.get(name))
+        missed |= goal is not None and figure < goal
         print(f"{name:7} median {median / 1000:6.0f} k/s" + (f", {beside:.2f} of {other}" if beside else "")
-              + (f"; goal {GOALS[name]}" if name in GOALS else ""))
+              + (f"; goal {goal:,}" if goal else ""))
+    return int(missed)
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
