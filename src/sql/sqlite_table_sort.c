@@ -1,8 +1,8 @@
 /* Rows wait here, and are written in the order of their keys. Then a page of the key's index is
  * read and written once for all of them. In the records' order, each random key needs another.
  *
- *     a row that can wait ─► a copy ─► sort_bytes are used up, or the run ends ─► sort ─► write
- *     any other row ─► the waiting rows are written first
+ * A row that can wait is copied. The copies are sorted and written when they fill `sort_bytes`, and
+ * at the end of the run. They are also written before each row that can't wait.
  *
  * The sort is stable, and rows with different keys don't depend on each other. So the tables end up
  * as in the records' order, except for their hidden rowids. */
@@ -41,7 +41,7 @@ bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run
     const struct targets *targets = tables->targets;
     bool ok = true;
 
-    /* In the records' order, the search for bad records fails at the first one of a part. */
+    /* The search for bad records is faster if its later parts fail at their first bad record. */
     if (run->sort_bytes == 0 || run->is_retry || run->first > 0) {
         return true;
     }
