@@ -24,11 +24,9 @@
 #include "core/job_internal.h"
 #include "core/keeper.h"
 #include "core/late_writes.h"
-#include "core/plan_ends.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "kafka/client.h"
-#include "kafka/client_reaper.h"
 #include "kafka/membership.h"
 #include "parts/codec/codec.h"
 #include "parts/database/database.h"
@@ -41,174 +39,6 @@
 #include <stdlib.h>
 
 enum { CLOSE_MARK_MS = 5000 };
-
-/* ---- start and end ---- */
-
-/* What a delivery tells the job. */
-
-static void plan_ahead(void *arg)
-{
-    struct job *job = arg;
-
-    if (!job->active.plan.is_staged) { /* a SQL pipeline's next batch is planned already */
-        plan_ends_ask(&job->planner);
-    }
-}
-
-static int read_next(void *arg)
-{
-    return stage_step_next(arg);
-}
-
-static bool read_gaps(void *arg, struct err *err)
-{
-    return late_writes_look(&((struct job *)arg)->recovery, false, err);
-}
-
-/* Each step of a batch's way learns of those below it. */
-static void link_steps(struct job *job)
-{
-    struct runtime *runtime = &job->runtime;
-    struct active_batch *active = &job->active;
-    struct topics *topics = &job->topics;
-
-    *topics = (struct topics){.runtime = runtime, .config = job->options->config, .active = active};
-    job->reader = (struct reader){.runtime = runtime, .topics = topics, .active = active};
-    job->mark = (struct group_mark){.runtime = runtime, .topics = topics};
-    job->delivery = (struct delivery){
-        .runtime = runtime,
-        .topics = topics,
-        .active = active,
-        .reader = &job->reader,
-        .mark = &job->mark,
-        .events = {.all_sent = plan_ahead,
-                   .meanwhile = read_next,
-                   .gap_seen = read_gaps,
-                   .arg = job},
-    };
-    job->planner = (struct planner){
-        .runtime = runtime, .topics = topics, .active = active, .reader = &job->reader};
-    job->recovery = (struct recovery){
-        .runtime = runtime, .topics = topics, .active = active, .delivery = &job->delivery};
-}
-
-/* Two processes can't work with one ledger. Whoever starts a second one may want them to share. */
-static bool refuse_second(const struct job *job, struct err *err)
-{
-    const struct err locked = *err;
-
-    if (job->topics.keeper->shares_inputs) {
-        return err_wrap(err, "each process that shares the job needs a ledger of its own: "
-                             "start it in another folder, or set another ledger.path");
-    }
-    return err_set(err, ERR_LOCKED, 0,
-                   "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
-}
-
-static bool open_ledger(struct job *job, struct err *err)
-{
-    struct runtime *runtime = &job->runtime;
-    struct patience patience = loop_patience(&runtime->loop, -1);
-    struct ledger_options options = {
-        .path = runtime->config->ledger_path,
-        .job = runtime->config->job_name,
-        .create = true,
-        .compresses = !job->topics.keeper->shares_inputs,
-        .stopped = patience.stopped,
-        .stopped_arg = patience.arg,
-    };
-    bool found;
-
-    if (!ledger_open(&options, &runtime->ledger, err)) {
-        return err->kind == ERR_LOCKED && refuse_second(job, err);
-    }
-    runtime->identity = ledger_identity(runtime->ledger);
-    /* Set before the next calls, which may wait for a lock. */
-    runtime->loop.batch_active = runtime->identity->settled < runtime->identity->batch;
-    clock_init(&runtime->clock, &CLOCK_SYSTEM, runtime->identity->last_ms);
-    runtime->began_ms = clock_monotonic_ms();
-    runtime->clock_began_ms = clock_now_ms(&runtime->clock);
-    job->planner.planned_ms = runtime->clock_began_ms;
-    if (!ledger_unsettled(runtime->ledger, &job->active.plan, &found, err) ||
-        !ledger_draw_digits(runtime->incarnation, INCARNATION_SIZE, err) ||
-        !ledger_start(runtime->ledger, runtime->incarnation, clock_wall_ms(&runtime->clock), err) ||
-        !rates_open(&job->planner, err)) {
-        return false;
-    }
-    if (found) {
-        active_batch_find(&job->active);
-    }
-    if (!stage_open(job, err)) {
-        return false;
-    }
-    job->database = database_new(job);
-    job->recovery.database = job->database;
-    job->recovery.pipeline = job->pipeline;
-    return reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
-}
-
-/* A limit on threads keeps the job from creating a client. Tell the service manager that the
- * service is up all the same: its status then shows why it waits. */
-static bool is_stopped_without_threads(void *arg)
-{
-    struct job *job = arg;
-    struct patience patience = loop_patience(&job->runtime.loop, -1);
-
-    status_ready(job);
-    return patience.stopped(patience.arg);
-}
-
-static bool make_clients(struct job *job, struct err *err)
-{
-    struct runtime *runtime = &job->runtime;
-    rd_kafka_t *admin;
-
-    job->thread_patience =
-        (struct patience){.timeout_ms = -1, .stopped = is_stopped_without_threads, .arg = job};
-    if (!job->options->until_end) { /* a script that waits for the end prefers an error */
-        client_wait_for_threads(&job->thread_patience);
-    }
-    if (!client_new_admins(runtime->config, runtime->admin, err)) {
-        return false;
-    }
-    admin = runtime->admin[SIDE_INPUTS]; /* the group is there */
-    provenance_job(runtime->config->job_name, runtime->job_hash);
-    job->topics.brokers = broker_settings_new(admin, runtime->config->delivery);
-    if (runtime->config->two_clusters) {
-        job->topics.other_brokers =
-            broker_settings_new(runtime->admin[SIDE_OUTPUTS], runtime->config->delivery);
-    }
-    job->mark.writer = group_offsets_new(admin, runtime->config->group_id, runtime->identity->uuid,
-                                         runtime->incarnation, runtime->identity->batch);
-    if (runtime->identity->from_schema_3) {
-        group_offsets_leave_out_records(job->mark.writer); /* who reads the marks knows six parts */
-    }
-    return !job->topics.keeper->shares_inputs || members_open(job, err);
-}
-
-/* Every message goes back to its consumer before that ends. */
-static void close_job(struct job *job)
-{
-    client_wait_for_threads(NULL);
-    delivery_producer_end(&job->delivery, true);
-    delivery_close(&job->delivery);
-    database_free(job->database);
-    stage_close(job);
-    reader_close(&job->reader);
-    read_ahead_drop(&job->ahead);
-    membership_free(job->delivery.membership);
-    output_reader_free(job->recovery.reader);
-    group_offsets_free(job->mark.writer);
-    plan_ends_deinit(&job->planner);
-    until_end_deinit(&job->planner);
-    topics_close(&job->topics);
-    client_free_admins(job->runtime.admin);
-    client_reaper_wait();
-    free(job->runtime.transactional_id);
-    pipeline_close(job->pipeline);
-    ledger_close(job->runtime.ledger);
-    active_batch_deinit(&job->active);
-}
 
 /* ---- a batch ---- */
 
@@ -579,7 +409,7 @@ bool job_run(const struct job_options *options, struct err *err)
     runtime->config = config;
     runtime->identity = &NOT_OPEN;
     clock_init(&runtime->clock, &CLOCK_SYSTEM, 0);
-    link_steps(job);
+    job_link_steps(job);
     job->topics.keeper = start_choose_keeper(job);
     job->planner.until_end = options->until_end;
     job->topics.needs_all = options->until_end;
@@ -587,7 +417,7 @@ bool job_run(const struct job_options *options, struct err *err)
     job_tasks_add_first(job);
     ok = stop_init(&runtime->loop.stop, config->shutdown_graceful, config->shutdown_timeout_ms,
                    err) &&
-         open_ledger(job, err) && status_listen(job, err) && make_clients(job, err);
+         job_open_ledger(job, err) && status_listen(job, err) && job_open_clients(job, err);
     if (ok) {
         job_tasks_add(job);
         log_notice("ready: job '%s', ledger %s (%.12s, batch %" PRId64 "), start %s%s",
@@ -601,7 +431,7 @@ bool job_run(const struct job_options *options, struct err *err)
         ok = conclude(job, ok, err);
     }
     status_ended(job, ok, err);
-    close_job(job);
+    job_close(job);
     free(job);
     return ok;
 }

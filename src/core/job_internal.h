@@ -49,6 +49,20 @@ struct job {
 
 enum { JOB_STEP_MS = 100 }; /* longest wait before the loop turns */
 
+/* ── job_open.c: what the job holds, in the order of the calls ───────────────────────────────── */
+
+/* Each step of a batch's way learns of those below it. */
+void job_link_steps(struct job *job);
+
+/* Also opens the pipeline, and finds a batch that is in doubt. */
+MUST_CHECK bool job_open_ledger(struct job *job, struct err *err);
+
+/* The admin clients, the mark's writer, and a shared job's membership. */
+MUST_CHECK bool job_open_clients(struct job *job, struct err *err);
+
+/* Accepts a job that is half open. */
+void job_close(struct job *job);
+
 /* ── job_tasks.c: what goes on while anything waits ──────────────────────────────────────────── */
 
 /* Before the ledger is open: waiting for its lock is a wait too. */

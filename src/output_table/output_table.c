@@ -18,8 +18,6 @@
 
 #include <yyjson.h>
 
-enum { VALUE_SHOWN = 200 }; /* bytes of it in a message */
-
 /* ---- a record ---- */
 
 static struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
@@ -29,7 +27,7 @@ static struct topic_target *table_run_topic(const struct table_run *table_run, s
     return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
 }
 
-static struct target *table_run_target(const struct table_run *table_run, size_t record)
+struct target *table_run_target(const struct table_run *table_run, size_t record)
 {
     return table_run_topic(table_run, record)->target;
 }
@@ -54,8 +52,8 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     return ranges == 1;
 }
 
-static bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
-                               bool is_matched)
+bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                        bool is_matched)
 {
     const struct topic_target *topic = table_run_topic(table_run, record);
     const struct row_source source = {
@@ -76,7 +74,7 @@ static bool table_run_make_row(struct table_run *table_run, struct change *chang
     return row_make(&table_run->row, topic->target->def, &source, change);
 }
 
-static void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
+void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
 {
     const struct topic_target *topic = table_run_topic(table_run, record);
 
@@ -378,10 +376,8 @@ static void table_run_sort(struct table_run *table_run)
     table_run->is_paired = change_order_join_keys(run, table_run->order, table_run->count);
 }
 
-/* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
- * loaded PostgreSQL's before the run. */
-static bool table_run_init(struct table_run *table_run, struct output_table *table,
-                           struct batch_run *run, struct err *err)
+bool table_run_init(struct table_run *table_run, struct output_table *table, struct batch_run *run,
+                    struct err *err)
 {
     const struct definition *definition = &run->batch->definition;
     struct targets *targets = table->targets;
@@ -401,7 +397,7 @@ static bool table_run_init(struct table_run *table_run, struct output_table *tab
     return ok;
 }
 
-static void table_run_deinit(struct table_run *table_run)
+void table_run_deinit(struct table_run *table_run)
 {
     fk_order_finish(&table_run->fk_order);
     rows_deinit(&table_run->rows);
@@ -535,69 +531,4 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
     return table == NULL ? NULL : table->ends;
-}
-
-bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
-{
-    struct table_run table_run;
-    bool ok = table_run_init(&table_run, table, run, err);
-
-    for (size_t i = 0; ok && i < run->records->count; i++) {
-        struct change change;
-
-        if (records_raw(run->records, &run->records->items[i]).fault == NULL &&
-            table_run_target(&table_run, i)->def != NULL) {
-            table_run_read(&table_run, &change, i);
-            (void)table_run_make_row(&table_run, &change, i, false);
-            later_events_note(run->later, &change, &table_run.row);
-            change_deinit(&change);
-        }
-    }
-    table_run_deinit(&table_run);
-    return ok;
-}
-
-/* ---- for messages ---- */
-
-static char *table_run_explain(struct table_run *table_run, struct change *change, size_t record,
-                               const char *reason)
-{
-    struct bytes key = change->record->key;
-    char *shown;
-    char *cause;
-
-    if (strncmp(reason, "key: ", strlen("key: ")) == 0 && key.size >= 0) {
-        shown =
-            change->key.json != NULL ? change_json_write(change->key.json, NULL) : mem_text(key.at);
-        cause = mem_print("; the key is %.*s", err_fit(shown, VALUE_SHOWN), shown);
-    } else if (strstr(reason, ": missing") != NULL && !change_part_is_null(&change->row)) {
-        shown = target_field_names(change);
-        cause = mem_print("; the record has %s", shown[0] == '\0' ? "no fields" : shown);
-    } else if (table_run_target(table_run, record)->def != NULL &&
-               !table_run_make_row(table_run, change, record, false) &&
-               table_run->row.culprit != NULL) {
-        shown = change_json_write(table_run->row.culprit, NULL);
-        cause = mem_print("; it is %.*s", err_fit(shown, VALUE_SHOWN), shown);
-    } else {
-        return mem_text("");
-    }
-    free(shown);
-    return cause;
-}
-
-char *output_table_explain(struct output_table *table, struct batch_run *run,
-                           const struct batch_aside *aside)
-{
-    struct table_run table_run;
-    struct change change;
-    struct err unused; /* output_table_run has passed the same checks */
-    char *cause = NULL;
-
-    if (table_run_init(&table_run, table, run, &unused)) {
-        table_run_read(&table_run, &change, aside->record);
-        cause = table_run_explain(&table_run, &change, aside->record, aside->reason);
-        change_deinit(&change);
-    }
-    table_run_deinit(&table_run);
-    return cause != NULL ? cause : mem_text("");
 }

@@ -70,6 +70,8 @@ MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *r
  * Accepts NULL. */
 const size_t *output_table_batch_ends(const struct output_table *table);
 
+/* ---- output_table_dry_run.c ---- */
+
 /* Call it after a retry's run has failed with later->is_due. `run` has the later records of the
  * retried records' partitions. Tells run->later of their rows, and writes nothing. */
 MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch_run *run,

@@ -35,6 +35,20 @@ struct table_run {
     size_t *ends; /* as output_table_batch_ends gives them */
 };
 
+/* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
+ * loaded PostgreSQL's before the run. table_run_deinit follows also after a failure. */
+MUST_CHECK bool table_run_init(struct table_run *table_run, struct output_table *table,
+                               struct batch_run *run, struct err *err);
+void table_run_deinit(struct table_run *table_run);
+
+/* `record` is an index of the run's records. change_deinit frees the change. */
+struct target *table_run_target(const struct table_run *table_run, size_t record);
+void table_run_read(const struct table_run *table_run, struct change *change, size_t record);
+
+/* row_make, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
+bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                        bool is_matched);
+
 /* Makes table->run, and does all that comes before the first record is taken. Also after a failure
  * the caller frees the run. */
 MUST_CHECK bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err);

@@ -424,7 +424,7 @@ static void print_json_result(const struct audit *audit, const struct result *re
     if (result->difference == NULL) {
         printf("null");
     } else {
-        command_line_print_json_text(stdout, result->difference);
+        answer_print_json_text(stdout, result->difference);
     }
     if (result->database_batch >= 0) {
         printf(",\"database_batch\":%" PRId64, result->database_batch);

@@ -89,7 +89,7 @@ static void add_finding(struct mending *it, const char *state, const char *text,
         line += size;
     }
     fprintf(it->findings, "%s{\"state\":\"%s\",\"text\":", it->found++ == 0 ? "" : ",", state);
-    command_line_print_json_text(it->findings, text);
+    answer_print_json_text(it->findings, text);
     fputs(",\"commands\":[", it->findings);
     for (size_t i = 0; step != NULL && i < 2 && step->choices[i].effect != NULL; i++) {
         const char *input = it->survey->line.input;
@@ -99,7 +99,7 @@ static void add_finding(struct mending *it, const char *state, const char *text,
 
         answer_add(&it->answer, "    %s: %s", step->choices[i].effect, command.text);
         fputs(i == 0 ? "" : ",", it->findings);
-        command_line_print_json_text(it->findings, command.text);
+        answer_print_json_text(it->findings, command.text);
     }
     fputs("]}", it->findings);
 }

@@ -263,7 +263,7 @@ static void json_member(const char *name, const char *text)
     if (text == NULL) {
         fputs("null", stdout);
     } else {
-        command_line_print_json_text(stdout, text);
+        answer_print_json_text(stdout, text);
     }
 }
 
@@ -272,7 +272,7 @@ static void json_list(const struct strlist *list)
     putchar('[');
     for (size_t i = 0; i < list->count; i++) {
         fputs(i == 0 ? "" : ",", stdout);
-        command_line_print_json_text(stdout, list->items[i]);
+        answer_print_json_text(stdout, list->items[i]);
     }
     putchar(']');
 }

@@ -23,6 +23,7 @@
 #include "ledger/ledger.h"
 #include "parts/database/database_admin.h"
 #include "protocol/provenance.h"
+#include "recover/answer.h"
 #include "recover/command_line.h"
 
 /* A partition of an input, an output or an error topic. */

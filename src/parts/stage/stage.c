@@ -31,7 +31,6 @@
 #include "ledger/ledger_cache.h"
 #include "ledger/ledger_database.h"
 #include "parts/stage/bad_records.h"
-#include "parts/stage/batch_load.h"
 #include "parts/stage/pipeline.h"
 
 #include <stdlib.h>
@@ -71,144 +70,6 @@ bool stage_open(struct job *job, struct err *err)
     mem_keep_longer();
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);
-}
-
-/* ---- the input ---- */
-
-/* SQL reads a value where it lies. Rows that have the schemas would outgrow the batch. */
-struct batch_loader stage_loader(const struct job *job)
-{
-    return (struct batch_loader){
-        .bytes_max = (size_t)stage_batch_bytes(job),
-        .serde = job->serde,
-        .is_short = job->pipeline->sql == NULL && job->serde == NULL &&
-                    !output_table_stores_schemas(job->pipeline->table),
-    };
-}
-
-/* A batch that is larger than batch.max.bytes ends where it was read to. Ranges of which nothing
- * was read wait for the next one. */
-static void cut(struct staging *staging, const int64_t *until)
-{
-    struct batch *batch = &staging->job->active.plan;
-    struct records *records = &staging->job->active.records;
-    int32_t *epochs = staging->epochs;
-    uint32_t *moved = mem_array(batch->range_count, sizeof(*moved));
-    size_t kept = 0;
-
-    for (size_t i = 0; i < batch->range_count; i++) {
-        if (until[i] < batch->ranges[i].until) {
-            batch->ranges[i].until = until[i];
-            batch->limited_by = LIMITED_MEMORY;
-        }
-        moved[i] = (uint32_t)kept;
-        if (batch->ranges[i].until > batch->ranges[i].from) {
-            epochs[kept] = epochs[i];
-            batch->ranges[kept++] = batch->ranges[i];
-        }
-    }
-    for (size_t i = 0; kept < batch->range_count && i < records->count; i++) {
-        records->items[i].range = moved[records->items[i].range];
-    }
-    batch->range_count = kept;
-    free(moved);
-}
-
-static void count_records(struct staging *staging)
-{
-    struct active_batch *active = &staging->job->active;
-
-    free(staging->input_records);
-    staging->input_records = mem_array(active->plan.range_count, sizeof(*staging->input_records));
-    for (size_t i = 0; i < active->plan.range_count; i++) {
-        staging->input_records[i] = (int64_t)records_count_range(&active->records, i);
-    }
-    active->plan.sql.records = (int64_t)active->records.count;
-}
-
-/* `ends`: as output_table_batch_ends gives them. The next batch reads the rest again. */
-static void cut_before(struct staging *staging, const size_t *ends)
-{
-    const struct batch *batch = &staging->job->active.plan;
-    struct records *records = &staging->job->active.records;
-    int64_t *until = mem_array(batch->range_count, sizeof(*until));
-    size_t kept = 0;
-
-    for (size_t i = 0; i < batch->range_count; i++) {
-        until[i] = ends[i] == SIZE_MAX ? batch->ranges[i].until : batch->ranges[i].from;
-    }
-    batch_run_drop_asides(&staging->run);
-    for (size_t i = 0; i < records->count; i++) {
-        struct input_record record = records->items[i];
-
-        if (i >= ends[record.range]) {
-            continue;
-        }
-        if (ends[record.range] != SIZE_MAX) {
-            until[record.range] = record.offset + 1;
-            staging->epochs[record.range] = record.leader_epoch;
-        }
-        record.fate = RECORD_IN_BATCH;
-        records->items[kept++] = record;
-    }
-    records->count = kept;
-    cut(staging, until);
-    count_records(staging);
-    free(until);
-}
-
-/* Where the inputs go on. */
-static void list_inputs(struct staging *staging)
-{
-    const struct batch *batch = &staging->job->active.plan;
-
-    free(staging->inputs);
-    staging->inputs = mem_array(batch->range_count, sizeof(*staging->inputs));
-    for (size_t i = 0; i < batch->range_count; i++) {
-        const struct definition_input *input = &batch->definition.inputs[batch->ranges[i].input];
-
-        staging->inputs[i] = (struct ledger_input){
-            .topic = input->topic,
-            .partition = batch->ranges[i].partition,
-            .next_offset = batch->ranges[i].until,
-            .leader_epoch = staging->epochs[i],
-        };
-        memcpy(staging->inputs[i].topic_id, input->topic_id, TOPIC_ID_SIZE);
-    }
-}
-
-static bool load(struct staging *staging, struct err *err)
-{
-    struct job *job = staging->job;
-    const struct batch *batch = &job->active.plan;
-    int64_t *from = mem_array(batch->range_count, sizeof(*from));
-    int64_t *until = mem_array(batch->range_count, sizeof(*until));
-    struct patience patience = stage_patience(job);
-    struct batch_loader loader = stage_loader(job);
-    bool ok;
-
-    loader.records = &job->active.records;
-    loader.patience = &patience;
-    stage_make_room(job);
-
-    staging->epochs = mem_array(batch->range_count, sizeof(*staging->epochs));
-    if (staging->is_read_ahead) {
-        read_ahead_take(&job->ahead, from, staging->epochs, &job->active.records);
-    } else {
-        for (size_t i = 0; i < batch->range_count; i++) {
-            from[i] = batch->ranges[i].from;
-            staging->epochs[i] = batch->ranges[i].leader_epoch;
-        }
-    }
-    ok = batch_load(&loader, &job->reader, from, until, staging->epochs, err);
-    if (ok) {
-        cut(staging, until);
-        count_records(staging);
-        staging->is_loaded = true;
-    }
-    free(from);
-    free(until);
-    return ok;
 }
 
 /* ---- the transaction ---- */
@@ -276,6 +137,26 @@ static void pack_outbox(struct staging *staging)
     staging->packed = outbox_pack(&staging->job->active.outbox, staging->run.batch, compacted,
                                   &staging->packed_size);
     free(compacted);
+}
+
+/* Where the inputs go on. */
+static void list_inputs(struct staging *staging)
+{
+    const struct batch *batch = &staging->job->active.plan;
+
+    free(staging->inputs);
+    staging->inputs = mem_array(batch->range_count, sizeof(*staging->inputs));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct definition_input *input = &batch->definition.inputs[batch->ranges[i].input];
+
+        staging->inputs[i] = (struct ledger_input){
+            .topic = input->topic,
+            .partition = batch->ranges[i].partition,
+            .next_offset = batch->ranges[i].until,
+            .leader_epoch = staging->epochs[i],
+        };
+        memcpy(staging->inputs[i].topic_id, input->topic_id, TOPIC_ID_SIZE);
+    }
 }
 
 static struct ledger_staging staging_row(struct staging *staging)
@@ -458,7 +339,7 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
         return true;
     }
     if (err->kind == ERR_TEMPORARY && output_table_batch_ends(job->pipeline->table) != NULL) {
-        cut_before(staging, output_table_batch_ends(job->pipeline->table));
+        staging_cut_before(staging, output_table_batch_ends(job->pipeline->table));
         return true;
     }
     if (!output_table_needs_ddl(job->pipeline->table)) {
@@ -547,7 +428,7 @@ bool stage_batch(struct job *job, stage_table_creator *create, struct err *err)
         job->staging = staging_new(job);
     }
     /* An idle run has no input, and a retry has brought its own. */
-    if (!job->staging->is_idle && !job->staging->is_loaded && !load(job->staging, err)) {
+    if (!job->staging->is_idle && !job->staging->is_loaded && !staging_load(job->staging, err)) {
         return false;
     }
     if (!staging_commit(job->staging, create, err)) {
@@ -566,7 +447,7 @@ void stage_plan_unread(struct job *job, struct range *ranges, size_t count)
     for (size_t i = 0; i < count; i++) {
         job->staging->epochs[i] = -1;
     }
-    count_records(job->staging);
+    staging_count_records(job->staging);
 }
 
 const struct batch_run *stage_last_run(const struct job *job)

@@ -36,11 +36,22 @@ struct staging *staging_new(struct job *job);
  * set only its ranges and its limit. Its staging needn't read anything. */
 void staging_plan(struct job *job, struct batch *batch);
 
+/* How many partitions each input has; the caller frees the array. */
+int32_t *stage_count_partitions(const struct job *job, const struct definition *definition);
+
+/* ---- stage_input.c ---- */
+
 /* How the job's batches are read. It has no records and no patience yet. */
 struct batch_loader stage_loader(const struct job *job);
 
-/* How many partitions each input has; the caller frees the array. */
-int32_t *stage_count_partitions(const struct job *job, const struct definition *definition);
+/* Reads the batch's records into job->active. The plan may become shorter. */
+MUST_CHECK bool staging_load(struct staging *staging, struct err *err);
+
+/* Notes how many records the batch has, and each of its ranges. */
+void staging_count_records(struct staging *staging);
+
+/* `ends`: as output_table_batch_ends gives them. The next batch reads the rest again. */
+void staging_cut_before(struct staging *staging, const size_t *ends);
 
 /* ---- stage_memory.c ---- */
 
