@@ -45,11 +45,13 @@ user_lacks() {
 }
 
 @test "a source comes through apt's list of mirrors" {
-    mkdir mirror && mv makers mirror/pool
+    mkdir -p mirror lists/auxfiles && mv makers mirror/pool
     echo "copy:$PWD/mirror" >debian.list
     echo "deb mirror+file://$PWD/debian.list stable main" >sources.list
     echo "Dir::Etc::sourcelist \"$PWD/sources.list\"; Dir::Etc::sourceparts \"$PWD/mine\";" >apt.conf
+    echo "Dir::State::lists \"$PWD/lists\"; Dir::Cache \"$PWD/mine\";" >>apt.conf
     APT_CONFIG=$PWD/apt.conf tools/library build made yyjson
+    ls lists/auxfiles/*debian.list # apt keeps the list here, and not in the system's folder
 }
 
 @test "a source with another checksum is refused" {
