@@ -12,20 +12,24 @@
 #include <stdlib.h>
 
 enum {
-    TRIM_AFTER_MS = 3000, /* memory is given back so long after the last batch */
+    TRIM_AFTER_MS = 3000, /* since the last batch */
     REST_STEP_MS = 1000,  /* with nothing under way only signals and ticks are waited for */
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
     BACKLOG_WAL_BYTES = 512 * 1024 * 1024,
 };
 
-/* Gives free memory back to the system once no batch has come for a while. */
-static void trim_memory(struct job *job)
+/* Gives free memory and disk space back to the system once no batch has come for a while. */
+static void trim_memory_and_wal(struct job *job)
 {
     int64_t now_ms = clock_now_ms(&job->runtime.clock);
     int64_t last_ms = job->delivery.acknowledged_ms;
 
-    if (last_ms > job->memory_trimmed_ms && now_ms - last_ms >= TRIM_AFTER_MS) {
+    if (now_ms - last_ms < TRIM_AFTER_MS) {
+        return;
+    }
+    ledger_shrink_wal(job->runtime.ledger);
+    if (last_ms > job->memory_trimmed_ms) {
         ledger_release_memory(job->runtime.ledger);
         mem_trim();
         job->memory_trimmed_ms = now_ms;
@@ -84,7 +88,7 @@ static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
         return false;
     }
     status_idle(job);
-    trim_memory(job);
+    trim_memory_and_wal(job);
     loop_wait(&job->runtime.loop, (int)(wait_ms < step_ms ? wait_ms : step_ms));
     return true;
 }
@@ -155,7 +159,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     }
     if (job->planner.tick.interval_ms == 0) {
         status_idle(job);
-        trim_memory(job);
+        trim_memory_and_wal(job);
         loop_wait(&runtime->loop, BUSY_IDLE_MS);
     }
     return rest(job, err) && job->topics.keeper->idle(&job->recovery, err);

@@ -4,6 +4,9 @@
  * from its beginning again. While another program keeps a read transaction open, the WAL grows; the
  * log says so once.
  *
+ * SQLite cuts the WAL down to journal_size_limit only at that next commit. An idle job has none, so
+ * ledger_shrink_wal makes one.
+ *
  * A WAL that has filled the disk must be copied to be emptied, so the copy must need no room. That
  * is why each commit first gives the file the size that it will have after the copy
  * (ledger_reserve_room). The room is in the file itself: a second file in reserve would have to be
@@ -22,6 +25,7 @@
 
 enum {
     TIDY_BYTES = 8 * 1024 * 1024, /* below journal_size_limit, so that the WAL keeps its size */
+    WAL_KEPT_BYTES = 16 * 1024 * 1024, /* journal_size_limit, which ledger_schema.c sets */
     WAL_LARGE_BYTES = 256 * 1024 * 1024,
     CHUNK_BYTES = 64 * 1024, /* the file grows by so much at once */
     HELD_UP_MS = 1000,       /* a copy that readers have held up is tried again after this time */
@@ -134,7 +138,7 @@ static sqlite3 *lock_out_writers(const struct ledger *ledger)
     return db;
 }
 
-void ledger_empty_wal(struct ledger *ledger)
+bool ledger_empty_wal(struct ledger *ledger)
 {
     int in_wal = 0;
     int copied = 0;
@@ -144,11 +148,11 @@ void ledger_empty_wal(struct ledger *ledger)
 
     assert(!ledger->in_transaction);
     if (!ledger_sync_wait(ledger, &later)) {
-        return;
+        return false;
     }
     lock = lock_out_writers(ledger);
     if (lock == NULL) {
-        return;
+        return false;
     }
     code =
         sqlite3_wal_checkpoint_v2(ledger->db, "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &copied);
@@ -160,9 +164,10 @@ void ledger_empty_wal(struct ledger *ledger)
     sqlite3_close(lock);
     if (code == SQLITE_OK && copied == in_wal) {
         ledger->wal_tidied = ledger->wal_pages;
-    } else {
-        ledger->wal_again_ms = clock_monotonic_ms() + HELD_UP_MS;
+        return true;
     }
+    ledger->wal_again_ms = clock_monotonic_ms() + HELD_UP_MS;
+    return false;
 }
 
 void ledger_checkpoint_wal(struct ledger *ledger)
@@ -173,4 +178,26 @@ void ledger_checkpoint_wal(struct ledger *ledger)
     }
     ledger_empty_wal(ledger);
     say_when_large(ledger);
+}
+
+/* SQLITE_CHECKPOINT_TRUNCATE would need no commit. But when another program has the write lock, it
+ * copies without that lock, which is what lock_out_writers prevents. */
+void ledger_shrink_wal(struct ledger *ledger)
+{
+    struct err err;
+    char *sql;
+
+    if (clock_monotonic_ms() < ledger->wal_again_ms || ledger_wal_bytes(ledger) <= WAL_KEPT_BYTES) {
+        return;
+    }
+    ledger->wal_again_ms = clock_monotonic_ms() + HELD_UP_MS;
+    if (!ledger_empty_wal(ledger)) {
+        return;
+    }
+    sql = mem_print("PRAGMA application_id = %d", LEDGER_APPLICATION_ID); /* writes one page */
+    if (!ledger_begin_if_free(ledger, &err) ||
+        !ledger_finish(ledger, ledger_exec(ledger, sql, &err), &err)) {
+        log_debug("%s; the WAL shrinks later", err.text);
+    }
+    free(sql);
 }

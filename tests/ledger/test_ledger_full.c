@@ -130,6 +130,42 @@ static void a_copy_that_a_reader_held_up_is_tried_again_soon(void **state)
     ledger_close(ledger);
 }
 
+/* As if the pause after the last try were over. */
+static int64_t shrunk_wal_bytes(struct ledger *ledger)
+{
+    ledger->wal_again_ms = 0;
+    ledger_shrink_wal(ledger);
+    return ledger_wal_bytes(ledger);
+}
+
+/* The others end their transactions only after the call, so a wait for them would never end. */
+static void a_large_wal_shrinks_once_nobody_is_in_the_way(void **state)
+{
+    struct ledger *ledger = must_open(&place);
+    sqlite3 *person = NULL;
+    struct err err = {0};
+    int64_t bytes;
+
+    (void)state;
+    must(ledger_exec(ledger, "CREATE TABLE mine AS SELECT zeroblob(20000000) AS bytes", &err));
+    assert_int_equal(sqlite3_open(place.path, &person), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(person, "BEGIN; SELECT 1 FROM mine", NULL, NULL, NULL),
+                     SQLITE_OK);
+    bytes = shrunk_wal_bytes(ledger);
+    assert_true(bytes > 20000000);
+    assert_int_equal(shrunk_wal_bytes(ledger), bytes); /* further tries add nothing */
+    assert_int_equal(sqlite3_exec(person, "COMMIT; BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(shrunk_wal_bytes(ledger), bytes);
+    assert_int_equal(
+        sqlite3_exec(person, "INSERT INTO mine VALUES ('x'); COMMIT", NULL, NULL, NULL), SQLITE_OK);
+    sqlite3_close(person);
+    assert_int_equal(shrunk_wal_bytes(ledger), 16 * 1024 * 1024);
+    shrunk_wal_bytes(ledger);
+    assert_int_equal(ledger->wal_again_ms, 0); /* it hasn't tried again */
+    assert_int_equal(ask_integer(&place, "SELECT sum(length(bytes)) FROM mine"), 20000001);
+    ledger_close(ledger);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +174,8 @@ int main(void)
             place_teardown),
         cmocka_unit_test_setup_teardown(a_copy_that_a_reader_held_up_is_tried_again_soon,
                                         place_setup, place_teardown),
+        cmocka_unit_test_setup_teardown(a_large_wal_shrinks_once_nobody_is_in_the_way, place_setup,
+                                        place_teardown),
     };
 
     log_set_level(LOG_ERROR);

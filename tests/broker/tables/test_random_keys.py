@@ -1,10 +1,16 @@
 """A backlog of random keys goes into a table of the ledger in large batches (parts/stage/stage_memory.c)."""
 
+import contextlib
 import hashlib
+import os
+import sqlite3
 
 import pytest
 
+from service import wait_until
+
 MEMORY = 4 * 1024 * 1024
+WAL_KEPT = 16 * 1024 * 1024
 ROWS = 20_000
 USUAL_MAX = 2100 + 500  # records in a ninth of the memory, and one more take from the client's queue
 TABLE = "CREATE TABLE t (id TEXT PRIMARY KEY, n INT CHECK (n >= 0)) STRICT;"
@@ -49,6 +55,23 @@ def test_large_batches_leave_the_rows_of_single_records_through_kills(new_case):
     assert sorted(written) == sorted(rows.items())
     assert sum(one < other for one, other in zip(written, written[1:])) > 0.8 * len(written)    # by chance: a half
     assert case.read("error") == [("refused", '{"n": -1}')] * len(refused)
+
+
+def test_the_wal_shrinks_when_the_job_is_idle(new_case):
+    """A reader keeps the WAL large until the last batch is settled."""
+    case = backlog(new_case, [(random_key(0), 0)])
+    case.service.start()
+    with contextlib.closing(sqlite3.connect(case.service.ledger)) as reader:
+        reader.executescript("BEGIN; SELECT count(*) FROM t")
+        case.feed(*((random_key(n), {"n": n}) for n in range(1, 2 * ROWS)))
+        case.await_rows("SELECT count(*), (SELECT count(*) FROM in_doubt) FROM t", [(2 * ROWS, 0)])
+        assert os.path.getsize(f"{case.service.ledger}-wal") > WAL_KEPT
+    wait_until(lambda: os.path.getsize(f"{case.service.ledger}-wal") <= WAL_KEPT, 60)
+    case.service.kill()
+    case.service.close_ledger()
+    case.until_end()
+    assert case.rows("SELECT count(*) FROM t") == [(2 * ROWS,)]
+    assert case.rows("PRAGMA integrity_check") == [("ok",)]
 
 
 @pytest.mark.parametrize("key, settings, most", [
