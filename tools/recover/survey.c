@@ -7,6 +7,7 @@
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,10 +15,17 @@ enum { PATIENCE_MS = 60000 };
 
 /* ---- a command's run ---- */
 
+/* The commands show no warnings of the log. */
+static void print_wait(const struct err *trouble)
+{
+    fprintf(stderr, "oncesink-recover: %s; trying again for up to %d s\n", trouble->text,
+            PATIENCE_MS / 1000);
+}
+
 static bool survey_open(struct survey *survey, struct err *err)
 {
     survey->config = config_new();
-    survey->patience = (struct patience){.timeout_ms = PATIENCE_MS};
+    survey->patience = (struct patience){.timeout_ms = PATIENCE_MS, .warn = print_wait};
     if (!command_line_configure(&survey->line, survey->config, err) ||
         !config_finish(survey->config, survey_wall_ms(), err) ||
         !client_new_admins(survey->config, survey->admin, err)) {

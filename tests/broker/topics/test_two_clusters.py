@@ -2,6 +2,7 @@
 
 import base64
 import shlex
+import subprocess
 import time
 
 import pytest
@@ -14,7 +15,7 @@ from job_status import LISTEN, await_told, get
 from kafka import Kafka
 from manual import blocks
 from recover import do, recover, refused
-from service import wait_until
+from service import program, wait_until
 
 COUNT = 600         # a batch
 
@@ -125,6 +126,17 @@ def test_the_lag_grows_while_the_outputs_are_away(job, berlin):
     wait_until(lambda: told() == (0, 0, 0))
     job.service.stop()
     job.assert_exactly_once(270)
+
+
+def test_a_command_tells_which_cluster_it_waits_for(job, berlin):
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    berlin.kill()
+    with subprocess.Popen([program("oncesink-recover"), "translate", "--group", "readers", job.service.file],
+                          stderr=subprocess.PIPE, text=True) as command:
+        first = command.stderr.readline()
+        command.kill()
+    berlin.start()
+    assert berlin.bootstrap in first and first.endswith("; trying again for up to 60 s\n"), first
 
 
 def test_two_jobs_that_copy_in_a_circle_between_clusters_are_noticed(new_job, topics, peer, berlin):
