@@ -12,7 +12,7 @@ from fidelity import assert_a_circle_is_noticed, assert_every_shape_arrives, fid
 from full import in_full_size
 from job import noise
 from job_status import LISTEN, await_told, get
-from kafka import Kafka
+from kafka import Kafka, free_ports
 from manual import blocks
 from recover import do, recover, refused
 from service import program, wait_until
@@ -128,15 +128,14 @@ def test_the_lag_grows_while_the_outputs_are_away(job, berlin):
     job.assert_exactly_once(270)
 
 
-def test_a_command_tells_which_cluster_it_waits_for(job, berlin):
+def test_a_command_tells_which_cluster_it_waits_for(job):
     assert job.service.run("--until-end") == 0, job.service.log_tail()
-    berlin.kill()
-    with subprocess.Popen([program("oncesink-recover"), "translate", "--group", "readers", job.service.file],
-                          stderr=subprocess.PIPE, text=True) as command:
+    away = f"127.0.0.1:{free_ports(1)[0]}"
+    with subprocess.Popen([program("oncesink-recover"), "translate", "--group", "readers", job.service.file,
+                           "--set", f"output.bootstrap.servers={away}"], stderr=subprocess.PIPE, text=True) as command:
         first = command.stderr.readline()
         command.kill()
-    berlin.start()
-    assert berlin.bootstrap in first and first.endswith("; trying again for up to 60 s\n"), first
+    assert away in first and first.endswith("; trying again for up to 60 s\n"), first
 
 
 def test_two_jobs_that_copy_in_a_circle_between_clusters_are_noticed(new_job, topics, peer, berlin):
