@@ -52,7 +52,7 @@ def test_it_installs_upgrades_and_goes(package, new_job):
     job.feed(COUNT)
     steps = "".join(blocks("oncesink-systemd.7", heading)[0] for heading in ("The Debian package", "RUNNING A JOB AS A SERVICE"))
     with Machine() as machine:
-        before = files_of_ours(machine)
+        old_files = files_of_ours(machine)
         editor = machine.path("/usr/local/bin/editor")
         machine.path("/root/settings").write_text(settings_of(job))
         editor.write_text('#!/bin/sh\ncat /root/settings >"$1"\n')
@@ -84,7 +84,7 @@ def test_it_installs_upgrades_and_goes(package, new_job):
         assert processes() == {"0"}
         assert machine.run("command -v oncesinkd", check=False).returncode != 0
         machine.run("apt-get purge -y oncesink", timeout_s=120)
-        assert files_of_ours(machine) == before | {"/etc/oncesink", "/var/lib/oncesink"}
+        assert files_of_ours(machine) == old_files | {"/etc/oncesink", "/var/lib/oncesink"}
         assert machine.run("ls /var/lib/oncesink/orders").stdout.split()[0].endswith(".db")
     job.assert_exactly_once(2 * COUNT)
 
