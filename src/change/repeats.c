@@ -157,9 +157,17 @@ bool repeats_note_run(struct repeats *repeats, const struct change *change,
 
 /* ---- tombstones that will be read ---- */
 
+/* A flattened delete keeps its schema, so JsonConverter wraps its null. */
 static bool record_is_tombstone(const struct input_record *record)
 {
-    return record->value.size < 0 && record->key.size > 0;
+    static const char BEGIN[] = "{\"schema\":{";
+    static const char END[] = ",\"payload\":null}";
+    const struct bytes value = record->value;
+    const int64_t end_at = value.size - (int64_t)strlen(END);
+    const bool is_wrapped = end_at >= 0 && memcmp(value.at + end_at, END, strlen(END)) == 0 &&
+                            (record->schema != 0 || memcmp(value.at, BEGIN, strlen(BEGIN)) == 0);
+
+    return (value.size < 0 || is_wrapped) && record->key.size > 0;
 }
 
 /* The slot for the record's partition and key: it has their tombstone, or is empty. */

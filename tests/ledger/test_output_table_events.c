@@ -30,6 +30,10 @@ static void a_repeated_update_of_a_deleted_row_is_left_out(void **state)
     PLAY(DOCS, FIRST_ROW, .records = {CHANGED(20), DELETED(30), CHANGED(40)}, .rows = "",
          .refused = "no old row");
     PLAY(DOCS, .is_one_batch = true, .records = {CHANGED(20), DELETED(30), "1 -"}, .rows = "");
+    PLAY(DOCS, .is_one_batch = true, .records = {CHANGED(20), "1 " TYPED("", "null")}, .rows = "");
+    PLAY(DOCS, .is_one_batch = true,
+         .records = {CHANGED(20), "1 {'n':3,'body':'b','payload':null}"}, .rows = "1|3|'b'",
+         .refused = "no old row");
     PLAY(DOCS, .records = {"1 -", CHANGED(20), "2 -"}, .rows = "", .refused = "no old row");
 }
 
