@@ -331,7 +331,8 @@ static bool double_loses_digits(const char *number)
     return size > DBL_DECIMAL_DIG && strpbrk(number, ".eE") != NULL;
 }
 
-/* No catalog tells that a column's type was guessed. So each type counts that ddl.c may guess. */
+/* No catalog tells that a column's type was guessed, and the user may have run the statement. So
+ * each type counts that ddl.c may guess. But 1 and 0 are usual for a boolean of the user's own. */
 static bool guess_changes_value(const struct cell_rules *rules, const struct column *column,
                                 bool in_key, const struct cell *cell)
 {
@@ -343,6 +344,8 @@ static bool guess_changes_value(const struct cell_rules *rules, const struct col
     }
     if (column->kind == COLUMN_BOOLEAN) { /* Debezium sends MySQL's booleans as numbers */
         return !def->dialect->is_ledger && !rules->change->is_debezium &&
+               (cell->kind == CELL_TEXT || rules->settings->create_tables ||
+                rules->settings->create_columns) &&
                strcmp(cell->text.at, "true") != 0 && strcmp(cell->text.at, "false") != 0;
     }
     if (cell->kind != CELL_TEXT) {
@@ -361,8 +364,7 @@ static void warn_of_guess(const struct cell_rules *rules, struct column *column,
     const struct table_def *def = rules->def;
     char *statement;
 
-    if (!(rules->settings->create_tables || rules->settings->create_columns) ||
-        column->kind == COLUMN_TEXT || column->is_list ||
+    if (column->kind == COLUMN_TEXT || column->is_list ||
         !guess_changes_value(rules, column, in_key, cell) ||
         !warn_once(&column->warned, WARN_OF_GUESS)) {
         return;

@@ -199,6 +199,7 @@ enum warning {
     WARN_OF_OLD_KEY,     /* an event may not tell its row's old key */
     WARN_OF_ZERO_KEY,    /* a delete's key may be a stand-in */
     WARN_OF_CASCADE,     /* a parent's delete may hit newer rows */
+    WARN_OF_TRIGGER,     /* the source may have run it already */
     WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
     WARN_OF_DUPLICATES,  /* … or events, in a table without a key */
     WARN_OF_PARTITIONED, /* no setting says which key finds a partitioned table's rows */

@@ -143,6 +143,14 @@ void target_warnings_row(struct target *target, const struct change *change, con
             "converter has optional.for.nullables=true",
             target->def->name);
     }
+    if (target->def->order == ORDER_SINGLE && change->is_debezium &&
+        warn_once(&target->def->warned, WARN_OF_TRIGGER)) {
+        log_warning("%s has a row trigger or a rule, which may change what Debezium has sent. If "
+                    "the source has run it already, add "
+                    "options=-csession_replication_role%%3Dreplica to output.database; see "
+                    "oncesink-debezium(7), Foreign keys and triggers",
+                    target->def->name);
+    }
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;
