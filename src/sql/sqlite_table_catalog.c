@@ -73,6 +73,7 @@ static bool text_check(const struct user_sql *sql, struct err *err)
 bool sqlite_tables_open(struct user_sql *sql, const struct targets *targets, int64_t wall_ms,
                         struct sqlite_tables **tables_out, struct err *err)
 {
+    sql->targets = targets;
     if (!text_check(sql, err) || !user_sql_compile(sql, wall_ms, err)) {
         return false;
     }

@@ -27,8 +27,9 @@ struct user_sql {
     struct rows shape; /* the tables of the database that it inserts into, without rows */
     struct user_statement *statements; /* without CREATE, in order */
     size_t count;
-    bool only_creates; /* as in struct user_sql_text */
-    bool is_shared;    /* as in struct user_sql_text */
+    bool only_creates;             /* as in struct user_sql_text */
+    bool is_shared;                /* as in struct user_sql_text */
+    const struct targets *targets; /* of output.table; NULL = the SQL fills the tables */
 
     enum user_sql_phase phase;
     char refusal[256];         /* why the last thing was forbidden; "" = nothing was */

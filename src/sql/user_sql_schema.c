@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "table/target.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -270,6 +271,20 @@ static bool give_way(struct user_sql *sql, const char *name, int64_t wall_ms, st
 
 /* ---- new tables ---- */
 
+/* The topic that output.table names the table after. NULL = any topic may fill the table. */
+static const char *table_topic(const struct targets *targets, const char *table)
+{
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        const struct target *target = targets->items[i];
+
+        if (strcasecmp(target->name, table) == 0 && target->topics.count == 1 &&
+            strchr(targets->config->output_table, '{') != NULL) {
+            return target->topics.items[0];
+        }
+    }
+    return NULL;
+}
+
 /* Warns that a new table lacks the records that the job has read so far. It may have been dropped
  * by accident, and SQLite creates it again in silence. */
 static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall_ms,
@@ -277,16 +292,15 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
 {
     int64_t records = 0;
     bool anew = false;
-    bool ok;
+    bool ok = ledger_has_begun_anew(sql->ledger, &anew, err) &&
+              ledger_ask(sql->ledger, &records, err,
+                         "SELECT sum(records) FROM oncesink_input WHERE topic = coalesce(?, topic)",
+                         table_topic(sql->targets, table));
 
-    if (!ledger_has_begun_anew(sql->ledger, &anew, err)) {
-        return false;
-    }
     /* After a restart from the beginning, the inputs' sums still count what was read before. */
-    if (anew) {
-        ok = ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_batch");
-    } else {
-        ok = ledger_ask(sql->ledger, &records, err, "SELECT sum(records) FROM oncesink_input");
+    if (ok && anew) {
+        ok = ledger_ask(sql->ledger, &records, err,
+                        "SELECT min(sum(records), ?) FROM oncesink_batch", records);
     }
     if (ok && records > 0) {
         log_warning("%s: the table %s is new and empty; the job has already read %" PRId64

@@ -68,8 +68,27 @@ def test_a_start_says_what_a_table_lacks(new_case):
         ledger.execute("DROP TABLE t")
     case.until_end()
     assert "the table t is new and empty; the job has already read 4 records" in case.service.log()
-    assert "If some belong there" in case.service.log()     # none do in the table of an added topic
     assert "oncesink-recover restart-from-beginning /" in case.service.log()
+
+
+@pytest.mark.parametrize("is_defined", [False, True])
+def test_a_new_table_of_one_topic_lacks_only_the_records_of_that_topic(new_case, is_defined):
+    case = new_case({"a": 1, "b": 1}, sql='CREATE TABLE IF NOT EXISTS "NAME-a" (v);', **{"output.table": "{topic}"})
+    first, added = case.inputs
+    case.feed(("1", {"v": 1}), ("2", {"v": 2}), topic="a")
+    case.feed(("3", {"v": 3}), topic="b")
+    case.service.settings["input.topics"] = first
+    case.until_end()
+    case.service.settings["input.topics"] += f",{added}"
+    if is_defined:
+        with (case.service.folder / "pipeline.sql").open("a") as sql:
+            sql.write(f'CREATE TABLE IF NOT EXISTS "{added}" (v);')
+    case.until_end()
+    assert "is new and empty" not in case.service.log()
+    with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger:
+        ledger.execute(f'DROP TABLE "{added}"')
+    case.until_end()
+    assert "is new and empty; the job has already read 1 records" in case.service.log()
 
 
 # ---- output.create.topics ----
