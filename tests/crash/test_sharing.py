@@ -285,7 +285,13 @@ def test_a_partition_moves_in_the_middle_of_a_long_batch(new_members):
         time.sleep(0.05)
     metrics = members[0].folder / "m.prom"
     await_true("it tells no lag of what it has given away", lambda: metrics.read_text().count("input_lag{") == 2)
+
+    def lags():
+        return [each["lag"] for each in recover("status", members[0].ledger, "--json").json()["lag"]]
+    await_true("nor does its status", lambda: lags().count(None) == 2)
+    assert "records in 2 partitions" in recover("status", members[0].ledger).text
     members.finish(4000)
+    assert not any(lags())
     raw = members.tally_raw()["records"]
     assert raw == 4000, f"{raw - 4000} records were thrown away\n{members.stories()}"
 

@@ -88,8 +88,9 @@ void input_ages_look(struct input_ages *ages, const struct planner *planner, boo
         if (i == 0 || strcmp(input->topic, topics->inputs.items[i - 1].topic) != 0) {
             is_named = config_inputs_lists(topics->config, input->topic);
         }
-        if (!is_named || group_assignment_state(&topics->assignment, input->topic,
-                                                input->partition) != PARTITION_OWNED) {
+        item->is_elsewhere = group_assignment_state(&topics->assignment, input->topic,
+                                                    input->partition) != PARTITION_OWNED;
+        if (!is_named || item->is_elsewhere) {
             *state = (struct age){0};
             item->source_ms = 0;
         } else if (has_ages && has_ends) {
