@@ -194,11 +194,16 @@ static bool rebuild_file(struct survey *survey, struct err *err)
     bool is_there = access(path, F_OK) == 0;
     char *what = is_there ? reconstruct_away(path) : command_line_absolute(path);
 
-    answer_add(&survey->answer,
-               is_there ? "The ledger is damaged. To move it away: %s" : "There is no ledger %s",
-               what);
+    if (is_there && survey->line.yes) {
+        answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");
+    } else {
+        answer_add(&survey->answer,
+                   is_there ? "The ledger is damaged. To move it away: %s"
+                            : "There is no ledger %s",
+                   what);
+    }
     free(what);
-    if (!survey->stages_batches) {
+    if (!survey->stages_batches && !survey->line.yes) {
         answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
                                     "one, put it there, and call this again");
     }

@@ -122,6 +122,16 @@ def test_a_rebuilt_ledger_is_the_same_one(new_job):
     finish(job, 300)
 
 
+def test_mend_gives_no_advice_that_would_move_the_rebuilt_ledger_away(new_job):
+    job = begin(new_job)
+    job.service.close_ledger()
+    job.service.ledger.write_bytes(job.service.ledger.read_bytes()[:8192])
+    answer = recover("mend", job.service.file, "--yes")
+    assert answer.code == 0 and "is damaged" in answer.text, answer
+    assert "mv " not in answer.text and "backup" not in answer.text, answer
+    finish(job, 300)
+
+
 def test_nothing_is_made_from_nothing(new_job):
     job = new_job()
     job.feed(300)
