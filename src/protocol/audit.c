@@ -148,6 +148,9 @@ enum audit_verdict audit_judge(const struct audit *audit, size_t batch)
 {
     const struct audit_batch *it = &audit->batches[batch];
 
+    if (it->lacks_rows) {
+        return AUDIT_DIFFERS;
+    }
     if (it->untold) {
         return AUDIT_UNTOLD;
     }

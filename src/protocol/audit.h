@@ -32,6 +32,7 @@ struct audit_batch {
     int64_t records;     /* that the outputs must have, error topics too */
     int64_t offsets_sum; /* of their offsets, each from its range's beginning on; −1 = unknown */
     bool untold;         /* its records don't say where they come from */
+    bool lacks_rows;     /* the database has lost it, and a person has accepted that */
 
     int64_t found, found_sum;
     bool disordered;

@@ -98,6 +98,7 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
 /* ---- the database ---- */
 
+/* ledger_audit_load reads these words in the event, also in ledgers of earlier releases. */
 static bool find_batches(struct survey *survey, struct err *err)
 {
     const struct database_progress *database = &survey->database;

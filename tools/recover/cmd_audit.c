@@ -348,6 +348,12 @@ static bool judge_batches(struct survey *survey, const struct audit *audit, stru
     if (result->different == 0) {
         return true;
     }
+    if (audit->batches[result->first_different - audit->first].lacks_rows) {
+        result->difference =
+            mem_print("the rows of batch %" PRId64 " were given up with accept-loss",
+                      result->first_different);
+        return true;
+    }
     if (audit->suspect[0] != '\0' &&
         audit_judge(audit, (size_t)(audit->suspect_batch - audit->first)) == AUDIT_DIFFERS) {
         result->difference = mem_text(audit->suspect);
@@ -398,8 +404,7 @@ static void print_result(const struct audit *audit, const struct result *result)
     if (result->different > 0) {
         printf("%s differ, the first is batch %" PRId64 "\n",
                text_number(result->different, number), result->first_different);
-    }
-    if (result->database_batch >= 0) {
+    } else if (result->database_batch >= 0) {
         printf("the database has the rows up to batch %" PRId64 ", as the ledger says\n",
                result->database_batch);
     }

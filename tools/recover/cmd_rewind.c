@@ -186,6 +186,10 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
                 "has. Raise the database's limit until the job has written it",
                 survey->batch.number, partition->topic, (int)partition->partition);
         }
+        if (goes_back(NULL, partition) && start >= partition->input->next_offset) {
+            answer_add(&survey->answer, "%s[%d] can't go back, as those records are deleted",
+                       partition->topic, (int)partition->partition);
+        }
         partition->to = is_deleted ? start : partition->to;
         if (goes_back(NULL, partition)) {
             answer_add(&survey->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",
@@ -270,7 +274,9 @@ bool run_rewind(struct survey *survey, struct err *err)
         return false;
     }
     if (inputs->count == 0) {
-        answer_add(&survey->answer, "The job isn't beyond that.");
+        answer_add(&survey->answer, "%s",
+                   survey->answer.text == NULL ? "The job isn't beyond that."
+                                               : "No record is sent again.");
     } else if (survey->line.to_cut) {
         answer_add(&survey->answer,
                    "The records there are others than those that the job had read.");
@@ -279,9 +285,13 @@ bool run_rewind(struct survey *survey, struct err *err)
                    "Up to %s records are sent again. What is in the outputs stays.",
                    text_number(offsets, number));
     }
+    /* Tables may have been restored without the job's row. */
     if (inputs->count > 0 && survey->database.fills_only_database &&
-        survey->line.to_batch <= survey->database.found.written.batch) {
-        answer_add(&survey->answer, "A table without a primary key gets rows a second time.");
+        (survey->line.to_batch == 1 ||
+         survey->line.to_batch <= survey->database.found.written.batch)) {
+        answer_add(
+            &survey->answer,
+            "A table without a primary key gets duplicates of those rows that it still has.");
     }
     survey->must_decide = true;
     return true;

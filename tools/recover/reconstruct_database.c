@@ -147,10 +147,9 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     memcpy(it->mark.incarnation, survey->database.found.incarnation, INCARNATION_SIZE);
     it->verdict = it->is_lost ? "lost" : "stale";
     snprintf(it->words, sizeof(it->words),
-             "the job goes on after batch %" PRId64 ", the last one that the database has. So each "
-             "row is there once; dead-letter topics may lack records of that batch, and get those "
-             "of later "
-             "ones twice",
+             "the job goes on after batch %" PRId64 ", the last one that the database has. So no "
+             "row is written twice; dead-letter topics may lack records of that batch, and get "
+             "those of later ones twice",
              found);
     return true;
 }

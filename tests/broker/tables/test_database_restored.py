@@ -85,6 +85,39 @@ def test_a_job_with_more_outputs_goes_on_without_what_the_database_has_lost(new_
     assert [value for _, value in story.case.read("out")] == list("12345")
 
 
+def test_audit_misses_the_batches_that_were_given_up_until_they_are_written_again(new_case, database):
+    story = Story(new_case, database, "idempotent")
+    database.restore()
+    do("accept-loss", story.service.ledger, story.service.file)
+    story.add(4)
+    audit = recover("audit", story.service.file)
+    assert audit.code == 2 and "accept-loss" in audit.text and "2 differ, the first is batch 2" in audit.text, audit
+    assert "has the rows" not in audit.text
+    assert recover("audit", story.service.file, "--from-batch", 4).code == 0
+    do("rewind", story.service.ledger, story.service.file, "--to-batch", 2)
+    story.assert_goes_on_to(1, 2, 3, 4, 4)
+    assert recover("audit", story.service.file).code == 0
+
+
+def test_each_way_back_names_the_records_that_have_expired(new_case, database, topics):
+    story = Story(new_case, database, "idempotent")
+    database.restore()
+    topics("delete_records", before={topic: {0: 1} for topic in story.case.inputs})
+    assert "has lost" not in repr(recover("reconcile", story.service.file))
+    topics("delete_records", before={topic: {0: 3} for topic in story.case.inputs})
+    assert "can't go back" in recover("rewind", story.service.file, "--to-batch", 2).text
+    for said in recover("mend", story.service.file), do("reconcile", story.service.ledger, story.service.file):
+        assert re.search("from offset 1 to 2, .* accept-loss", said.complaint) and "there once" not in said.text, said
+    do("accept-loss", story.service.ledger, story.service.file)
+    story.assert_goes_on_to(1)
+
+
+def test_rewind_warns_of_duplicates_in_a_table_that_was_restored_without_the_jobs_row(new_case, database):
+    story = Story(new_case, database, "idempotent")
+    database.run("DROP TABLE oncesink_job")
+    assert "without a primary key" in recover("rewind", story.service.file, "--to-batch", 1).text
+
+
 def test_mend_says_of_a_restored_database_what_the_log_says(new_case, database):
     story = Story(new_case, database, "idempotent")
     database.restore()
