@@ -21,6 +21,7 @@ static struct advice_job {
     char folder[ADVICE_SIZE];
     char options[ADVICE_SIZE];
     char file[ADVICE_SIZE];
+    bool is_ledger; /* the file is one, which only oncesink-recover takes */
 } the_job = {.file = "FILE"};
 
 /* Adds the word, quoted, between two texts. */
@@ -34,17 +35,30 @@ static void add_word(char text[ADVICE_SIZE], const char *before, const char *wor
     free(quoted);
 }
 
+/* The file's name for another process, quoted. A link stays: in a ConfigMap's volume it leads to a
+ * folder that no other pod has. But the name of a descriptor is only ours. */
+static char *name_for_others(const char *file)
+{
+    char *real = file == NULL ? NULL : realpath(file, NULL);
+    bool is_descriptor;
+    char *word;
+
+    if (real == NULL) {
+        return mem_text("FILE");
+    }
+    is_descriptor = strcmp(file, "/dev/stdin") == 0 || strstr(file, "/fd/") != NULL;
+    word = advice_path(is_descriptor ? real : file);
+    free(real);
+    return word;
+}
+
 void advice_set_job(const char *file, const char *flags, const char *options, bool needs_folder)
 {
-    char *path = file == NULL ? NULL : realpath(file, NULL);
+    char *path = name_for_others(file);
     char *folder = needs_folder ? getcwd(NULL, 0) : NULL;
 
     the_job = (struct advice_job){0};
-    if (flags != NULL) {
-        snprintf(the_job.file, sizeof(the_job.file), "%s", flags);
-    } else {
-        add_word(the_job.file, "", path == NULL ? "FILE" : path, "");
-    }
+    snprintf(the_job.file, sizeof(the_job.file), "%s", flags == NULL ? path : flags);
     snprintf(the_job.options, sizeof(the_job.options), "%s", options == NULL ? "" : options);
     if (folder != NULL) {
         add_word(the_job.folder, "env -C ", folder, " ");
@@ -53,13 +67,19 @@ void advice_set_job(const char *file, const char *flags, const char *options, bo
     free(path);
 }
 
+void advice_set_ledger(const char *path)
+{
+    advice_set_job(path, NULL, NULL, false);
+    the_job.is_ledger = true;
+}
+
 /* `command`: NULL for oncesinkd. False: it doesn't fit. */
 static bool advice_write(struct advice *advice, const struct advice_job *job, const char *command,
                          const char *options)
 {
     if (command == NULL) {
         return snprintf(advice->text, ADVICE_SIZE, "%soncesinkd%s%s %s", job->folder, job->options,
-                        options, job->file) < ADVICE_SIZE;
+                        options, job->is_ledger ? "FILE" : job->file) < ADVICE_SIZE;
     }
     return snprintf(advice->text, ADVICE_SIZE, "%soncesink-recover %s%s %s%s", job->folder, command,
                     job->options, job->file, options) < ADVICE_SIZE;

@@ -18,6 +18,9 @@ struct advice {
  * one gives advice. Until then the job is called FILE. */
 void advice_set_job(const char *file, const char *flags, const char *options, bool needs_folder);
 
+/* The same for a job of which only the ledger is known. */
+void advice_set_ledger(const char *path);
+
 /* The whole command, quoted for the shell. The format gives words with one blank between them: a
  * command of oncesink-recover and its options, or only options, which are oncesinkd's then.
  *

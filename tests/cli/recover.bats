@@ -428,3 +428,20 @@ pasted() {
     sqlite3 orders.db "UPDATE oncesink_input SET end_offset = 100006"
     [ "$(bash -c "$alert")" = "orders is 100001 records behind" ]
 }
+
+@test "advice names the settings file as it was given, not what its link leads to" {
+    # As in a ConfigMap's volume: each pod has another such folder.
+    mkdir ..2026_01_01
+    printf '%s\n' job.name=theirs bootstrap.servers=127.0.0.1:1 input.topics=in output.table=t >..2026_01_01/job.conf
+    ln -s ..2026_01_01/job.conf
+    sqlite3 theirs.db "CREATE TABLE theirs (a)"
+    run_it verify job.conf
+    [[ $complaints == *"oncesinkd --init $(pwd -P)/job.conf,"* ]]
+    run "$build/oncesinkd" --init job.conf
+    [[ $output == *"oncesinkd --init $(pwd -P)/job.conf,"* ]]
+    # A descriptor's name means nothing to another process, and oncesinkd takes no ledger.
+    run "$build/oncesinkd" --init /dev/stdin <job.conf
+    [[ $output == *"oncesinkd --init $(pwd -P)/..2026_01_01/job.conf,"* ]]
+    run_it verify theirs.db
+    [[ $complaints == *"oncesinkd --init FILE,"* ]]
+}

@@ -516,7 +516,7 @@ bool command_line_settings(const struct command_line *line, struct config **conf
         return false;
     }
     if (is_ledger) {
-        advice_set_job(line->file, NULL, NULL, false);
+        advice_set_ledger(line->file);
         if (line->flags.brokers != NULL || line->flags.topics != NULL ||
             line->flags.table != NULL) {
             return err_set(err, ERR_USAGE, 0,
