@@ -360,6 +360,10 @@ static bool catalog_add_table(struct sqlite_tables *tables, struct target *targe
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
         target_warn_of_guesses(target);
+    } else if (ok && targets->config->table.key == TABLE_KEY_KEY) {
+        log_warning("%s is created with only the kafka_ columns, and without the key that "
+                    "output.table.key needs. Drop it, and set output.create.tables = true",
+                    target->name);
     }
     free(other);
     free(statement);
