@@ -108,23 +108,25 @@ void topic_metadata_ask_ids(struct topic_metadata *metadata)
     }
 }
 
-static void details_warn(struct topic_metadata *metadata, const char *what, const char *why)
+static void warn_of_request(struct topic_metadata *metadata, const char *why)
 {
-    if (!metadata->warned) {
-        metadata->warned = true;
-        log_warning("%s can't be asked: %s; a recreated topic, compaction and short retention go "
-                    "unnoticed",
-                    what, why);
+    if (!metadata->warned_of_request) {
+        metadata->warned_of_request = true;
+        log_warning("the topics' ids or settings can't be asked: %s; until a later request is "
+                    "answered, the job may miss a recreated topic, compaction or short retention",
+                    why);
     }
 }
 
 static void warn_of_topic(struct topic_metadata *metadata, const char *what,
                           const struct topic_info *info, const char *why)
 {
-    char *its = mem_print("the %s of topic '%s'", what, info->topic);
-
-    details_warn(metadata, its, why);
-    free(its);
+    if (!metadata->warned_of_topic) {
+        metadata->warned_of_topic = true;
+        log_warning("the %s of topic '%s' can't be asked: %s; a recreated topic, compaction and "
+                    "short retention go unnoticed",
+                    what, info->topic, why);
+    }
 }
 
 /* Brokers without topic ids answer an id of zeros: it is unknown, and will be learnt after their
@@ -252,7 +254,7 @@ static void details_take_event(struct topic_metadata *metadata, rd_kafka_event_t
         metadata->questions--;
     }
     if (rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        details_warn(metadata, "the topics' ids or settings", rd_kafka_event_error_string(event));
+        warn_of_request(metadata, rd_kafka_event_error_string(event));
     } else if (ids != NULL) {
         take_ids(metadata, ids);
     } else if (configs != NULL) {
@@ -273,7 +275,7 @@ bool topic_metadata_step(struct topic_metadata *metadata, int timeout_ms)
             details_take_event(metadata, event);
             rd_kafka_event_destroy(event);
         } else if (clock_monotonic_ms() - metadata->asked_ms >= TOPIC_ANSWER_MS) {
-            details_warn(metadata, "the topics' ids or settings", "no answer in time");
+            warn_of_request(metadata, "no answer in time");
             topic_metadata_forget_questions(metadata);
         } else {
             return false;

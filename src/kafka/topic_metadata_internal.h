@@ -15,7 +15,8 @@ struct topic_metadata {
     size_t questions;        /* how many answers are missing */
     int64_t asked_ms;
     int answer_ms; /* how long the last answer took */
-    bool warned;
+    bool warned_of_request;
+    bool warned_of_topic;
     bool notes_hidden;
 };
 
