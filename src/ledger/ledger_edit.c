@@ -188,6 +188,9 @@ bool ledger_batch_began(struct ledger *ledger, int64_t batch, const struct ledge
 {
     struct ledger_beginning began;
 
+    if (ledger->identity.pruned == ledger->identity.batch) {
+        return err_set(err, ERR_USAGE, 0, "the ledger has no batch");
+    }
     if (batch <= ledger->identity.pruned || batch > ledger->identity.batch) {
         return err_set(err, ERR_USAGE, 0,
                        "the ledger has the batches %" PRId64 " to %" PRId64 ", and not %" PRId64,

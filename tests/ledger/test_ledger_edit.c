@@ -381,6 +381,18 @@ static void assert_sent_again_after(struct ledger *ledger, int64_t offset, int64
     assert_int_equal(batch, wanted);
 }
 
+static void a_ledger_without_batches_says_so(void **state)
+{
+    struct ledger *ledger = with_inputs(PARTITIONS);
+    int64_t offset;
+    struct err err = {0};
+
+    (void)state;
+    assert_false(ledger_batch_began(ledger, 1, &(struct ledger_input){0}, &offset, &err));
+    assert_string_equal(err.text, "the ledger has no batch");
+    ledger_close(ledger);
+}
+
 static void what_is_rewound_is_still_the_same_topic(void **state)
 {
     struct ledger_input input = {
@@ -466,6 +478,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_side_has_its_cluster, place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(an_accepted_loss_belongs_to_these_offsets_of_this_topic,
                                         place_setup, place_teardown),
+        cmocka_unit_test_setup_teardown(a_ledger_without_batches_says_so, place_setup,
+                                        place_teardown),
         cmocka_unit_test_setup_teardown(what_is_rewound_is_still_the_same_topic, place_setup,
                                         place_teardown),
         cmocka_unit_test_setup_teardown(events_tell_which_output_may_be_out_of_order, place_setup,
