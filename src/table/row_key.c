@@ -406,6 +406,11 @@ static bool refuse_missing(struct row_builder *builder, const struct change_part
     if (builder->change->op == CHANGE_TOMBSTONE) {
         return false;
     }
+    /* The value may have the field, once it is decoded. But kafka_value takes any bytes. */
+    if (change_part_is_null(key) && builder->def->parts[FROM_VALUE] == NULL &&
+        row_refuse_schema_id(builder->row, &builder->change->row, "value")) {
+        return false;
+    }
     if (builder->finding == FIND_BY_KEY && !yyjson_is_obj(key->json)) {
         return row_builder_refuse_part(builder, key, "key");
     }

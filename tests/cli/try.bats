@@ -232,6 +232,9 @@ run_it() {
     run_it --try -X output.table=missing -X output.create.tables=true
     [ "$status" -eq 77 ]
     [[ $complaints == *"(value: begins with a schema registry's id: value.format = registry reads it)"* ]]
+    echo "CREATE TABLE keyed (id INTEGER PRIMARY KEY)" >p.sql
+    run_it --try -X output.table=keyed
+    [[ $status -eq 77 && $complaints == *"value.format = registry reads it"* ]]
 }
 
 @test "partitions are put in order, and a full batch is followed by another" {
