@@ -30,7 +30,7 @@ UNLISTED = {
     "has its whole fix: the setting to change": [
         "has no effect", "should be below", "is in an address", "gets no new dead letters",
         "no format is registry", "only the number before", "can read a command line",
-        "the first batch of this new ledger", "gives them a cap",
+        "the first batch of this new ledger", "gives them a cap", "reads what it writes",
     ],
     "has its whole fix: what to write in the SQL or the sample": [
         "a string that isn't UTF-8", "Write an ordinary space", "finds nothing", "more than 64 bits",

@@ -283,11 +283,32 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
     return ok;
 }
 
+/* For a named input, config_topics_check refuses this. Earlier releases allow it for one that is
+ * found, so that gets a warning when it is new. */
+static void patterns_warn_of_named_outputs(const struct config *config, const char *input)
+{
+    struct strlist outputs = topics_outputs_of(config, input);
+
+    for (size_t i = 0; i < outputs.count; i++) {
+        if (config_inputs_names(config, outputs.items[i]) &&
+            !strlist_has(&config->input_topics, input)) {
+            log_warning("input.topics names '%s', which gets the records or dead letters of '%s': "
+                        "the job reads what it writes. Take that name out, or change output.topic "
+                        "or error.topic",
+                        outputs.items[i], input);
+        }
+    }
+    strlist_deinit(&outputs);
+}
+
 /* Takes the names, in place of what was found before. */
 static void patterns_replace(struct config *config, struct strlist *found)
 {
     struct strlist *topics = &config->input_topics;
 
+    for (size_t i = 0; !config->two_clusters && i < found->count; i++) {
+        patterns_warn_of_named_outputs(config, found->items[i]);
+    }
     while (topics->count > config->input_named) {
         free(topics->items[--topics->count]);
     }

@@ -127,6 +127,19 @@ def test_a_name_like_an_outputs_is_read_unless_the_job_writes_there(new_case, po
     assert warned_of(case) == skipped
 
 
+@pytest.mark.parametrize("policy, warnings", [("stop", 0), ("set-aside", 1)])
+def test_a_named_dead_letter_topic_of_a_found_input_is_read_with_a_warning(new_case, policy, warnings):
+    case = with_default_outputs(new_case, ["sync", "sync_error"], sql=KEEP,
+                                **{"on.bad.record": policy, "topics.refresh.interval.ms": 1000})
+    case.service.settings["input.topics"] += f",{case.name}-sync_error"
+    case.service.start()
+    case.await_rows("SELECT name FROM seen ORDER BY 1", [("sync",), ("sync_error",)])
+    case.topics("create_topics", topics={f"{case.name}-later": {"partitions": 1}})
+    case.service.await_log("-later'")
+    case.service.stop()
+    assert case.service.log().count("reads what it writes") == warnings
+
+
 def test_a_job_of_an_earlier_release_keeps_its_inputs_and_names_the_others(new_case):
     case = with_default_outputs(new_case, TABLES, sql=KEEP)
     assert case.service.run("--init") == 0, case.service.log_tail()
