@@ -28,7 +28,7 @@ static bool audit_take_batch(struct ledger *ledger, sqlite3_stmt *row, struct au
 }
 
 /* oncesink-recover forget can settle a batch without counting what it had delivered: it leaves no
- * records there, and a jump.
+ * records there, and a jump. A jump of `skip` is no such sign.
  *
  * Only the event of accept-loss tells which batches a database has lost. It is never pruned. The
  * job has read void batches again, so their rows aren't missing. */
@@ -40,7 +40,8 @@ bool ledger_audit_load(struct ledger *ledger, int64_t from, int64_t to, struct a
         "WITH lost AS MATERIALIZED (SELECT substr(text, instr(text, ?3) + length(?3)) AS span "
         "FROM oncesink_event WHERE kind = 'operator' AND text GLOB 'The database *' || ?3 || '*') "
         "SELECT batch, outputs, provenance <> 'headers' OR "
-        "(records = 0 AND EXISTS (SELECT 1 FROM oncesink_jump j WHERE j.batch = b.batch)), "
+        "(records = 0 AND EXISTS (SELECT 1 FROM oncesink_jump j WHERE j.batch = b.batch "
+        "AND NOT (rewound AND to_offset > from_offset))), "
         "CASE WHEN records = planned AND sql_ms IS NULL THEN "
         "(SELECT sum((until_offset - from_offset) * (until_offset - from_offset - 1) / 2) "
         "FROM oncesink_batch_range r WHERE r.batch = b.batch) ELSE -1 END, "

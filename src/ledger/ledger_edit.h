@@ -70,8 +70,8 @@ MUST_CHECK bool ledger_skip_put(struct ledger *ledger, const struct ledger_recor
 MUST_CHECK bool ledger_input_loss_accept(struct ledger *ledger, const char *topic,
                                          int32_t partition, int64_t until, struct err *err);
 
-/* [txn] The job reads the input partition again from input->next_offset on, which is below its next
- * offset. */
+/* [txn] A person moves the job to input->next_offset, which isn't its next offset, within the same
+ * topic. To move it forwards, call ledger_skipped_put. */
 MUST_CHECK bool ledger_rewind(struct ledger *ledger, const struct ledger_input *input,
                               struct err *err);
 

@@ -272,9 +272,21 @@ bool postgres_job_begin(struct postgres *postgres, const char *job,
     return ok;
 }
 
-/* Names and ids of topics have nothing that needs quoting. The facts about the whole job are
- * stored in the first input's item: the job may not be allowed to add a column, and readers expect
- * an input in each item. */
+/* Adds an item of `offsets`, without its closing brace. Names and ids of topics have nothing that
+ * needs quoting. */
+static void job_open_item(struct buffer *json, const struct ledger_inputs *inputs, size_t index)
+{
+    const struct ledger_input *input = &inputs->items[index];
+
+    strbuf_add(json,
+               "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64
+               ",\"topic_id\":\"%s\",\"began\":%" PRId64,
+               index == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
+               input->topic_id, input->began_offset);
+}
+
+/* The facts about the whole job are stored in the first input's item: the job may not be allowed to
+ * add a column, and readers expect an input in each item. */
 bool postgres_job_commit(struct postgres *postgres, const char *job, const struct postgres_job *now,
                          const struct ledger_inputs *inputs, struct err *err)
 {
@@ -287,13 +299,7 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
 
     strbuf_add(&json, "[");
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct ledger_input *input = &inputs->items[i];
-
-        strbuf_add(&json,
-                   "%s{\"topic\":\"%s\",\"partition\":%d,\"offset\":%" PRId64
-                   ",\"topic_id\":\"%s\",\"began\":%" PRId64,
-                   i == 0 ? "" : ",", input->topic, (int)input->partition, input->next_offset,
-                   input->topic_id, input->began_offset);
+        job_open_item(&json, inputs, i);
         if (i == 0) {
             strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
                        now->repeats.retried, now->repeats.reread,
@@ -314,6 +320,33 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     buffer_deinit(&json);
     free(mapping);
     free(offsets);
+    free(sql);
+    return ok;
+}
+
+/* The items keep their order and their other keys, which also tell the release that wrote them. */
+bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
+                                 const struct ledger_inputs *inputs, int64_t reread,
+                                 struct err *err)
+{
+    struct buffer items = {0};
+    char *sql;
+    bool ok;
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        job_open_item(&items, inputs, i);
+        strbuf_add(&items, "}");
+    }
+    sql = mem_print(
+        "UPDATE oncesink_job SET offsets = jsonb_set((SELECT jsonb_agg(coalesce("
+        "jsonb_set(stored, '{offset}', given -> 'offset'), stored, given) ORDER BY place) "
+        "FROM jsonb_array_elements(offsets) WITH ORDINALITY s (stored, place) "
+        "FULL JOIN jsonb_array_elements('[%s]') g (given) "
+        "ON stored -> 'topic' = given -> 'topic' AND stored -> 'partition' = given -> 'partition'"
+        "), '{0,reread}', '%" PRId64 "')",
+        strbuf_text(&items), reread);
+    ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
+    buffer_deinit(&items);
     free(sql);
     return ok;
 }

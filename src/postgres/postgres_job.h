@@ -120,6 +120,12 @@ MUST_CHECK bool postgres_job_commit(struct postgres *postgres, const char *job,
                                     const struct postgres_job *now,
                                     const struct ledger_inputs *inputs, struct err *err);
 
+/* Instead of postgres_job_commit: stores only the next offsets of these inputs, and commits. The
+ * row must have a batch. `reread`: of ledger_repeats, as a rewind may have moved some back. */
+MUST_CHECK bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
+                                            const struct ledger_inputs *inputs, int64_t reread,
+                                            struct err *err);
+
 /* Adds to a shared job's postgres_job.tables, in a transaction of its own. A batch's transaction
  * can't do that: it holds rows of oncesink_offset, and others lock the job's row before these. */
 MUST_CHECK bool postgres_job_add_tables(struct postgres *postgres, const char *job,

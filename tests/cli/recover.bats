@@ -109,7 +109,7 @@ run_it() {
 
 @test "bad usage exits with 64, help and version with 0" {
     for line in "" "nothing" "verify" "verify a b" "audit" "audit a b" "audit --yes a" "audit --from-batch 0 a" "status --nothing a" "verify --yes a" "backup a" "backup a b c" \
-        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "translate a" "translate --group x" "translate --group= a" "mend" "mend a b" "mend --assume missing a"; do
+        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "skip --to-end a" "skip --to-end --to a[0]=1 --reason x a" "skip --to-end --record a[0]:1 --reason x a" "skip --to a[0]=1 --input a --reason x a" "skip --to-end --input a --input b --reason x a" "rewind --to-end a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "translate a" "translate --group x" "translate --group= a" "mend" "mend a b" "mend --assume missing a"; do
         run_it $line
         [ "$status" -eq 64 ]
         [ -n "$complaints" ]
@@ -255,7 +255,7 @@ sys.stdin.read()"; }
 @test "between an installation and the next start, the older ledger can be read and copied, and stays as it is" {
     make_ledger job.db 3
     printf '%s\n' "job.name = others" "bootstrap.servers = 127.0.0.1:1" "input.topics = a" "ledger.path = job.db" >job.conf
-    for line in "reconcile" "resolve" "accept-loss" "replay" "skip --record a[0]:1 --reason x" "rewind --to-batch 1" "retry" "restart-from-beginning" "forget --input a"; do
+    for line in "reconcile" "resolve" "accept-loss" "replay" "skip --record a[0]:1 --reason x" "skip --to-end --reason x" "rewind --to-batch 1" "retry" "restart-from-beginning" "forget --input a"; do
         run_it $line job.conf
         [ "$status" -eq 78 ]
         [[ $complaints == *"belongs to the job 'orders'"* ]]
@@ -444,4 +444,9 @@ pasted() {
     [[ $output == *"oncesinkd --init $(pwd -P)/..2026_01_01/job.conf,"* ]]
     run_it verify theirs.db
     [[ $complaints == *"oncesinkd --init FILE,"* ]]
+}
+
+@test "skip takes --t for --table, and -t for the topics" {
+    run_it skip -b 127.0.0.1:1 -t a --t b --rec 'a[0]:1' --rea x
+    [ "$status" -eq 65 ]
 }

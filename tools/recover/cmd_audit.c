@@ -419,7 +419,37 @@ static void print_result(const struct audit *audit, const struct result *result)
     }
 }
 
-static void print_json_result(const struct audit *audit, const struct result *result)
+/* What a person has skipped before, between or right after the batches. */
+static void print_skipped(const struct survey *survey)
+{
+    const struct command_line *line = &survey->line;
+    const char *comma = "";
+
+    for (size_t i = 0; i < survey->skipped.count; i++) {
+        const struct skipped_range *range = &survey->skipped.items[i];
+
+        if (range->after_batch < line->from_batch - 1 || range->after_batch > line->to_batch) {
+            continue;
+        }
+        if (line->json) {
+            printf("%s{\"topic\":\"%s\",\"partition\":%d,\"from\":%" PRId64 ",\"until\":%" PRId64
+                   ",\"after_batch\":%" PRId64 ",\"reason\":",
+                   comma, range->topic, (int)range->partition, range->from, range->until,
+                   range->after_batch);
+            answer_print_json_text(stdout, range->reason);
+            putchar('}');
+            comma = ",";
+        } else {
+            printf("%s[%d] offsets %" PRId64 " to %" PRId64 " were skipped after batch %" PRId64
+                   ": %s\n",
+                   range->topic, (int)range->partition, range->from, range->until - 1,
+                   range->after_batch, range->reason);
+        }
+    }
+}
+
+static void print_json_result(const struct survey *survey, const struct audit *audit,
+                              const struct result *result)
 {
     printf("{\"first_batch\":%" PRId64 ",\"batches\":%zu,\"there\":%" PRId64 ",\"records\":%" PRId64
            ",\"different\":%" PRId64 ",\"untold\":%" PRId64 ",\"behind\":%" PRId64
@@ -434,7 +464,9 @@ static void print_json_result(const struct audit *audit, const struct result *re
     if (result->database_batch >= 0) {
         printf(",\"database_batch\":%" PRId64, result->database_batch);
     }
-    puts("}");
+    printf(",\"skipped\":[");
+    print_skipped(survey);
+    puts("]}");
 }
 
 static bool audit_outputs(struct survey *survey, struct err *err)
@@ -442,11 +474,16 @@ static bool audit_outputs(struct survey *survey, struct err *err)
     struct audit audit = {0};
     struct result result = {.database_batch = -1};
     bool ok = find_batches(survey, &audit, err) && judge_batches(survey, &audit, &result, err) &&
-              judge_database(survey, &result, err);
+              judge_database(survey, &result, err) && survey_ask_skipped(survey, err);
 
     survey->is_told = true;
     if (ok) {
-        (survey->line.json ? print_json_result : print_result)(&audit, &result);
+        if (survey->line.json) {
+            print_json_result(survey, &audit, &result);
+        } else {
+            print_result(&audit, &result);
+            print_skipped(survey);
+        }
         if (result.different > 0) {
             survey->code = EXIT_NOT_SO;
         } else {

@@ -131,7 +131,8 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     char first[NUMBER_SIZE];
     char last[NUMBER_SIZE];
 
-    gap->from = gap->last >= began ? gap->last + 1 : began;
+    gap->from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
+                                    gap->last >= began ? gap->last + 1 : began);
     gap->until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
     if (gap->from >= gap->until) {
         return;
@@ -193,7 +194,8 @@ static bool find_gaps(struct replay *replay, struct err *err)
         ok =
             ledger_input_began(survey->ledger, inputs->items[i].input, &replay->beginnings[i], err);
     }
-    if (!ok || !read_outputs(replay, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
+    if (!ok || !survey_ask_skipped(survey, err) || !read_outputs(replay, err) ||
+        !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
         return false;
     }
@@ -282,6 +284,9 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;
+    }
+    if (survey->skipped.count > 0) {
+        answer_add(&survey->answer, "Records that were skipped aren't sent; audit names them.");
     }
     answer_add(&survey->answer, "%s",
                replay->unsendable.text == NULL ? "" : replay->unsendable.text);

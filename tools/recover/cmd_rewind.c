@@ -17,13 +17,16 @@
  * when the database lacks batches (D3, the progress check). A staged batch is given up then: the
  * database hasn't got it. It may be the only one that is missing (D6, the batch that is too
  * large). */
+#include "recover/jump.h"
 #include "recover/moved_inputs.h"
 
 #include "base/advice.h"
+#include "base/mem.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Lets the job send records again: its inputs go back to where they were before a batch, "
@@ -55,9 +58,7 @@ static bool check_job(struct survey *survey, struct err *err)
 {
     bool is_to_batch = survey->line.to_batch != INT64_MAX;
 
-    if (!survey_refuse_shared(survey, err) ||
-        (is_to_batch &&
-         (!survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err)))) {
+    if (is_to_batch && (!survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err))) {
         return false;
     }
     if (refills_database(survey)) {
@@ -78,56 +79,17 @@ static bool check_job(struct survey *survey, struct err *err)
             "over, with empty tables and where auto.offset.reset says: %s",
             advice_command("restart-from-beginning").text);
     }
-    return !survey->in_doubt || (survey->line.to_cut && !survey->batch.is_staged) ||
-           err_set(err, ERR_DECISION, 0,
-                   "batch %" PRId64 " is in doubt: start the service, which finishes it, and stop "
-                   "it; then try again",
-                   survey->batch.number);
-}
-
-static bool is_read(const void *arg, const struct survey_partition *partition)
-{
-    (void)arg;
-    return partition->is_named && partition->input != NULL;
-}
-
-static bool check_topics(const struct survey *survey, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-
-    for (size_t i = 0; i < inputs->count; i++) {
-        if (!inputs->items[i].is_there || inputs->items[i].is_other) {
-            return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
-                           inputs->items[i].topic,
-                           advice_command("forget --input %s", inputs->items[i].topic).text);
-        }
-    }
-    return true;
+    return (survey->line.to_cut && !survey->batch.is_staged) ||
+           moved_inputs_check_settled(survey, err);
 }
 
 /* ---- where to ---- */
-
-static bool choose_offsets(struct survey *survey, struct err *err)
-{
-    for (size_t i = 0; i < survey->line.offset_count; i++) {
-        const struct command_line_offset *wanted = &survey->line.offsets[i];
-        struct survey_partition *partition =
-            survey_find(survey, SIDE_INPUTS, wanted->topic, wanted->partition);
-
-        if (partition == NULL) {
-            return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", wanted->topic,
-                           (int)wanted->partition);
-        }
-        partition->to = wanted->offset;
-    }
-    return true;
-}
 
 static bool choose_targets(struct survey *survey, struct err *err)
 {
     struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const struct command_line *line = &survey->line;
-    bool ok = true;
+    bool ok;
 
     if (line->to_cut) {
         return moved_inputs_find_cut(survey, err);
@@ -141,20 +103,14 @@ static bool choose_targets(struct survey *survey, struct err *err)
         line->to_batch == survey->database.found.written.batch + 1) {
         return survey_follow_database(survey, err);
     }
-    survey->time_ms = line->to_time_ms;
-    if (line->to_time_ms >= 0 && !survey_ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, err)) {
-        return false;
-    }
-    for (size_t i = 0; ok && i < inputs->count; i++) {
+    ok = moved_inputs_choose(survey, err);
+    for (size_t i = 0; ok && line->to_batch != INT64_MAX && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
-        partition->to =
-            line->to_time_ms >= 0 ? partition->log[OFFSET_AT_TIME] : partition->input->next_offset;
-        ok = line->to_batch == INT64_MAX ||
-             ledger_batch_began(survey->ledger, line->to_batch, partition->input, &partition->to,
+        ok = ledger_batch_began(survey->ledger, line->to_batch, partition->input, &partition->to,
                                 err);
     }
-    return ok && choose_offsets(survey, err);
+    return ok;
 }
 
 static bool goes_back(const void *arg, const struct survey_partition *partition)
@@ -214,6 +170,76 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
                    survey->batch.number);
 }
 
+/* The job doesn't jump a second time over what `skip` has given up. */
+static bool tell_skipped(struct survey *survey, struct err *err)
+{
+    bool ok = survey_ask_skipped(survey, err);
+
+    for (size_t i = 0; ok && i < survey->skipped.count; i++) {
+        const struct skipped_range *range = &survey->skipped.items[i];
+        const struct survey_partition *partition =
+            survey_find(survey, SIDE_INPUTS, range->topic, range->partition);
+
+        if (partition != NULL && partition->to < range->until) {
+            answer_add(&survey->answer,
+                       "The job also reads %s[%d] offsets %" PRId64 " to %" PRId64
+                       ", which were skipped: %s",
+                       range->topic, (int)range->partition,
+                       partition->to > range->from ? partition->to : range->from, range->until - 1,
+                       range->reason);
+        }
+    }
+    return ok;
+}
+
+/* ---- targets that are ahead of the job ---- */
+
+#define JUMP_ADVICE "To jump forwards, and give up the records on the way: %s"
+#define JUMP_REASON "backlog"
+
+static bool may_point_forwards(const struct command_line *line)
+{
+    return line->offset_count > 0 || line->to_time != NULL;
+}
+
+/* The command that the user means; the caller frees it. NULL: a target is behind the job, or none
+ * is ahead. */
+static char *find_jump(const struct survey *survey)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    char *command;
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (goes_back(NULL, &inputs->items[i])) {
+            return NULL;
+        }
+    }
+    command = may_point_forwards(&survey->line) ? jump_command(survey, JUMP_REASON) : NULL;
+    if (command == NULL || survey->line.to_time == NULL) {
+        return command;
+    }
+    free(command); /* an error's text has no room for all partitions */
+    return mem_print("%s --to-time '%s' --reason " JUMP_REASON, advice_command("skip").text,
+                     survey->line.to_time);
+}
+
+/* `err` says why the job can't go back. Its way out may empty tables, which a jump doesn't. */
+static bool refuse_rewind(struct survey *survey, struct err *err)
+{
+    struct err ignored;
+    char *jump = NULL;
+
+    if (may_point_forwards(&survey->line) && survey_ask_topics(survey, &ignored) &&
+        moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, &ignored)) {
+        jump = find_jump(survey);
+    }
+    if (jump != NULL) {
+        err_set(err, ERR_DECISION, 0, "rewind only goes back. " JUMP_ADVICE, jump);
+    }
+    free(jump);
+    return false;
+}
+
 /* ---- doing it ---- */
 
 /* It counts as one more batch that the database lacks. */
@@ -256,14 +282,26 @@ bool run_rewind(struct survey *survey, struct err *err)
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     char number[NUMBER_SIZE];
     int64_t offsets;
+    char *jump;
 
-    if (!survey_open_ledger(survey, err) || !check_job(survey, err) ||
-        !survey_ask_topics(survey, err)) {
+    if (!survey_open_ledger(survey, err) || !survey_refuse_shared(survey, err)) {
         return false;
     }
-    survey_keep(survey, SIDE_INPUTS, is_read, NULL);
-    if (!check_topics(survey, err) || !choose_targets(survey, err) ||
-        !limit_targets(survey, &offsets, err)) {
+    if (!check_job(survey, err)) {
+        return refuse_rewind(survey, err);
+    }
+    if (!survey_ask_topics(survey, err) || !moved_inputs_keep_read(survey, err) ||
+        !choose_targets(survey, err)) {
+        return false;
+    }
+    jump = find_jump(survey);
+    if (jump != NULL) {
+        answer_add(&survey->answer, "The job isn't beyond that.\n" JUMP_ADVICE, jump);
+        free(jump);
+        survey->nothing = true;
+        return true;
+    }
+    if (!limit_targets(survey, &offsets, err) || !tell_skipped(survey, err)) {
         return false;
     }
     if (inputs->count > 0 && survey->database.fills_only_database && !survey->line.to_cut &&

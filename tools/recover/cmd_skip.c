@@ -4,7 +4,10 @@
  *
  * Only the decision is stored. The next start meets the record again, and then does with it what
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
- * known here of what was delivered, and a record that can be processed by then is. */
+ * known here of what was delivered, and a record that can be processed by then is.
+ *
+ * jump.c has --to, --to-time and --to-end. */
+#include "recover/jump.h"
 #include "recover/shared_database.h"
 
 #include "base/advice.h"
@@ -19,10 +22,14 @@ static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
            "it doesn't fit the table, or the database refuses its row. The next start sends it to "
            "its dead-letter topic instead. FILE is the job's settings. The service must not run, "
-           "unless several processes share it and fill a database.\v"
+           "unless several processes share it and fill a database.\n\n"
+           "With --to, --to-time or --to-end, the job jumps over a backlog instead. It never reads "
+           "those records, and keeps its tables. A shared job can't do that.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job isn't at this "
-           "record; 75 the service runs; 65, 78 ledger or settings can't be used.",
-    .takes = TAKES_YES | TAKES_RECORD,
+           "record, or has no such input or offset; 75 the service runs, no broker answers, or a "
+           "transaction is open; 77 the job can't jump now, and why; 65, 78 ledger or settings "
+           "can't be used.",
+    .takes = TAKES_YES | TAKES_RECORD | TAKES_JUMP,
 };
 
 static bool refuse_topic(const struct survey *survey, struct err *err)
@@ -146,8 +153,11 @@ static bool skip_record(struct survey *survey, struct err *err)
     return true;
 }
 
-static bool skip_one(struct survey *survey, struct err *err)
+static bool run_skip(struct survey *survey, struct err *err)
 {
+    if (survey->line.record.topic[0] == '\0' && survey->line.row_batch == 0) {
+        return jump_run(survey, err);
+    }
     if (config_shares_database(survey->config)) {
         return shared_skip(survey, err);
     }
@@ -159,5 +169,5 @@ static bool skip_one(struct survey *survey, struct err *err)
 
 int cmd_skip(int argc, char **argv)
 {
-    return survey_run(argc, argv, &USAGE, skip_one);
+    return survey_run(argc, argv, &USAGE, run_skip);
 }

@@ -26,6 +26,7 @@ enum {
     KEY_TO_BATCH,
     KEY_TO_TIME,
     KEY_TO_CUT,
+    KEY_TO_END,
     KEY_TO_LAST_COPIED,
     KEY_ROW,
     KEY_TABLE,
@@ -86,14 +87,18 @@ static const struct {
      {"to-batch", KEY_TO_BATCH, "N", 0, "To where the job was before this batch: it is sent again",
       0}},
     {TAKES_TARGET, {.key = 't', .flags = OPTION_ALIAS}},
-    {TAKES_TARGET,
+    {TAKES_TARGET | TAKES_JUMP,
      {"to", KEY_TO, "TOPIC[PARTITION]=OFFSET", 0, "To this offset; may be given again", 0}},
-    {TAKES_TARGET,
+    {TAKES_TARGET | TAKES_JUMP,
      {"to-time", KEY_TO_TIME, "TIME", 0, "To this time, for example 2026-01-31T12:00:00Z", 0}},
     {TAKES_TARGET,
      {"to-cut", KEY_TO_CUT, NULL, 0,
       "To where inputs have other records now, as an unclean leader election has truncated them",
       0}},
+    {TAKES_JUMP, {"to-end", KEY_TO_END, NULL, 0, "To where the inputs end now", 0}},
+    {TAKES_JUMP, {"input", 'i', "TOPIC", 0, "With --to-time or --to-end: only this topic", 0}},
+    /* Scripts may have this prefix of --table, which --to would make ambiguous. */
+    {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
     {TAKES_LAST_COPIED,
      {"to-last-copied", KEY_TO_LAST_COPIED, NULL, 0,
       "A shared job: go on after the last record that was copied, not at the group's offset", 0}},
@@ -284,7 +289,9 @@ static void check_all_there(struct argp_state *state, const struct command_line_
                             const struct command_line *line)
 {
     int targets = (line->offset_count > 0 ? 1 : 0) + (line->to_time_ms >= 0 ? 1 : 0) +
-                  (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0);
+                  (line->to_batch < INT64_MAX ? 1 : 0) + (line->to_cut ? 1 : 0) +
+                  (line->to_end ? 1 : 0);
+    int records = (line->record.topic[0] != '\0' ? 1 : 0) + (line->row_batch > 0 ? 1 : 0);
 
     if (line->file == NULL && config_flags_lack(&line->flags) != NULL) {
         argp_error(state, "%s", config_flags_lack(&line->flags));
@@ -294,11 +301,13 @@ static void check_all_there(struct argp_state *state, const struct command_line_
         argp_error(state, "which topic? Give --input TOPIC");
     } else if ((usage->takes & TAKES_GROUP) != 0 && (line->group == NULL || *line->group == '\0')) {
         argp_error(state, "which consumers? Give --group GROUP");
-    } else if ((usage->takes & TAKES_RECORD) != 0 &&
-               (line->record.topic[0] != '\0') == (line->row_batch > 0)) {
-        argp_error(
-            state,
-            "which record? Give --record TOPIC[PARTITION]:OFFSET, or else --row BATCH:POSITION");
+    } else if ((usage->takes & TAKES_RECORD) != 0 && records + targets != 1) {
+        argp_error(state,
+                   "which record? Give --record TOPIC[PARTITION]:OFFSET, or else --row "
+                   "BATCH:POSITION. For a backlog, give one of --to, --to-time and --to-end");
+    } else if ((usage->takes & TAKES_JUMP) != 0 && line->input != NULL && !line->to_end &&
+               line->to_time == NULL) {
+        argp_error(state, "--input goes with --to-time or --to-end");
     } else if ((usage->takes & TAKES_RECORD) != 0 && line->reason == NULL) {
         argp_error(state, "why? Give --reason TEXT, which the ledger keeps");
     } else if (line->force && line->watch) {
@@ -308,7 +317,7 @@ static void check_all_there(struct argp_state *state, const struct command_line_
     }
 }
 
-/* --set, the flags, and the options of compare and repair. */
+/* --set, the flags, --to-time, --to-end, and the options of compare and repair. */
 static error_t parse_more(int key, char *text, struct argp_state *state)
 {
     struct parsing *parsing = state->input;
@@ -329,6 +338,15 @@ static error_t parse_more(int key, char *text, struct argp_state *state)
     case KEY_TABLE:
         line->tables = mem_grow(line->tables, line->table_count + 1, sizeof(*line->tables));
         line->tables[line->table_count++] = text;
+        return 0;
+    case KEY_TO_TIME:
+        if (!config_time_rfc3339(text, &line->to_time_ms)) {
+            argp_error(state, "'%s' isn't a time as 2026-01-31T12:00:00Z", text);
+        }
+        line->to_time = text;
+        return 0;
+    case KEY_TO_END:
+        line->to_end = true;
         return 0;
     case KEY_WAIT:
         if (!read_number(&at, '\0', WAIT_S_MAX, &line->wait_ms)) {
@@ -372,6 +390,9 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         take_assumption(state, text, line);
         return 0;
     case 'i':
+        if (line->input != NULL && (parsing->usage->takes & TAKES_JUMP) != 0) {
+            argp_error(state, "give --input once, and repeat the command for another topic");
+        }
         line->input = text;
         return 0;
     case 'g':
@@ -398,11 +419,6 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         return 0;
     case KEY_TO_LAST_COPIED:
         line->to_last_copied = true;
-        return 0;
-    case KEY_TO_TIME:
-        if (!config_time_rfc3339(text, &line->to_time_ms)) {
-            argp_error(state, "'%s' isn't a time as 2026-01-31T12:00:00Z", text);
-        }
         return 0;
     case 'w':
         line->reason = text;

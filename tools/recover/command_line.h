@@ -34,6 +34,7 @@ enum {
     TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
     TAKES_TABLES = 4096,  /* --table, --wait, --force, --metrics and --strict */
     TAKES_REPAIR = 8192,  /* --delete and --watch */
+    TAKES_JUMP = 16384,   /* in place of a record: --to, or --to-time or --to-end with --input */
 };
 
 struct command_line_usage {
@@ -69,7 +70,9 @@ struct command_line {
     /* --to, or those of TAKES_RECORDS; the caller's to free; NULL = not given */
     struct command_line_offset *offsets;
     size_t offset_count;
-    int64_t to_time_ms; /* −1 = not given */
+    int64_t to_time_ms;  /* −1 = not given */
+    const char *to_time; /* the same, as written; NULL = not given */
+    bool to_end;
     bool to_cut;
     bool to_last_copied;
     enum assumption assume;

@@ -2,10 +2,72 @@
  * below the job's next offset, such records are others than the job has read. They end the log. */
 #include "recover/moved_inputs.h"
 
+#include "base/advice.h"
 #include "base/mem.h"
 #include "ledger/ledger_edit.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+
+/* ---- what a person wants ---- */
+
+bool moved_inputs_check_settled(const struct survey *survey, struct err *err)
+{
+    return !survey->in_doubt ||
+           err_set(err, ERR_DECISION, 0,
+                   "batch %" PRId64 " is in doubt: start the service, which finishes it, and stop "
+                   "it; then try again",
+                   survey->batch.number);
+}
+
+static bool is_read(const void *arg, const struct survey_partition *partition)
+{
+    (void)arg;
+    return partition->is_named && partition->input != NULL;
+}
+
+bool moved_inputs_keep_read(struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+
+    survey_keep(survey, SIDE_INPUTS, is_read, NULL);
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (!inputs->items[i].is_there || inputs->items[i].is_other) {
+            return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
+                           inputs->items[i].topic,
+                           advice_command("forget --input %s", inputs->items[i].topic).text);
+        }
+    }
+    return true;
+}
+
+bool moved_inputs_choose(struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const bool has_time = survey->line.to_time_ms >= 0;
+
+    survey->time_ms = survey->line.to_time_ms;
+    if (has_time && !survey_ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_partition *partition = &inputs->items[i];
+
+        partition->to = has_time ? partition->log[OFFSET_AT_TIME] : partition->input->next_offset;
+    }
+    for (size_t i = 0; i < survey->line.offset_count; i++) {
+        const struct command_line_offset *wanted = &survey->line.offsets[i];
+        struct survey_partition *partition =
+            survey_find(survey, SIDE_INPUTS, wanted->topic, wanted->partition);
+
+        if (partition == NULL) {
+            return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", wanted->topic,
+                           (int)wanted->partition);
+        }
+        partition->to = wanted->offset;
+    }
+    return true;
+}
 
 /* ---- where a log was cut ---- */
 

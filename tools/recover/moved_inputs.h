@@ -1,9 +1,20 @@
 /* Input partitions that go on at another offset than the ledger says: a person wants that, or their
- * records are others now. Both calls are about all inputs that the survey has kept. */
+ * records are others now. The calls are about all inputs that the survey has kept. */
 #ifndef MOVED_INPUTS_H
 #define MOVED_INPUTS_H
 
 #include "recover/survey.h"
+
+/* ERR_DECISION: a batch is in doubt. */
+MUST_CHECK bool moved_inputs_check_settled(const struct survey *survey, struct err *err);
+
+/* Keeps those that both the settings and the ledger have. ERR_DECISION: one is gone, or is another
+ * topic now. */
+MUST_CHECK bool moved_inputs_keep_read(struct survey *survey, struct err *err);
+
+/* Sets each `to` as --to or --to-time says, else to the job's next offset. ERR_USAGE: --to names
+ * another partition. */
+MUST_CHECK bool moved_inputs_choose(struct survey *survey, struct err *err);
 
 /* An unclean leader election may have cut their logs. Sets each `to` to the first offset where the
  * log has another record than the job has read there; to the job's next offset if there is none.

@@ -138,7 +138,7 @@ static void prepare(struct replay_sender *sender)
 
 /* ---- sending ---- */
 
-/* The record belongs to a gap of that output. */
+/* The record belongs to a gap of that output, and the job hasn't jumped over it. */
 static bool is_missing(const struct replay_sender *sender, size_t range, size_t output,
                        int64_t offset)
 {
@@ -146,6 +146,8 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
     const struct output *to = &sender->outputs.items[output];
     const struct survey_partition *lost =
         survey_find(survey, SIDE_OUTPUTS, to->topic, to->partition);
+    const struct survey_partition *input =
+        &survey->partitions[SIDE_INPUTS].items[sender->inputs[range]];
     const struct replay_gap *gap;
 
     if (lost == NULL) {
@@ -153,7 +155,8 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
     }
     gap = replay_gap(sender->replay, sender->inputs[range],
                      (size_t)(lost - survey->partitions[SIDE_OUTPUTS].items));
-    return offset >= gap->from && offset < gap->until;
+    return offset >= gap->from && offset < gap->until &&
+           ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) == offset;
 }
 
 /* Takes the message. */

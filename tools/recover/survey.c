@@ -81,6 +81,7 @@ void survey_close_ledger(struct survey *survey)
     ledger_inputs_deinit(&survey->inputs);
     ledger_outputs_deinit(&survey->outputs);
     batch_deinit(&survey->batch);
+    ledger_skipped_deinit(&survey->skipped);
     survey->in_doubt = false;
     ledger_close(survey->ledger);
     survey->ledger = NULL;
@@ -118,6 +119,12 @@ bool survey_read_ledger(struct survey *survey, struct err *err)
 
     return command_line_finds(path, err) && ledger_open_to_read(path, &survey->ledger, err) &&
            load_rows(survey, err);
+}
+
+bool survey_ask_skipped(struct survey *survey, struct err *err)
+{
+    ledger_skipped_deinit(&survey->skipped);
+    return ledger_skipped_load(survey->ledger, &survey->skipped, err);
 }
 
 bool survey_note_answer(const struct survey *survey, struct err *err)

@@ -21,6 +21,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
+#include "ledger/ledger_skipped.h"
 #include "parts/database/database_admin.h"
 #include "protocol/provenance.h"
 #include "recover/answer.h"
@@ -70,6 +71,7 @@ struct survey {
     struct batch batch; /* the one in doubt; zero if there is none */
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
+    struct ledger_skipped skipped; /* survey_ask_skipped */
 
     struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
     struct database_progress database;     /* without one, it is ROWS_LEVEL */
@@ -109,6 +111,9 @@ void survey_close_ledger(struct survey *survey);
 
 /* Opens it to read only, also while the service runs. Doesn't look for a batch in doubt. */
 MUST_CHECK bool survey_read_ledger(struct survey *survey, struct err *err);
+
+/* Fills `skipped`. */
+MUST_CHECK bool survey_ask_skipped(struct survey *survey, struct err *err);
 
 /* [txn] Keeps each line of the answer as an event. */
 MUST_CHECK bool survey_note_answer(const struct survey *survey, struct err *err);

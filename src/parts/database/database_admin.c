@@ -1,5 +1,6 @@
 #include "parts/database/database_admin.h"
 
+#include "base/failpoint.h"
 #include "base/mem.h"
 #include "parts/database/database_columns.h"
 #include "postgres/postgres_source.h"
@@ -59,6 +60,23 @@ bool database_admin_read_old_tables(struct database_admin *admin, char **json_ou
 {
     return postgres_job_read_old_tables(admin->postgres, admin->config->job_name, json_out,
                                         is_of_0_3_out, err);
+}
+
+bool database_admin_jump(struct database_admin *admin, struct ledger *ledger,
+                         const struct ledger_inputs *inputs, struct err *err)
+{
+    struct postgres *postgres = admin->postgres;
+    const char *job = admin->config->job_name;
+    struct database_progress progress = {0};
+    struct ledger_repeats repeats;
+
+    return ledger_database_repeats(ledger, &repeats, err) &&
+           postgres_job_begin(postgres, job, NULL, &progress.found, err) &&
+           database_progress_judge(&progress, ledger, err) &&
+           database_progress_check(&progress, admin->config, ledger, postgres_name(postgres),
+                                   err) &&
+           failpoint("skip-row-locked", err) &&
+           postgres_job_commit_offsets(postgres, job, inputs, repeats.reread, err);
 }
 
 bool database_admin_forget_job(struct database_admin *admin, struct err *err)

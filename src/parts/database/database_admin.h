@@ -34,6 +34,11 @@ MUST_CHECK bool database_admin_read_inputs(struct database_admin *admin,
 MUST_CHECK bool database_admin_read_old_tables(struct database_admin *admin, char **json_out,
                                                bool *is_of_0_3_out, struct err *err);
 
+/* Locks the job's row, which must have a batch, and stores these next offsets there (I7, the jump).
+ * ERR_DECISION: the row isn't level with the ledger. */
+MUST_CHECK bool database_admin_jump(struct database_admin *admin, struct ledger *ledger,
+                                    const struct ledger_inputs *inputs, struct err *err);
+
 /* The job starts over: deletes its row in oncesink_job, if there is one. */
 MUST_CHECK bool database_admin_forget_job(struct database_admin *admin, struct err *err);
 

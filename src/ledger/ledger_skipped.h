@@ -1,0 +1,34 @@
+/* Input offsets that a person has made the job jump over (I7, the jump). Main thread. */
+#ifndef LEDGER_SKIPPED_H
+#define LEDGER_SKIPPED_H
+
+#include "ledger/ledger.h"
+
+struct skipped_range {
+    char *topic; /* owned by the list, as is the reason */
+    int32_t partition;
+    int64_t from, until;
+    int64_t after_batch;
+    char *reason;
+};
+
+struct ledger_skipped {
+    struct skipped_range *items; /* by topic, partition and offset */
+    size_t count;
+};
+
+/* [txn] The job goes on at input->next_offset, which is above its next offset. */
+MUST_CHECK bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input,
+                                   const char *reason, int64_t wall_ms, struct err *err);
+
+/* Fills a zero list, which the caller frees, also after an error. It leaves out the offsets to
+ * which the job has gone back since, and those of a topic that was created again. */
+MUST_CHECK bool ledger_skipped_load(struct ledger *ledger, struct ledger_skipped *skipped,
+                                    struct err *err);
+void ledger_skipped_deinit(struct ledger_skipped *skipped);
+
+/* The first offset from `offset` on that isn't skipped. */
+int64_t ledger_skipped_pass(const struct ledger_skipped *skipped, const char *topic,
+                            int32_t partition, int64_t offset);
+
+#endif
