@@ -243,8 +243,7 @@ static bool finish_recovered(struct job *job, struct err *err)
         !check_and_settle(job, false, err)) {
         return false;
     }
-    reader_close(&job->reader);
-    return reader_open(&job->reader, err) && change_keeper(job, err);
+    return reader_reopen(&job->reader, err) && change_keeper(job, err);
 }
 
 static bool begin_ticks(struct job *job, struct err *err)

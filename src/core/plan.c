@@ -4,6 +4,9 @@
  *     is it due? → where do the inputs end? → how much may be taken? → the ranges
  *     → committed in the ledger → under way
  *
+ * The limits count offsets, without the gaps that the reader has seen ahead (gaps.h): rate_split
+ * gets each log as if it had none, and the ranges are then extended over them.
+ *
  * With interval 0 and a backlog the end offsets of a moment ago serve for several batches: an end
  * only grows, and one that doesn't is seen by the reader.
  *
@@ -103,6 +106,14 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
     return split;
 }
 
+static const struct gaps *plan_gaps(const struct planner *planner, size_t input)
+{
+    const struct ledger_input *known = &planner->topics->inputs.items[input];
+
+    return source_gaps(planner->reader->source, known->topic, known->partition,
+                       plan_ends_next(planner, input));
+}
+
 bool plan_ranges(const struct planner *planner, const struct rate_split *split, struct batch *batch)
 {
     const struct topics *topics = planner->topics;
@@ -113,11 +124,13 @@ bool plan_ranges(const struct planner *planner, const struct rate_split *split, 
 
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
         const struct ledger_input *input = &topics->inputs.items[i];
+        int64_t end;
 
         assert(count < planner->ends.count);
+        end = plan_ends_of(planner, (size_t)i, count);
         shares[count] = (struct rate_share){
             .current = plan_ends_next(planner, (size_t)i),
-            .latest = plan_ends_of(planner, (size_t)i, count),
+            .latest = end - gaps_below(plan_gaps(planner, (size_t)i), end),
             .cap = config_cap_of(config, input->topic, input->partition),
             .minimum = config->rate_min_per_partition,
         };
@@ -131,17 +144,20 @@ bool plan_ranges(const struct planner *planner, const struct rate_split *split, 
     for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
         const struct ledger_input *input = &topics->inputs.items[i];
         const struct rate_share *share = &shares[count];
+        int64_t end = plan_ends_of(planner, (size_t)i, count);
+        int64_t extended = gaps_extend(plan_gaps(planner, (size_t)i), share->until);
+        int64_t until = extended < end ? extended : end;
         int32_t end_epoch = planner->ends.items[count++].leader_epoch;
 
-        if (share->until > share->current) {
+        if (until > share->current) {
             int64_t before = plan_ends_range(planner, (size_t)i);
 
             batch->ranges[batch->range_count++] = (struct range){
                 .input = (uint32_t)definition_find_input(&topics->definition, input->topic),
                 .partition = input->partition,
                 .from = share->current,
-                .until = share->until,
-                .end = share->latest > input->end_offset ? share->latest : input->end_offset,
+                .until = until,
+                .end = end > input->end_offset ? end : input->end_offset,
                 .leader_epoch = before >= 0 && planner->reader->readings != NULL
                                     ? planner->reader->readings[before].epoch
                                     : input->leader_epoch,

@@ -31,12 +31,24 @@ void reader_close(struct reader *reader)
     reader->source = NULL;
 }
 
+bool reader_reopen(struct reader *reader, struct err *err)
+{
+    /* A gap may go on beyond the batch. A new source would report the same loss again. */
+    if (reader->gap_offsets > 0 &&
+        reader->config.isolation == topics_definition_in_force(reader->topics)->isolation) {
+        return true;
+    }
+    reader_close(reader);
+    return reader_open(reader, err);
+}
+
 bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epochs,
                   struct err *err)
 {
     const struct batch *batch = &reader->active->plan;
 
     reader->slow = (struct slow_fetch){0};
+    reader->gap_offsets = 0;
     reader->readings = mem_array(batch->range_count, sizeof(*reader->readings));
     reader->count = batch->range_count;
     for (size_t i = 0; i < batch->range_count; i++) {
@@ -81,6 +93,7 @@ bool reader_take(struct reader *reader, size_t range, rd_kafka_message_t **messa
         return false;
     }
     *count_out = taken.count;
+    reader->gap_offsets += taken.gap_offsets;
     *moved_out |= taken.count > 0 || reading->done || taken.trouble != SOURCE_FINE;
     reader->slow.is_needed |= reading->is_slow;
     if (taken.trouble != SOURCE_FINE) {

@@ -21,6 +21,7 @@ struct reader {
     struct source_reading *readings; /* beside the batch's ranges; NULL = no batch is read */
     size_t count;
     size_t turn; /* the one that a staged batch asks next; it lasts from batch to batch */
+    int64_t gap_offsets; /* passed since the last reader_begin (gaps.h) */
     struct slow_fetch slow;
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */
     bool is_paused;
@@ -31,6 +32,9 @@ struct reader {
  * Doesn't wait for a broker. */
 MUST_CHECK bool reader_open(struct reader *reader, struct err *err);
 void reader_close(struct reader *reader); /* every message taken must be gone */
+
+/* The batch in doubt is settled: reads by today's definition from now on. */
+MUST_CHECK bool reader_reopen(struct reader *reader, struct err *err);
 
 /* The batch under way is to be read: of each of its ranges what lies at or above from[range].
  * epochs[range]: the leader epoch of the last record before that; NULL = unknown. */

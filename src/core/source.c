@@ -290,6 +290,29 @@ bool source_skip(struct source *source, struct source_reading *reading, int64_t 
     return source_apply(source, err);
 }
 
+bool source_accept_loss(struct source *source, struct source_reading *reading, int64_t log_start,
+                        struct err *err)
+{
+    struct source_partition *partition = reading->partition;
+    const struct gap lost = {.from = partition->next, .until = log_start};
+
+    source_assign(partition, log_start, -1);
+    partition->next = lost.from; /* source_take passes the gap, as far as the range goes */
+    partition->lost_until = log_start;
+    gaps_add(&partition->gaps, lost);
+    return source_apply(source, err);
+}
+
+const struct gaps *source_gaps(const struct source *source, const char *topic, int32_t partition,
+                               int64_t next)
+{
+    static const struct gaps NONE;
+    const struct source_partition *found =
+        source != NULL ? source_find(source, topic, partition) : NULL;
+
+    return found != NULL && found->next == next ? &found->gaps : &NONE;
+}
+
 int source_wait_ms(const struct source *source, int most)
 {
     int64_t soon_ms = source->waited_ms / 10 + 1;
@@ -396,6 +419,7 @@ bool source_take(struct source *source, struct source_reading *reading,
     }
     next = done ? until : partition->next;
     epoch = partition->epoch;
+    taken.gap_offsets = gaps_take(&partition->gaps, partition->next);
     if (!ok || (done && !range_done(source, partition, err))) {
         source_partition_drop(messages, taken.count); /* the reading stays before them */
         source->has_failed = true;

@@ -21,6 +21,7 @@
 
 #include "base/err.h"
 #include "config/config.h"
+#include "core/gaps.h"
 #include "core/source_reading.h"
 #include "kafka/client.h"
 
@@ -31,8 +32,8 @@ struct source;
 /* Why a partition can't be read on. */
 enum source_trouble {
     SOURCE_FINE,
-    /* The caller decides what these mean (retention, truncation), and calls source_skip or gives
-     * up. */
+    /* The caller decides what these mean (retention, truncation), and calls source_skip or
+     * source_accept_loss, or gives up. */
     SOURCE_OUT_OF_RANGE, /* the next offset is below the log's start or above its end */
     SOURCE_TRUNCATED, /* the leader's log isn't the one that was read before (unclean election) */
     /* parts/slow_fetch/ deals with these. */
@@ -47,6 +48,7 @@ enum { SOURCE_TAKE_MAX = 500 };
 /* What one source_take gave. */
 struct source_taken {
     size_t count;       /* messages put into the array */
+    int64_t gap_offsets; /* offsets of gaps (gaps.h) that the reading has passed */
     int64_t empty_from; /* the range has ended because nothing is left from here on; else −1 */
     enum source_trouble trouble;
     const char *text; /* with trouble: librdkafka's words, until the next source_take */
@@ -103,11 +105,21 @@ int source_wait_ms(const struct source *source, int most);
 MUST_CHECK bool source_skip(struct source *source, struct source_reading *reading, int64_t offset,
                             struct err *err);
 
+/* As source_skip to the log's start, which is above `next`. The lost offsets are a gap from now on,
+ * also beyond `until`: the next batch goes on with the records that were fetched meanwhile. */
+MUST_CHECK bool source_accept_loss(struct source *source, struct source_reading *reading,
+                                   int64_t log_start, struct err *err);
+
 /* Consumers that were replaced (slow_fetch.h) are still open: they must be closed once no message
  * taken is in use any more. */
 bool source_has_replaced(const struct source *source);
 
 /* ── between batches ─────────────────────────────────────────────────────────────────────────── */
+
+/* The gaps that were seen from offset `next` on; none if the partition stands elsewhere. Valid
+ * until the source is called again. Accepts a NULL source. */
+const struct gaps *source_gaps(const struct source *source, const char *topic, int32_t partition,
+                               int64_t next);
 
 /* Nobody waits for records until the next batch: leaders may keep a fetch request for longer, which
  * makes fewer of them. No effect with batch.interval.ms=0, as the next batch begins at once. */

@@ -83,6 +83,7 @@ void source_partition_free(struct source_partition *partition)
 {
     drop_kept(partition);
     close_queue(partition);
+    gaps_deinit(&partition->gaps);
     rd_kafka_topic_partition_list_destroy(partition->self);
     free(partition->text);
     free(partition->topic);
@@ -97,12 +98,16 @@ void source_partition_give(struct source_partition *partition, struct source_con
     partition->position_stale = true; /* this client may have read it before */
 }
 
-/* It will go on at `offset`, with nothing of what was before. */
+/* It will go on at `offset`, with no record of what was before. */
 static void begin_at(struct source_partition *partition, int64_t offset)
 {
     drop_kept(partition);
+    if (offset != partition->next) { /* it may be another topic of this name */
+        gaps_deinit(&partition->gaps);
+        partition->lost_until = 0;
+    }
     partition->event_position = -1;
-    partition->next = partition->seen = offset;
+    partition->next = partition->seen = partition->empty_from = offset;
     partition->missing_since_ms = 0;
     partition->trouble = SOURCE_FINE;
     partition->compares = false;
@@ -210,6 +215,16 @@ static void note_trouble(struct source_partition *partition, const char *text)
     set_text(partition, mem_text(text));
 }
 
+void source_partition_pass(struct source_partition *partition, int64_t offset)
+{
+    int64_t from = partition->empty_from > partition->next ? partition->empty_from : partition->next;
+
+    if (offset - partition->empty_from > GAP_COUNTED_OFFSETS_MAX && offset > from) {
+        gaps_add(&partition->gaps, (struct gap){.from = from, .until = offset});
+    }
+    partition->seen = offset;
+}
+
 /* There is no record between `seen` and `offset`: the end of the partition or the position says so.
  * While another log may be read, that isn't believed. */
 static void raise_seen(struct source_partition *partition, int64_t offset)
@@ -217,7 +232,7 @@ static void raise_seen(struct source_partition *partition, int64_t offset)
     if (offset > partition->seen && partition->compares) {
         partition->trouble = SOURCE_UNSURE;
     } else if (offset > partition->seen) {
-        partition->seen = offset;
+        source_partition_pass(partition, offset);
     }
 }
 
@@ -317,7 +332,10 @@ static bool sort_out(struct source_partition *partition, int64_t until,
             rd_kafka_message_destroy(message);
             continue;
         }
-        partition->seen = message->offset + 1;
+        if (message->offset > partition->seen) {
+            source_partition_pass(partition, message->offset);
+        }
+        partition->seen = partition->empty_from = message->offset + 1;
         partition->missing_since_ms = 0;
         if (message->offset < until) {
             messages[below++] = message;

@@ -41,6 +41,11 @@ struct source_partition {
     int64_t taken_bytes; /* what the last taking found in the queue, with librdkafka's own part */
     size_t taken_count;
 
+    /* Offsets without records. They outlast an assignment, unless the next one begins elsewhere. */
+    struct gaps gaps;   /* none lies below `next` after a source_take */
+    int64_t empty_from; /* no record lies between this offset and `seen` */
+    int64_t lost_until; /* of the last source_accept_loss; 0 = there was none */
+
     /* Why librdkafka's position may not be believed: source_partition.c. */
     bool position_stale;    /* it may still be that of an earlier assignment */
     int64_t event_position; /* the highest position that an event explains; −1 = none */
@@ -87,6 +92,9 @@ MUST_CHECK bool source_partition_take(struct source_partition *partition, int64_
                                       struct err *err);
 
 void source_partition_drop(rd_kafka_message_t **messages, size_t count); /* destroys them */
+
+/* No record lies between `seen` and `offset`: moves `seen` there. */
+void source_partition_pass(struct source_partition *partition, int64_t offset);
 
 /* Moves `seen` up to librdkafka's position, where that can be believed: only the position passes
  * offsets without records. */

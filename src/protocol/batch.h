@@ -189,6 +189,9 @@ void batch_empty(struct batch *batch);
 /* Σ (until − from) */
 int64_t batch_planned(const struct batch *batch);
 
+/* Half of the records in a staged batch's ranges. Half of its offsets may have all of them. */
+int64_t batch_half(const struct batch *batch);
+
 /* How many records of the range lie below `offset`, by the last checkpoint. Behind that each offset
  * counts as a record. */
 int64_t batch_records_below(const struct batch *batch, size_t range, int64_t offset);

@@ -12,6 +12,7 @@ struct planning {
     struct runtime runtime;
     struct active_batch active;
     struct topics topics;
+    struct reader reader;
     struct planner planner;
 };
 
@@ -26,6 +27,7 @@ static void set_up(struct planning *planning, const char *settings, struct ledge
     planning->planner = (struct planner){.runtime = &planning->runtime,
                                          .topics = &planning->topics,
                                          .active = &planning->active,
+ .reader = &planning->reader,
                                          .ends = {.items = ends, .count = count}};
 }
 

@@ -336,7 +336,7 @@ static bool write_patiently(struct database *database, struct shared_offsets *ra
     struct job *job = database->job;
     int64_t limit_ms =
         clamp(database->answer_ms, job->runtime.config->max_poll_interval_ms, INT64_MAX);
-    int64_t half = batch_planned(&job->active.plan) / 2;
+    int64_t half = batch_half(&job->active.plan);
     int64_t began_ms = clock_monotonic_ms();
     int64_t took_ms;
     struct patience patience = delivery_patience(&job->delivery);

@@ -9,14 +9,16 @@
 
 #include <inttypes.h>
 
+/* Names all of the loss, also what lies beyond the batch. */
 static bool lost_note_input(struct reader *reader, const struct source_partition *input,
-                            int64_t from, int64_t until, struct err *err)
+                            int64_t until, struct err *err)
 {
     struct runtime *runtime = reader->runtime;
     bool always = reader->active->plan.definition.on_data_loss == ON_DATA_LOSS_CONTINUE;
+    int64_t from = input->next > input->lost_until ? input->next : input->lost_until;
 
-    if (reader->active->plan.is_staged) {
-        return true; /* it was read before; the outbox tells whether it needs that */
+    if (from >= until) {
+        return true; /* it was named before the partition was assigned again */
     }
     log_warning("input '%s'[%d]: offsets %" PRId64 " to %" PRId64
                 " are lost to retention; going on after them (%s)",
@@ -42,7 +44,6 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
                                                  : reader->active->plan.definition.on_data_loss,
         .lost_until = input != NULL ? input->lost_until : 0,
     };
-    int64_t goal;
 
     if (!runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_START, &first, 1, err) ||
         !runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_END, &last, 1, err)) {
@@ -54,9 +55,12 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
     case INPUT_FINE: /* it was so a moment ago: read on from the same place */
         return source_skip(reader->source, reading, found.position, err);
     case INPUT_SKIP:
-        goal = found.log_start < range->until ? found.log_start : range->until;
-        return lost_note_input(reader, reading->partition, found.position, goal, err) &&
-               source_skip(reader->source, reading, found.log_start, err);
+        if (reader->active->plan.is_staged) {
+            /* It was read before; the outbox tells whether it needs that. */
+            return source_skip(reader->source, reading, found.log_start, err);
+        }
+        return lost_note_input(reader, reading->partition, found.log_start, err) &&
+               source_accept_loss(reader->source, reading, found.log_start, err);
     case INPUT_LOST:
         err_set(err, ERR_DECISION, 0,
                 "input '%s'[%d]: offset %" PRId64 " is needed next, but the log begins at %" PRId64

@@ -77,13 +77,13 @@ static int64_t transaction_age_ms(const struct job *job)
 void members_shrink_batches(struct job *job)
 {
     struct batch *plan = &job->active.plan;
-    int64_t planned = batch_planned(plan);
+    int64_t half = batch_half(plan);
 
-    if (job->active.complete || planned < 2 ||
+    if (job->active.complete || half == 0 ||
         transaction_age_ms(job) < job->runtime.config->transaction_timeout_ms) {
         return;
     }
-    job->planner.records_max = planned / 2;
+    job->planner.records_max = half;
     log_warning("batch %" PRId64 " wasn't committed within transaction.timeout.ms: it is given up, "
                 "and the next one takes %" PRId64 " records at most",
                 plan->number, job->planner.records_max);

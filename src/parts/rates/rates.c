@@ -9,6 +9,7 @@
  * parameters, or another interval, don't touch the state: it is in records per second. */
 #include "parts/rates/rates.h"
 
+#include "base/clamp.h"
 #include "base/log.h"
 #include "core/plan.h"
 
@@ -159,6 +160,15 @@ bool rates_is_stale(const struct planner *planner, const struct rate_estimate *e
                                   planner->runtime->config->rate_state_max_age_ms);
 }
 
+/* The batch's offsets without its gaps: passing a million of those in 10 ms says nothing of the
+ * job's speed. A staged batch may have been cut before some of the gaps that were read. */
+static int64_t rates_counted_offsets(const struct planner *planner, int64_t records)
+{
+    int64_t planned = batch_planned(&planner->active->plan);
+
+    return clamp(records, planned - planner->reader->gap_offsets, planned);
+}
+
 void rates_count(const struct planner *planner, struct ledger_settlement *settlement,
                  struct rate_estimate *estimate)
 {
@@ -172,7 +182,7 @@ void rates_count(const struct planner *planner, struct ledger_settlement *settle
     };
     const struct rate_estimate_batch batch = {
         .time_ms = settlement->ended_ms,
-        .records = batch_planned(&planner->active->plan),
+        .records = rates_counted_offsets(planner, settlement->records),
         .processing_ms = settlement->processing_ms,
         .scheduling_ms = settlement->scheduling_ms,
     };

@@ -156,7 +156,7 @@ static bool probe(struct source *source, struct source_reading *reading, struct 
     case PROBE_EMPTY:
         slow_fetch_forget(source, partition);
         taken->empty_from = partition->next;
-        partition->seen = reading->range.until;
+        source_partition_pass(partition, reading->range.until);
         return true;
     case PROBE_RECORDS:
         break;
