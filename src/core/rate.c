@@ -7,7 +7,10 @@
  *
  * The numbers are Spark's to the bit: doubles, each operation in the order written, truncated once.
  * A sum of limits that isn't above zero means no limit at all: that covers "no limit is set" as
- * well as the NaN of a rate shared out over no lag. */
+ * well as the NaN of a rate shared out over no lag.
+ *
+ * RATE_UNCAPPED isn't Spark's. With a rate such a partition gets its share, as with a cap of 0.
+ * Without one it gives what is there, and all such partitions together at most records_max. */
 #include "core/rate.h"
 
 #include <assert.h>
@@ -64,7 +67,7 @@ static struct rate rate_in_force(const struct rate_split *split, const struct ra
 static double share_limit(const struct rate *rate, const struct rate_share *share,
                           enum limited_by *source_out)
 {
-    double cap = (double)share->cap;
+    double cap = share->cap == RATE_UNCAPPED ? 0 : (double)share->cap;
     double part;
 
     *source_out = LIMITED_CAP;
@@ -216,6 +219,12 @@ bool rate_split_is_worth_it(int64_t passed_ms, int64_t cap_smallest, int64_t cap
     return passed_s * (double)cap_smallest >= least || passed_ms >= SLOWEST_WAIT_MS;
 }
 
+/* Some limit is in force: does it apply to this partition? */
+static bool share_is_limited(const struct rate *rate, const struct rate_share *share)
+{
+    return rate->records_per_s > 0 || share->cap != RATE_UNCAPPED;
+}
+
 bool rate_split(const struct rate_split *split, struct rate_share *shares, size_t count,
                 enum limited_by *limited_out)
 {
@@ -223,17 +232,27 @@ bool rate_split(const struct rate_split *split, struct rate_share *shares, size_
     bool limited = shares_are_limited(split, &rate, shares, count);
     enum limited_by limited_by = LIMITED_NONE;
     int64_t held_back_most = 0;
+    bool is_cut;
 
+    /* First the partitions without a rate limit: only they have the default of records_max. */
     for (size_t i = 0; i < count; i++) {
+        struct rate_share *share = &shares[i];
+
+        assert(share->current >= 0);
+        assert(share->minimum >= 0);
+        share->take = INT64_MAX;
+        share->until = share->current;
+        if (!limited || !share_is_limited(&rate, share)) {
+            share->until += share_lag(share);
+        }
+    }
+    is_cut = split->records_max_yields && shares_cut_to_records(split->records_max, shares, count);
+    for (size_t i = 0; limited && i < count; i++) {
         struct rate_share *share = &shares[i];
         enum limited_by source;
         int64_t held_back;
 
-        assert(share->current >= 0);
-        assert(share->minimum >= 0);
-        if (!limited) {
-            share->take = INT64_MAX;
-            share->until = share->current + share_lag(share);
+        if (!share_is_limited(&rate, share)) {
             continue;
         }
         source = share_take(split, &rate, share);
@@ -243,11 +262,9 @@ bool rate_split(const struct rate_split *split, struct rate_share *shares, size_
             limited_by = source;
         }
     }
-    /* The default of batch.max.records gives way to a rate limit. */
-    if (!(limited && split->records_max_yields) &&
-        shares_cut_to_records(split->records_max, shares, count)) {
-        limited_by = LIMITED_RECORDS;
+    if (!split->records_max_yields) {
+        is_cut = shares_cut_to_records(split->records_max, shares, count);
     }
-    *limited_out = limited_by;
+    *limited_out = is_cut ? LIMITED_RECORDS : limited_by;
     return limited;
 }

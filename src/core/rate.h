@@ -20,7 +20,7 @@ struct rate_split {
 
 struct rate_share {
     int64_t current, latest; /* offsets; latest < current counts as nothing there */
-    int64_t cap;             /* records/s, ≤ 0 = none */
+    int64_t cap;             /* records/s, ≤ 0 = none; or RATE_UNCAPPED */
     int64_t minimum;         /* records per batch */
     int64_t take;            /* the answer before the clamp to `latest`; INT64_MAX = no limit */
     int64_t until;           /* the answer */

@@ -20,7 +20,7 @@ struct reader {
 
     struct source_reading *readings; /* beside the batch's ranges; NULL = no batch is read */
     size_t count;
-    size_t turn; /* the one that a staged batch asks next; it lasts from batch to batch */
+    size_t turn;         /* the one that a staged batch asks next; it lasts from batch to batch */
     int64_t gap_offsets; /* passed since the last reader_begin (gaps.h) */
     struct slow_fetch slow;
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */

@@ -47,9 +47,9 @@ enum { SOURCE_TAKE_MAX = 500 };
 
 /* What one source_take gave. */
 struct source_taken {
-    size_t count;       /* messages put into the array */
+    size_t count;        /* messages put into the array */
     int64_t gap_offsets; /* offsets of gaps (gaps.h) that the reading has passed */
-    int64_t empty_from; /* the range has ended because nothing is left from here on; else −1 */
+    int64_t empty_from;  /* the range has ended because nothing is left from here on; else −1 */
     enum source_trouble trouble;
     const char *text; /* with trouble: librdkafka's words, until the next source_take */
 };

@@ -217,7 +217,8 @@ static void note_trouble(struct source_partition *partition, const char *text)
 
 void source_partition_pass(struct source_partition *partition, int64_t offset)
 {
-    int64_t from = partition->empty_from > partition->next ? partition->empty_from : partition->next;
+    int64_t from =
+        partition->empty_from > partition->next ? partition->empty_from : partition->next;
 
     if (offset - partition->empty_from > GAP_COUNTED_OFFSETS_MAX && offset > from) {
         gaps_add(&partition->gaps, (struct gap){.from = from, .until = offset});

@@ -105,6 +105,10 @@ struct range {
     int32_t end_epoch;
 };
 
+/* In place of a partition's cap: it has none, even beside partitions that have one. With Spark's 0
+ * it gives only the minimum there. */
+#define RATE_UNCAPPED INT64_MIN
+
 /* Why the batch didn't take more records. The ledger stores the words. */
 enum limited_by {
     LIMITED_NONE,

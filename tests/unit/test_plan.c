@@ -27,7 +27,7 @@ static void set_up(struct planning *planning, const char *settings, struct ledge
     planning->planner = (struct planner){.runtime = &planning->runtime,
                                          .topics = &planning->topics,
                                          .active = &planning->active,
- .reader = &planning->reader,
+                                         .reader = &planning->reader,
                                          .ends = {.items = ends, .count = count}};
 }
 

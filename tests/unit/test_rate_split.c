@@ -418,6 +418,35 @@ static void a_minimum_that_the_cap_allows_is_not_named(void **state)
     assert_int_equal(limited_by, LIMITED_CAP);
 }
 
+/* One partition with a cap of 50 and two uncapped ones. */
+static void assert_beside_a_cap(struct rate_split split, const int64_t *takes,
+                                enum limited_by named)
+{
+    struct rate_share shares[] = {{.latest = 1000, .cap = 50, .minimum = 1},
+                                  {.latest = 750, .cap = RATE_UNCAPPED, .minimum = 1},
+                                  {.latest = 250, .cap = RATE_UNCAPPED, .minimum = 1}};
+    enum limited_by limited_by;
+
+    split.interval_ms = 1000;
+    assert_true(rate_split(&split, shares, 3, &limited_by));
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(shares[i].until, takes[i]);
+    }
+    assert_int_equal(limited_by, named);
+}
+
+static void only_a_rate_and_records_max_bind_an_uncapped_partition(void **state)
+{
+    (void)state;
+    assert_beside_a_cap((struct rate_split){0}, (const int64_t[]){50, 750, 250}, LIMITED_CAP);
+    assert_beside_a_cap((struct rate_split){.backpressure = true, .rate = 400},
+                        (const int64_t[]){50, 150, 50}, LIMITED_CAP);
+    assert_beside_a_cap((struct rate_split){.records_max = 40, .records_max_yields = true},
+                        (const int64_t[]){50, 30, 10}, LIMITED_RECORDS);
+    assert_beside_a_cap((struct rate_split){.records_max = 210}, (const int64_t[]){10, 150, 50},
+                        LIMITED_RECORDS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -440,6 +469,7 @@ int main(void)
         cmocka_unit_test(the_first_number_beyond_an_int64_saturates),
         cmocka_unit_test(each_partition_gets_one_record_first_only_if_one_that_lags_would_starve),
         cmocka_unit_test(a_minimum_that_the_cap_allows_is_not_named),
+        cmocka_unit_test(only_a_rate_and_records_max_bind_an_uncapped_partition),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 
 #include "base/clamp.h"
 #include "base/log.h"
+#include "config/config_inputs.h"
 #include "core/plan.h"
 
 #include <inttypes.h>
@@ -55,7 +56,7 @@ bool rates_open(struct planner *planner, struct err *err)
     return true;
 }
 
-/* A list of caps that leaves partitions out doesn't leave them unlimited. */
+/* As in Spark, a list of single partitions doesn't leave the others unlimited. */
 static void warn_of_uncapped(const struct planner *planner)
 {
     const struct config *config = planner->runtime->config;
@@ -69,7 +70,7 @@ static void warn_of_uncapped(const struct planner *planner)
             topic_sides_find(&topics->metadata, SIDE_INPUTS, topics->definition.inputs[i].topic);
 
         for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
-            if (config_cap_of(config, info->topic, p) > 0) {
+            if (config_cap_of(config, info->topic, p) != 0) {
                 continue;
             }
             if (count++ == 0) {
@@ -82,7 +83,7 @@ static void warn_of_uncapped(const struct planner *planner)
         log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
                     "] for one): beside those that have a cap "
                     "they give rate.min.per.partition = %" PRId64
-                    " records a batch%s; *=N gives them a cap",
+                    " records a batch%s; *=N gives them a cap, and *=0 none",
                     count, topic, partition, config->rate_min_per_partition,
                     config->backpressure ? " while there is no rate" : "");
     }
@@ -126,6 +127,12 @@ void rates_warn_of_caps(const struct planner *planner)
                         "], but that topic has %" PRId32
                         " partitions; the cap has no effect until it is added",
                         cap->topic, cap->partition, info->partitions);
+        }
+        /* A pattern may match a mistyped name. The settings have warned of other strange ones. */
+        if (cap->topic != NULL && info == NULL && config_inputs_has(config, cap->topic)) {
+            log_warning("rate.max.per.partition names '%s', but the job has found no such topic; "
+                        "the cap has no effect until it does",
+                        cap->topic);
         }
     }
 }

@@ -126,3 +126,15 @@ def test_the_ledger_says_what_limited_a_batch(new_job):
     assert [row["records"] for row in rows] == [600, 600, 150]
     assert [row["limited_by"] for row in rows] == ["cap", "cap", "none"]
     assert {row["outcome"] for row in rows} == {"ok"}
+
+
+def test_a_cap_for_one_topic_leaves_the_others_alone(new_job):
+    job = new_job(inputs={"archive": 2, "live": 1})
+    archive, live = job.inputs
+    job.service.settings |= {"input.topics": f"^{job.name}-(arch|live).*",
+                             "rate.max.per.partition": f"{archive}=500,{archive}s=1"}
+    job.feed(3 * 300, style="plain")
+    assert job.service.run("--until-end") == 0
+    assert takes(job) == {f"{archive}/0": [100] * 3, f"{archive}/1": [100] * 3, f"{live}/0": [300, 0, 0]}
+    assert f"names '{archive}s', but the job has found no such topic" in job.service.log()
+    assert job.service.log().count("rate.max.per.partition") == 1
