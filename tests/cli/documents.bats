@@ -55,13 +55,16 @@ END
     [ "$(wc -w <README.md)" -le 1200 ]
 }
 
-@test "the demo ends well, and prints the manual's SQL and the front page's figures" {
+@test "the demo ends well, and prints the manual's SQL, the front page's figures and what limited each batch" {
     TMPDIR=$BATS_TEST_TMPDIR "build/${ONCESINK_PRESET:-debug}/oncesink-demo" >"$BATS_TEST_TMPDIR/printed"
-    { blocks sql src/man/oncesink-sql.7.md; blocks text README.md | grep -v '^ *…$'; } >"$BATS_TEST_TMPDIR/shown"
+    { blocks sql src/man/oncesink-sql.7.md; blocks text <(sed -n '/^## Get it/,/^## /p' README.md); } >"$BATS_TEST_TMPDIR/shown"
     [ "$(wc -l <"$BATS_TEST_TMPDIR/shown")" -ge 12 ]
     while IFS= read -r line; do
         grep -qxF -- "$line" "$BATS_TEST_TMPDIR/printed" || { echo "the demo doesn't print: $line"; return 1; }
     done <"$BATS_TEST_TMPDIR/shown"
+    # The machine's speed decides between cap and estimator, but not about the first batch.
+    grep -qE '^│ +1 +│ +6000 +│ initial ' "$BATS_TEST_TMPDIR/printed"
+    grep -qE '│ (cap|estimator) ' "$BATS_TEST_TMPDIR/printed"
 }
 
 @test "the demo of a shared job ends well, and leaves nothing behind" {
