@@ -408,3 +408,13 @@ NAMES
     [ "$status" -eq 0 ]
     [[ $output != *warning* ]]
 }
+
+@test "an option of Structured Streaming is refused, and our setting is named" {
+    for pair in maxOffsetsPerTrigger=batch.max.records startingOffsets=input.start startingTimestamp=input.start \
+        failOnDataLoss=on.data.loss checkpointLocation=ledger.path subscribe=input.topics \
+        subscribePattern=input.topics kafka.startingoffsets=input.start; do
+        run_it --check -X "${pair%=*}=1" job.conf
+        [ "$status" -eq 78 ]
+        complains_of "did you mean '${pair#*=}'?" "oncesink-rates(7)"
+    done
+}
