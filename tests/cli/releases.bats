@@ -97,6 +97,29 @@ differences() {
     sed '/^[^ ]* results /d; /^[^ ]* \(values\|costs\) /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
 }
 
+# Each way to write a long option in the file $1, and what it means. argp takes a prefix that only one option has.
+prefixes() {
+    sed -n 's/=.*//; / --/p' "$1" | sort -u | awk '
+        { whole[$0]; for (n = index($0, " --") + 3; n <= length; n++) { count[substr($0, 1, n)]++; means[substr($0, 1, n)] = $0 } }
+        END { for (p in count) if (p in whole) print p ": " p; else if (count[p] == 1) print p ": " means[p] }' | sort
+}
+
+@test "each prefix of an option that 0.6 or a later release took is still taken" {
+    await_today
+    "$build/oncesinkd" --u --v
+    prefixes "$today/flags" >taken
+    grep -qx 'oncesinkd --until: oncesinkd --until-end' taken
+    for folder in "$root"/tests/releases/*/; do
+        [[ $folder == */0.[1-5]/ ]] || prefixes "$folder/flags" | comm -23 - taken
+    done >shared
+    # A new option begins with these, too. Each needs a hidden option of that very name.
+    while IFS=: read -r words meant; do
+        echo "$words was$meant"
+        if grep -qxF "${meant# }=" "$today/flags"; then words+='=1'; fi
+        PATH=$build:$PATH bash -c "$words --help" >/dev/null
+    done <shared
+}
+
 # An older release would open the ledger, and misread the new flag.
 @test "a new flag in staged rows comes with a new step of the schema" {
     steps=("$root"/schema/*.sql)
