@@ -13,4 +13,9 @@ bool config_time_duration(const char *text, int64_t *ms_out);
  * `…+01:00`. Fractions of a second are cut to ms. */
 bool config_time_rfc3339(const char *text, int64_t *ms_out);
 
+enum { CONFIG_TIME_SIZE = 32 };
+
+/* The reverse, in UTC. Returns `text`. */
+const char *config_time_text(int64_t ms, char text[CONFIG_TIME_SIZE]);
+
 #endif

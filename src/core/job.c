@@ -261,7 +261,7 @@ static bool begin_ticks(struct job *job, struct err *err)
     if (!job->planner.until_end) {
         return true;
     }
-    if (!until_end_set(&job->planner, err)) {
+    if (!until_end_set(&job->planner, job->options->end_time_ms, err)) {
         return false;
     }
     tick_init_at_once(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock),

@@ -8,6 +8,7 @@
 struct job_options {
     struct config *config; /* SIGHUP changes some of it */
     bool until_end;        /* work off what is there at the start, then stop */
+    int64_t end_time_ms;   /* with until_end: stop at records of this time; −1 = none */
     /* Reads the settings again; the config is the caller's to free. */
     bool (*read_again)(void *arg, struct config **config_out, struct err *err);
     void *arg;

@@ -132,15 +132,21 @@ static bool prepare_topics(struct job *job, struct err *err)
 
 bool start_run(struct job *job, struct err *err)
 {
+    size_t known_inputs;
+
     job->topics.keeper = start_choose_keeper(job);
     if (!topics_open(&job->topics, err) || !job->topics.keeper->start(&job->recovery, err) ||
         !ask(job, err)) {
         return false;
     }
+    known_inputs = job->topics.inputs.count;
     while (!topics_judge(&job->topics, err) || !prepare_topics(job, err)) {
         if (!topic_pause_add(&job->topics, err)) {
             return false;
         }
+    }
+    if (job->topics.inputs.count == known_inputs && !reconfigure_warn_of_start(job, err)) {
+        return false;
     }
     rates_warn_of_caps(&job->planner);
     /* A transactional batch is recovered by `ready`, an idempotent one by recovery_look. The

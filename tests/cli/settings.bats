@@ -409,6 +409,19 @@ NAMES
     [[ $output != *warning* ]]
 }
 
+@test "--end-time needs a time with its zone, and a job that runs" {
+    for time in 2026-01-31 2026-01-31T12:00:00 2026-02-30T12:00:00Z 1769860800000 ""; do
+        run_it --end-time "$time" job.conf
+        [ "$status" -eq 64 ]
+        complains_of "--end-time needs a time with its zone"
+    done
+    run_it job.conf --end-time
+    complains_of "a value is missing after"
+    run_it --end-time 2026-01-31T12:00:00Z --status job.conf
+    [ "$status" -eq 64 ]
+    complains_of "--end-time goes with none of"
+}
+
 @test "an option of Structured Streaming is refused, and our setting is named" {
     for pair in maxOffsetsPerTrigger=batch.max.records startingOffsets=input.start startingTimestamp=input.start \
         failOnDataLoss=on.data.loss checkpointLocation=ledger.path subscribe=input.topics \

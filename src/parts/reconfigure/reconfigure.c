@@ -36,6 +36,9 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
             job->active.phase == PHASE_IN_DOUBT) {
             continue;
         }
+        if (!ready && strcmp(row->name, SETTING_START) == 0) {
+            continue; /* reconfigure_warn_of_start needs the last one */
+        }
         settings[count++] = (struct ledger_setting){
             .name = row->name, .value = config_row_shown(runtime->config, row)};
     }

@@ -5,13 +5,19 @@
 
 #include "base/err.h"
 
+#define SETTING_START "auto.offset.reset" /* input.start is its other name */
+
 struct job;
 struct recovery;
 
 /* The ledger is open, and so is the SQL: log and event say which settings have changed since the
  * last start. `ready`: all that the last start has left is finished. Before that, the ledger keeps
- * that start's transactional.id, and its group.id while a batch is in doubt. */
+ * that start's transactional.id and input.start, and its group.id while a batch is in doubt. */
 MUST_CHECK bool reconfigure_note_settings(struct job *job, bool ready, struct err *err);
+
+/* The topics are known, and no input is new to the ledger: warns if input.start has
+ * changed, and asks for other offsets than the job's. Fails only if the ledger can't be read. */
+MUST_CHECK bool reconfigure_warn_of_start(const struct job *job, struct err *err);
 
 /* The user may have relaxed on.bad.record or on.data.loss since the batch was planned. Today's
  * values apply, so that the batch can go on. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "base/text.h"
+#include "config/config_time.h"
 #include "core/keeper.h"
 #include "parts/status/status_internal.h"
 #include "parts/until_end/until_end.h"
@@ -117,6 +118,12 @@ void run_report_end(struct job *job, bool ok, struct err *err)
     }
     text = run_progress_last_text(&progress);
     if (ok) {
+        char end[CONFIG_TIME_SIZE];
+
+        if (job->options->end_time_ms >= 0) {
+            strbuf_add(&line, "; the end time was %s",
+                       config_time_text(job->options->end_time_ms, end));
+        }
         advise_query(job, &line);
         log_notice("%s%s", text, strbuf_text(&line));
     } else {

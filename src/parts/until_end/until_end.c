@@ -1,11 +1,14 @@
-/* --until-end: where the inputs ended at the start. */
+/* --until-end and --end-time: the goals are set once, and no plan goes beyond them. */
 #include "parts/until_end/until_end.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/keeper.h"
 #include "core/plan_ends.h"
+#include "core/topics_inputs.h"
 #include "protocol/verdicts.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { OTHERS_ASK_MS = 500, OTHERS_WAIT_MS = 3000 };
@@ -20,7 +23,84 @@ int64_t until_end_goal(const struct planner *planner, const char *topic, int32_t
     return found == NULL ? 0 : found->offset; /* added since, or no longer read */
 }
 
-bool until_end_set(struct planner *planner, struct err *err)
+/* The goals are still the end offsets. The ledger gets them for its view `lag`, since a partition
+ * with only later records is in no batch. */
+static void until_end_note_lag(struct planner *planner)
+{
+    struct topics *topics = planner->topics;
+
+    for (int64_t i = topics_next_input(topics, -1); i >= 0; i = topics_next_input(topics, i)) {
+        struct ledger_input *input = &topics->inputs.items[i];
+        const int64_t end = until_end_goal(planner, input->topic, input->partition);
+
+        input->end_offset = end > input->end_offset ? end : input->end_offset;
+    }
+    ledger_note_ends(planner->runtime->ledger, &topics->inputs,
+                     clock_now_ms(&planner->runtime->clock));
+}
+
+/* Lowers each goal to the offset in `at_time`. If the run can't end at that time, a warning names
+ * the first such partition. */
+static void until_end_lower_goals(struct planner *planner, const struct listed_offset *at_time)
+{
+    const struct topics *topics = planner->topics;
+    bool is_held = false;
+    bool is_beyond = false;
+
+    for (size_t i = 0; i < planner->goal_count; i++) {
+        struct listed_offset *goal = &planner->goals[i];
+        const int64_t next = topics_inputs_find(topics, goal->topic, goal->partition)->next_offset;
+        const int64_t wanted = at_time[i].offset;
+
+        if (!is_held && goal->offset < wanted && next < wanted) {
+            is_held = true;
+            log_warning(
+                "--end-time is at offset %" PRId64 " of '%s'[%" PRId32 "], but a transaction "
+                "is open at %" PRId64 ", so this run ends there. For the rest, run it again "
+                "when the transaction has ended",
+                wanted, goal->topic, goal->partition, goal->offset);
+        }
+        /* A member's ledger doesn't know where the job is. */
+        if (!is_beyond && next > wanted && !topics->keeper->shares_inputs) {
+            is_beyond = true;
+            log_warning("--end-time is at offset %" PRId64 " of '%s'[%" PRId32 "], but the job is "
+                        "already at %" PRId64
+                        ". A partition that is beyond that time stays where it is",
+                        wanted, goal->topic, goal->partition, next);
+        }
+        goal->offset = wanted < goal->offset ? wanted : goal->offset;
+    }
+}
+
+/* Asks for the time first. Then only an open transaction can keep an end offset below it. */
+static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct err *err)
+{
+    struct runtime *runtime = planner->runtime;
+    const size_t count = end_time_ms < 0 ? 0 : planner->goal_count;
+    struct listed_offset *at_time = mem_array(count, sizeof(*at_time));
+    bool ok;
+
+    if (end_time_ms > clock_wall_ms(&runtime->clock)) {
+        log_warning("--end-time is in the future. This run takes only records that exist now, and "
+                    "doesn't wait for more");
+    }
+    for (size_t i = 0; i < count; i++) {
+        at_time[i] = planner->goals[i];
+        at_time[i].time_ms = end_time_ms;
+    }
+    ok = (count == 0 ||
+          runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_AT_TIME, at_time, count, err)) &&
+         runtime_list_offsets(runtime, SIDE_INPUTS, plan_ends_kind(planner), planner->goals,
+                              planner->goal_count, err);
+    if (ok && count > 0) {
+        until_end_note_lag(planner);
+        until_end_lower_goals(planner, at_time);
+    }
+    free(at_time);
+    return ok;
+}
+
+bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err)
 {
     const struct topics *topics = planner->topics;
 
@@ -33,9 +113,7 @@ bool until_end_set(struct planner *planner, struct err *err)
                 .topic = mem_text(input->topic), .partition = input->partition};
         }
     }
-    planner->has_goals =
-        runtime_list_offsets(planner->runtime, SIDE_INPUTS, plan_ends_kind(planner), planner->goals,
-                             planner->goal_count, err);
+    planner->has_goals = until_end_ask(planner, end_time_ms, err);
     return planner->has_goals;
 }
 

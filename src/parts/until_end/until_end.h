@@ -1,11 +1,13 @@
-/* --until-end: the job reads up to where its inputs ended at the start, and stops. Main thread. */
+/* --until-end: the job reads up to where its inputs ended at the start, and stops.
+ * --end-time stops it earlier. Main thread. */
 #ifndef UNTIL_END_H
 #define UNTIL_END_H
 
 #include "core/plan.h"
 
-/* The goals are where the inputs end now. */
-MUST_CHECK bool until_end_set(struct planner *planner, struct err *err);
+/* The goals are where the inputs end now. With an `end_time_ms` other than −1, a partition's goal is
+ * its first record of that time or later, if that comes earlier. */
+MUST_CHECK bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err);
 void until_end_deinit(struct planner *planner); /* accepts that none were set */
 
 /* How far the input partition is to be read. */

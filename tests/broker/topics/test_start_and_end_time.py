@@ -1,0 +1,159 @@
+"""A run from input.start to --end-time, and a changed input.start that moves nothing."""
+
+import base64
+import json
+import os
+import re
+import subprocess
+import time
+
+import pytest
+
+from service import BUILD
+from shared_sql import POD
+
+HOUR_S = 3600
+ZERO_S = (int(time.time()) // HOUR_S - 24) * HOUR_S
+TABLE = {"output.table": "t", "output.create.tables": "true"}
+KINDS = {"idempotent": {}, "transactional": {"delivery.mode": "transactional"}, "shared": POD,
+         "ledger": TABLE, "database": TABLE, "shared_database": {**POD, **TABLE}}
+CHANGED = r"input.start \(auto.offset.reset\) has changed.*"
+
+
+def at(hour, zone="Z"):
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(ZERO_S + hour * HOUR_S)) + zone
+
+
+@pytest.fixture
+def hourly(new_case, topics, database):
+    def make(kind, *partitions):
+        """A partition is the hours of its records. job.hours() gives those that have arrived."""
+        settings = {**KINDS[kind], "output.create.topics": "true", "recovery.settle.ms": 100, "batch.interval.ms": 0}
+        if "database" in kind:
+            settings["output.database"] = database.address
+        job = new_case({"in": len(partitions)}, **settings)
+        job.topic = f"{job.name}-in"
+        topics("produce", records=[
+            {"topic": job.topic, "partition": partition, "timestamp": (ZERO_S + hour * HOUR_S) * 1000,
+             "value": base64.b64encode(json.dumps({"n": hour}).encode()).decode()}
+            for partition, hours in enumerate(partitions) for hour in hours])
+
+        def arrived():
+            if "output.table" in settings:
+                return [row[0] for row in (job if kind == "ledger" else database).rows("SELECT n FROM t ORDER BY n")]
+            return sorted(json.loads(value)["n"] for _, value in job.read("out"))
+        job.hours = arrived
+        return job
+    return make
+
+
+def run(job, start=None, end=None):
+    """Returns the log."""
+    words = [f"--end-time={end}" if end else "--until-end", *([f"-Xinput.start={start}"] if start else [])]
+    assert job.service.run(*words) == 0, job.service.log_tail()
+    return job.service.log()
+
+
+def follow(job, warning):
+    job.service.close_ledger()
+    subprocess.run(warning.split(" and run: ")[1] + " --yes", shell=True, check=True, timeout=120,
+                   env={**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}"})
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_run_ends_at_the_time_and_the_next_goes_on_there(hourly, kind):
+    """The partitions: one with an older record behind its end, only older ones, only later ones, none."""
+    job = hourly(kind, [0, 1, 2, 5, 6, 4, 7], [3], [8], [])
+    job.service.settings["batch.max.records"] = 2
+    log = run(job, at(1), at(8, "+02:00"))
+    assert re.search(rf"reached the end: 4 records in \S+ s; the end time was {at(6)}", log)
+    assert "--end-time is" not in log
+    assert job.hours() == [1, 2, 3, 5]
+    if "shared" not in kind:
+        assert job.service.one("SELECT sum(lag) FROM lag")[0] == 4
+    assert not re.search(CHANGED, run(job))
+    assert job.hours() == [1, 2, 3, 4, 5, 6, 7, 8]
+
+
+def test_a_batch_in_doubt_is_finished_beyond_the_time_with_a_warning(hourly):
+    job = hourly("idempotent", range(6))
+    job.service.settings.update({"batch.max.records": 4, "input.topics": f"^{job.name}-i."})
+    assert job.service.run("--until-end", failpoint="deliver-middle:kill") == -9
+    assert f"offset 2 of '{job.topic}'[0], but the job is already at 4" in run(job, end=at(2))
+    assert job.hours() == [0, 1, 2, 3]
+    assert f"the end time was {at(4, '.001Z')}" in run(job, end=at(4, ".001Z"))
+    assert job.hours() == [0, 1, 2, 3, 4]
+
+
+def test_a_run_waits_neither_for_an_open_transaction_nor_for_the_future(hourly, topics):
+    job = hourly("idempotent", range(2))
+    topics("create_topics", topics={f"{job.name}-other": {"partitions": 1}})
+    stranger = topics.begin("stranger", topics=[f"{job.name}-other"], open=[job.topic], rate=10)
+    try:
+        while topics("ends", topics=[job.topic])[job.topic]["0"]["high"] == 2:
+            assert not stranger.done()
+            time.sleep(0.05)
+        log = run(job, end=at(100))
+    finally:
+        stranger.stop()
+        stranger.result()
+    assert "a transaction is open at 2" in log
+    assert "--end-time is in the future" in log
+    assert job.hours() == [0, 1]
+
+
+def test_a_commit_marker_ends_a_partition_like_a_record(hourly):
+    """A limit that the manual names: the broker's search by time also finds markers."""
+    job = hourly("transactional", range(4))
+    job.service.settings["batch.max.records"] = 2
+    run(job)
+    assert job.hours() == [0, 1, 2, 3]
+    job.service.settings.update({"job.name": f"{job.name}-2", "ledger.path": job.service.folder / "second.db",
+                                 "input.topics": f"{job.name}-out", "output.topic": f"{job.name}-copy"})
+    assert "reached the end: 2 records" in run(job, end=at(3))
+    assert "reached the end: 2 records" in run(job)
+
+
+@pytest.mark.parametrize(("kind", "cost", "hours"), [("ledger", "empties the tables", [1, 2, 3]),
+                                                     ("idempotent", "topics get duplicates", [1, 2, 3, 3])])
+def test_an_earlier_start_names_the_command_that_goes_back(hourly, kind, cost, hours):
+    job = hourly(kind, range(4))
+    run(job, at(3))
+    warning, = re.findall(CHANGED, run(job, at(1)))
+    assert cost in warning
+    assert job.hours() == [3]
+    follow(job, warning)
+    assert not re.search(CHANGED, run(job, at(1)))
+    assert job.hours() == hours
+
+
+@pytest.mark.parametrize(("start", "hours"), [(at(3), [0, 3]), ("latest", [0])], ids=["time", "latest"])
+def test_a_later_start_names_the_command_that_skips(hourly, start, hours):
+    job = hourly("ledger", range(4))
+    run(job, end=at(1))
+    warning, = re.findall(CHANGED, run(job, start, at(1)))
+    follow(job, warning)
+    assert not re.search(CHANGED, run(job, start))
+    assert job.hours() == hours
+
+
+def test_a_changed_start_of_a_shared_job_names_the_manual(hourly):
+    job = hourly("shared", range(2))
+    run(job, at(1))
+    assert re.search(CHANGED + "oncesink-sharing", run(job, "earliest"))
+
+
+def test_a_start_that_asks_for_no_move_gives_no_warning(hourly, topics):
+    job = hourly("ledger", range(6))
+    logs = run(job, at(1), at(2))
+    logs += run(job, at(2, "+01:00"), at(2))    # where it began
+    logs += run(job, at(2), at(3))              # where it goes on
+    logs += run(job, at(2), at(4))              # unchanged
+    job.service.close_ledger()
+    subprocess.run(["sqlite3", job.service.ledger, "DELETE FROM oncesink_setting"], check=True)
+    logs += run(job, at(0), at(4))              # the ledger of a release that noted no settings
+    topics("create_topics", topics={f"{job.name}-new": {"partitions": 1}})
+    job.service.settings["input.topics"] += f",{job.name}-new"
+    logs += run(job, "latest")                  # for a new topic
+    assert not re.search(CHANGED, logs)
+    assert job.hours() == [1, 2, 3, 4, 5]
