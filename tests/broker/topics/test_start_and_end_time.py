@@ -102,7 +102,7 @@ def test_a_run_waits_neither_for_an_open_transaction_nor_for_the_future(hourly, 
     assert job.hours() == [0, 1]
 
 
-def test_a_commit_marker_ends_a_partition_like_a_record(hourly):
+def test_a_commit_marker_that_ends_a_partition_early_gives_a_warning(hourly):
     """A limit that the manual names: the broker's search by time also finds markers."""
     job = hourly("transactional", range(4))
     job.service.settings["batch.max.records"] = 2
@@ -111,6 +111,7 @@ def test_a_commit_marker_ends_a_partition_like_a_record(hourly):
     job.service.settings.update({"job.name": f"{job.name}-2", "ledger.path": job.service.folder / "second.db",
                                  "input.topics": f"{job.name}-out", "output.topic": f"{job.name}-copy"})
     assert "reached the end: 2 records" in run(job, end=at(3))
+    assert "Older records follow" in job.service.log()
     assert "reached the end: 2 records" in run(job)
 
 
