@@ -3,11 +3,13 @@
 import json
 import re
 import shlex
+import time
 
 import pytest
 
 from recover import content, copy_of, do, ends, put_away, put_back, recover, refused
 from service import wait_until
+from sql_case import encoded
 
 MODES = ["idempotent", "transactional"]
 SQL = """CREATE TABLE t (a INTEGER) STRICT; INSERT INTO t SELECT value ->> 'a' FROM batch;
@@ -202,3 +204,19 @@ def test_only_the_newest_ledger_of_a_settled_lone_job_jumps(new_case, database, 
     put_back(story.service, backup)
     complaint = refused("skip", story.file, *story.to(2), "--yes")
     assert "is stale" in complaint and witness in complaint
+
+
+def test_a_members_ledger_does_not_jump_alone(new_case):
+    story = Story(new_case, "transactional", **{"group.share": "true"})
+    story.add(1)
+    assert "have shared this job" in refused("skip", story.file, *TO_END, "-Xgroup.share=false", "--yes")
+
+
+def test_a_table_in_the_ledger_goes_on_at_the_first_record_of_a_time(new_case, topics):
+    story = Story(new_case, **{"output.table": "t", "output.create.tables": "true"})
+    then = int(time.time()) + 60
+    topics("produce", records=[{"topic": story.topic, "partition": 0, "value": encoded({"a": a}), "timestamp": then * 1000 + ms}
+                               for a, ms in ((1, -1), (2, 0), (3, -1))])
+    story.do("skip", "--to-time", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(then)), "--reason", "flood")
+    story.run()
+    assert story.case.rows("SELECT a FROM t ORDER BY a") == [(0,), (2,), (3,)]
