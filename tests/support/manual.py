@@ -1,4 +1,4 @@
-"""What the manuals in src/man and CHANGELOG.md tell people to type.
+"""What the manuals in src/man, README.md and CHANGELOG.md tell people to type.
 
     new_job, move, *_ = blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")
 """
@@ -10,7 +10,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 
 
 def text(page):
-    return ((TOP if page == "CHANGELOG" else TOP / "src/man") / f"{page}.md").read_text()
+    return ((TOP if page in ("README", "CHANGELOG") else TOP / "src/man") / f"{page}.md").read_text()
 
 
 def blocks(page, heading):
@@ -20,6 +20,18 @@ def blocks(page, heading):
     assert section, f"{page} has no heading '{heading}'"
     return [block.replace("\0", "#") for block in
             re.findall(r"^```\w*\n(.*?)^```$", section[1], re.M | re.S)]
+
+
+def resembles(sample, said):
+    """Has a command said the sample's lines, in their order? "…" is any text. Numbers and widths may differ, and so
+    may what the machine's speed decides: whether the cap or the estimator has limited a batch."""
+    def shapes(lines):
+        for varying, fixed in (r"\d+([,.]\d+)*", "0"), (" +", " "), ("─+", "─"), ("estimator", "cap"):
+            lines = re.sub(varying, fixed, lines)
+        return lines.splitlines()
+    rest = iter(shapes(said))
+    return all(any(re.match(".*".join(map(re.escape, shape.split("…"))), line) for line in rest)
+               for shape in shapes(sample) if shape != "…")
 
 
 def _without_comments(markdown):

@@ -1,6 +1,8 @@
-"""The front page (README.md) and the guides' first jobs work as they stand, on a machine that gets the package as the
-manual says. Only the servers' addresses are other ones."""
+"""The front page (README.md), the tutorial and the guides' first jobs work as they stand, on a machine that gets the
+package as the manual says. Only the servers' addresses are other ones."""
 
+import datetime
+import json
 import re
 import shlex
 import time
@@ -11,11 +13,12 @@ from copies import GUIDE, guide_connector, guide_reader
 from full import in_full_size
 from kafka import java
 from machine import CHECKOUT, Machine
-from manual import blocks
+from manual import blocks, resembles
 from service import SLOWNESS
 
 README = (CHECKOUT / "README.md").read_text()
 ADDRESS = "localhost:9092"
+FIRST_JOB = "From topic to topic, under rate limits"
 RECORDS = 1000
 ROUTES = {"orders": "orders-copy"}
 
@@ -23,6 +26,7 @@ ROUTES = {"orders": "orders-copy"}
 TOOLS = {
     "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
     "kafka-console-producer.sh": "org.apache.kafka.tools.ConsoleProducer",
+    "kafka-delete-records.sh": "org.apache.kafka.tools.DeleteRecordsCommand",
 }
 
 
@@ -63,6 +67,160 @@ def copied(follow):
     return follow(blocks("oncesink-mirror.7", "In one cluster")[0])
 
 
+class Payments:
+    """The service of README's first job and of the tutorial."""
+    UNIT = "oncesinkd@payments"
+    LOG = f"journalctl -u {UNIT} -o cat"
+
+    def __init__(self, machine, follow, topics):
+        self.machine, self.follow, self.topics = machine, follow, topics
+        self.settings = {}
+
+    def set(self, lines):
+        self.settings.update({line.split()[0]: line for line in lines.splitlines(keepends=True)})
+        self.follow(f"cat >/etc/oncesink/payments.conf <<END\n{''.join(self.settings.values())}END")
+
+    def shows(self, commands, sample, within_s=0):
+        deadline = time.monotonic() + within_s * SLOWNESS
+        while not resembles(sample, said := self.follow(commands).replace(self.topics.bootstrap, ADDRESS)):
+            assert time.monotonic() < deadline, f"{commands}\nsaid\n{said}\nand not\n{sample}"
+            time.sleep(0.3)
+        return said
+
+    def soon_shows(self, commands, sample):
+        return self.shows(commands, sample, within_s=120)
+
+    def value(self, sql):
+        return json.loads(self.follow("sqlite3 -readonly -cmd '.timeout 60000' /var/lib/oncesink/payments/payments.db "
+                                      + shlex.quote(sql)).strip() or "null")
+
+    def await_true(self, sql):
+        await_true(self.machine, self.UNIT, lambda: self.value(sql))
+
+    def ends(self, topic):
+        return {topic: {number: each["high"] for number, each in self.topics("ends", topics=[topic])[topic].items()}}
+
+    def assert_copied_once(self, **ranges):
+        """Up to where the job is, which is stopped or idle; returns the number of records."""
+        offsets = self.value("SELECT json_group_object('' || partition, next_offset) FROM lag WHERE topic = 'payments'")
+        result = self.topics("check", routes={"payments": "payments-copy"}, partitioner="same",
+                             to={"payments": offsets}, **ranges)
+        assert result["clean"], result
+        return result["out"]
+
+
+@pytest.fixture
+def payments(machine, follow, topics):
+    """Leaves no trace of the job, since two tests begin it."""
+    yield Payments(machine, follow, topics)
+    follow(f"systemctl disable --now {Payments.UNIT}; rm -r /var/lib/oncesink/payments\n"
+           "journalctl --sync; journalctl --rotate --vacuum-size=1")
+    topics("delete_group", group="payments")
+    topics("delete_topics", topics=["payments", "payments-copy"])
+
+
+def step(heading):
+    return blocks("oncesink-tutorial.7", heading)
+
+
+def test_the_first_job_runs_as_a_service_under_its_limits(payments, follow, topics):
+    settings, start, query, batches, _diagram, inspect = blocks("README", FIRST_JOB)
+    topics("create_topics", topics={"payments": {"partitions": 3}})
+    topics("feed", topics={"payments": [0, 1, 2]}, count=4500)
+    payments.set(settings)
+    follow(start)
+    payments.await_true("SELECT records = 4500 FROM totals")
+    payments.shows(query, batches)
+    assert payments.value("SELECT records FROM batches WHERE batch = 1") == 300
+    assert payments.value("SELECT max(records) FROM batches") <= 1500
+    said = follow(inspect)
+    assert "4,500 records in, 4,500 out" in said and "exactly once, with 4,500 records" in said, said
+    assert payments.assert_copied_once() == 4500
+
+
+def follow_the_first_run(payments, follow):
+    create, settings = step("1. Write the settings")
+    assert settings == blocks("README", FIRST_JOB)[0]
+    follow(create)
+    payments.set(settings)
+    payments.shows(*step("2. Check them"))
+
+    start, log, first_lines = step("3. Start the service")
+    follow(start)
+    payments.soon_shows(log, first_lines)
+    payments.soon_shows(*step("4. See what limited each batch"))
+    payments.soon_shows(*step("5. See how far behind it is"))
+
+    kill, log, next_lines, audit, proof = step("6. Kill it")
+    follow(kill)
+    payments.soon_shows(log, first_lines + next_lines)
+    payments.shows(audit, proof)
+    assert payments.value("SELECT max(records) FROM batches") <= 1500
+
+
+def follow_the_new_limits(payments, follow):
+    line, reload, logged = step("7. Change a limit")
+    payments.set(line)
+    follow(reload)
+    payments.soon_shows(payments.LOG, logged)
+
+    create, lines, restart, query, lags = step("8. Cap only one topic")
+    follow(create)
+    payments.set(lines)
+    follow(restart)
+    payments.await_true("SELECT records > 0 AND lag = 0 FROM lag WHERE topic = 'refunds'")
+    payments.shows(query, lags)
+    assert 20_000 <= payments.value("SELECT max(records) FROM batches") <= 23_000
+
+
+def follow_the_outage_and_the_flood(payments, follow, topics):
+    def feed(count):
+        topics("feed", topics={"payments": [0, 1, 2]}, count=count)
+
+    outage, paused, mend, choice, accept, passed = step("9. Go on after an outage")
+    follow(f"systemctl stop {payments.UNIT}")
+    assert payments.assert_copied_once() > 0
+    feed(3)     # a backlog, however long the steps before took
+    follow(outage)
+    payments.soon_shows(payments.LOG, paused)
+    payments.shows(f"set +e\n{mend}[ $? = 77 ]", choice)
+    follow(accept)
+    payments.soon_shows(payments.LOG, passed)
+    payments.await_true("SELECT lag = 0 FROM lag WHERE topic = 'payments' AND partition = 0")
+
+    preview, jumps, start, proof = step("10. Jump over a flood")
+    follow(f"systemctl stop {payments.UNIT}")
+    feed(3)
+    said = payments.shows(preview, jumps)
+    after_the_flood = {"from": payments.ends("payments"), "out_from": payments.ends("payments-copy")}
+    feed(30)
+    follow(re.search(r"To skip exactly these: (.*)", said)[1])
+    payments.shows(start, proof)
+    end = sum(payments.ends("payments")["payments"].values())
+    payments.await_true(f"SELECT sum(next_offset) = {end} FROM lag WHERE topic = 'payments'")
+    assert payments.assert_copied_once(**after_the_flood) == 30
+
+
+def follow_the_backfill(payments, topics):
+    settings, run, last_line = step("11. Backfill one day")
+    day_before_ms = int(datetime.datetime.fromisoformat("2026-01-29T00:00:00+00:00").timestamp()) * 1000
+    topics("create_topics", topics={"invoices": {"partitions": 1}})
+    topics("produce", records=[{"topic": "invoices", "partition": 0, "value": "", "timestamp": day_before_ms + minute * 60_000}
+                               for minute in range(3 * 1440)])
+    payments.shows(f"cat >backfill.conf <<END\n{settings}END\n{run}", last_line)
+    day = {"from": {"invoices": {"0": 1440}}, "to": {"invoices": {"0": 2 * 1440}}}
+    result = topics("check", routes={"invoices": "invoices-backfill"}, partitioner="same", **day)
+    assert result["clean"] and result["out"] == 1440, result
+
+
+def test_the_tutorial_shows_what_its_commands_print(payments, follow, topics):
+    follow_the_first_run(payments, follow)
+    follow_the_new_limits(payments, follow)
+    follow_the_outage_and_the_flood(payments, follow, topics)
+    follow_the_backfill(payments, topics)
+    follow(*step("CLEANING UP"))
+
+
 def test_one_line_puts_a_topic_into_sqlite(follow, topics):
     topics("create_topics", topics={"clicks": {"partitions": 1}})
     follow(f"""echo '{{"page": "/cart", "ms": 12}}' | kafka-console-producer.sh --bootstrap-server {ADDRESS} --topic clicks""")
@@ -70,7 +228,7 @@ def test_one_line_puts_a_topic_into_sqlite(follow, topics):
     assert re.search(r"│ +page +│ +ms +│.*│ /cart +│ +12 ", said, re.S), said
 
 
-def test_the_first_job_copies_every_record(copied, topics):
+def test_the_mirror_copies_every_record(copied, topics):
     result = topics("check", routes=ROUTES, partitioner="same")
     assert result["clean"] and result["out"] == RECORDS, result
     assert f"{RECORDS:,} records in" in copied, copied
