@@ -9,8 +9,9 @@
  * A sum of limits that isn't above zero means no limit at all: that covers "no limit is set" as
  * well as the NaN of a rate shared out over no lag.
  *
- * RATE_UNCAPPED isn't Spark's. With a rate such a partition gets its share, as with a cap of 0.
- * Without one it gives what is there, and all such partitions together at most records_max. */
+ * RATE_UNCAPPED isn't Spark's. With a rate such a partition gets its share, and by its lag also
+ * what the caps cut off the others' shares. Without a rate it gives what is there, and all such
+ * partitions together at most records_max. */
 #include "core/rate.h"
 
 #include <assert.h>
@@ -44,8 +45,15 @@ static int64_t share_lag(const struct rate_share *share)
 struct rate {
     int64_t records_per_s; /* ≤ 0 = none */
     enum limited_by source;
-    int64_t lag; /* of all partitions */
+    int64_t lag;          /* of all partitions */
+    int64_t uncapped_lag; /* of those with RATE_UNCAPPED */
+    double excess;        /* records/s that the caps cut off the shares */
 };
+
+static double share_of_rate(const struct rate *rate, const struct rate_share *share)
+{
+    return (double)share_lag(share) / (double)rate->lag * (double)rate->records_per_s;
+}
 
 static struct rate rate_in_force(const struct rate_split *split, const struct rate_share *shares,
                                  size_t count)
@@ -59,6 +67,15 @@ static struct rate rate_in_force(const struct rate_split *split, const struct ra
     }
     for (size_t i = 0; i < count; i++) {
         rate.lag = add_saturated(rate.lag, share_lag(&shares[i]));
+    }
+    for (size_t i = 0; i < count; i++) {
+        double excess = share_of_rate(&rate, &shares[i]) - (double)shares[i].cap;
+
+        if (shares[i].cap == RATE_UNCAPPED) {
+            rate.uncapped_lag = add_saturated(rate.uncapped_lag, share_lag(&shares[i]));
+        } else if (shares[i].cap > 0 && excess > 0) {
+            rate.excess += excess;
+        }
     }
     return rate;
 }
@@ -74,7 +91,10 @@ static double share_limit(const struct rate *rate, const struct rate_share *shar
     if (rate->records_per_s <= 0) {
         return cap;
     }
-    part = (double)share_lag(share) / (double)rate->lag * (double)rate->records_per_s;
+    part = share_of_rate(rate, share);
+    if (share->cap == RATE_UNCAPPED && rate->uncapped_lag > 0) {
+        part += (double)share_lag(share) / (double)rate->uncapped_lag * rate->excess;
+    }
     if (share->cap > 0 && cap < part) { /* false for a NaN, which stays one */
         return cap;
     }

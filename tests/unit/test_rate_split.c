@@ -440,7 +440,7 @@ static void only_a_rate_and_records_max_bind_an_uncapped_partition(void **state)
     (void)state;
     assert_beside_a_cap((struct rate_split){0}, (const int64_t[]){50, 750, 250}, LIMITED_CAP);
     assert_beside_a_cap((struct rate_split){.backpressure = true, .rate = 400},
-                        (const int64_t[]){50, 150, 50}, LIMITED_CAP);
+                        (const int64_t[]){50, 262, 87}, LIMITED_CAP);
     assert_beside_a_cap((struct rate_split){.records_max = 40, .records_max_yields = true},
                         (const int64_t[]){50, 30, 10}, LIMITED_RECORDS);
     assert_beside_a_cap((struct rate_split){.records_max = 210}, (const int64_t[]){10, 150, 50},
