@@ -138,6 +138,7 @@ static bool settle_steps(void *arg, struct err *err)
     struct settling *settling = arg;
     struct job *job = settling->job;
     struct runtime *runtime = &job->runtime;
+    enum limited_by limited = job->active.plan.limited_by;
     bool ok;
 
     stop_serve(&runtime->loop.stop);
@@ -156,6 +157,11 @@ static bool settle_steps(void *arg, struct err *err)
         ledger_defer_sync(runtime->ledger);
     }
     if (!ledger_settle(runtime->ledger, &settling->settlement.row, err)) {
+        return false;
+    }
+    if (limited != LIMITED_NONE && limited != LIMITED_MEMORY &&
+        !plan_next_at_once(runtime, limited) &&
+        !rates_note_gaps(&job->planner, &settling->settlement.row, err)) {
         return false;
     }
     if (settling->next.range_count > 0) {

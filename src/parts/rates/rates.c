@@ -11,8 +11,10 @@
 
 #include "base/clamp.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "config/config_inputs.h"
 #include "core/plan.h"
+#include "ledger/ledger_state.h"
 
 #include <inttypes.h>
 
@@ -174,6 +176,25 @@ static int64_t rates_counted_offsets(const struct planner *planner, int64_t reco
     int64_t planned = batch_planned(&planner->active->plan);
 
     return clamp(records, planned - planner->reader->gap_offsets, planned);
+}
+
+bool rates_note_gaps(const struct planner *planner, const struct ledger_settlement *settlement,
+                     struct err *err)
+{
+    int64_t counted = rates_counted_offsets(planner, settlement->records);
+    char *json;
+    bool ok;
+
+    /* A recovery hasn't read all of the batch, and so hasn't seen all its gaps. */
+    if (settlement->recovered || counted == 0 || 4 * settlement->records > 3 * counted) {
+        return true;
+    }
+    json = mem_print("[%" PRId64 ",%" PRId64 ",%" PRId64 "]", settlement->batch,
+                     settlement->records, counted);
+    ok = ledger_state_put(planner->runtime->ledger, "gaps", "", json, settlement->settled_wall_ms,
+                          err);
+    free(json);
+    return ok;
 }
 
 void rates_count(const struct planner *planner, struct ledger_settlement *settlement,

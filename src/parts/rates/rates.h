@@ -22,6 +22,11 @@ bool rates_allow(const struct planner *planner, int64_t now_ms);
 bool rates_is_stale(const struct planner *planner, const struct rate_estimate *estimate,
                     int64_t planned_ms);
 
+/* [txn] A rate limit has cut the batch under way. Notes for `status` if small gaps have taken a
+ * quarter of its allowance. */
+MUST_CHECK bool rates_note_gaps(const struct planner *planner,
+                                const struct ledger_settlement *settlement, struct err *err);
+
 /* With back-pressure: *estimate, the state so far, learns of the batch under way, which is settled
  * so. settlement->rate is the same for the ledger; it is left alone when the batch doesn't
  * count. */

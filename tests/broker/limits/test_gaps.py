@@ -77,6 +77,7 @@ def test_a_compacted_topic_is_read_by_its_records(new_job, topics):
     compact(topics, f"{job.name}-in", 0, 120 * [101])
     records = run_to_end(job)
     assert max(records) <= 50 and len(records) < 20, records    # by its offsets: 245 batches
+    assert not job.service.rows("SELECT * FROM oncesink_state WHERE kind = 'gaps'")
     assert values(topics, f"{job.name}-out") == values(topics, f"{job.name}-in")
 
 
@@ -84,6 +85,6 @@ def test_small_gaps_count_and_the_status_says_so(new_job, topics):
     job = new_job(inputs={"in": 1}, configs={"in": COMPACTED}, settings=CAP | {"rate.max.per.partition": 2020})
     compact(topics, f"{job.name}-in", 0, 10 * [100])
     assert job.service.run("--until-end", failpoint="settle-after-commit:kill@4") == -9
-    assert "gaps         the last 3 batches had 6 records in 606 offsets" in recover("status", job.service.file).text
+    assert "gaps         batch 4 had 2 records, but counted as 202" in recover("status", job.service.file).text
     assert run_to_end(job) == [2, 2, 2, 2, 2, 1]
     assert "gaps  " not in recover("status", job.service.file).text
