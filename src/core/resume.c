@@ -183,14 +183,16 @@ static bool resume_check(const struct resume *resume, struct err *err)
     case TAKEOVER_COPY:
         return ownership_refuse(resume->recovery, MARK_COPY, &found->text, err);
     case TAKEOVER_MOVED:
-        return err_set(err, ERR_DECISION, 0,
-                       "the offset of group '%s' at '%s'[%d] is %" PRId64
-                       " (%s), but the ledger expects between %" PRId64 " and %" PRId64
-                       ": somebody moved it, and in transactional mode the group decides; to see "
-                       "both sides and fix it: %s",
-                       config->group_id, found->topic, (int)found->partition, found->offset,
-                       found->ours ? "with a mark of this job" : "without a mark of this job",
-                       place->from, place->until, advice_command("reconcile").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the offset of group '%s' at '%s'[%d] is %" PRId64
+            " (%s), but the ledger expects between %" PRId64 " and %" PRId64
+            ": somebody moved it, and in transactional mode the group decides. If a skip or "
+            "rewind was interrupted, repeat it; else, to see "
+            "both sides and fix it: %s",
+            config->group_id, found->topic, (int)found->partition, found->offset,
+            found->ours ? "with a mark of this job" : "without a mark of this job", place->from,
+            place->until, advice_command("reconcile").text);
     }
     return false;
 }

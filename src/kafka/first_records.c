@@ -11,11 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { WAIT_MESSAGES_MAX = 10000 };
+
 struct first_records {
     rd_kafka_t *client;
     struct first_record *items;
     size_t count;
     size_t unanswered;
+    bool has_passed;                  /* an older record, in the last first_records_wait */
     bool is_reset[FIRST_RECORDS_MAX]; /* the item is read from its log's start */
 };
 
@@ -80,6 +83,11 @@ static void first_records_take(struct first_records *records, size_t at,
 {
     struct first_record *item = &records->items[at];
 
+    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR && item->since_ms > 0 &&
+        rd_kafka_message_timestamp(message, NULL) < item->since_ms) {
+        records->has_passed = true;
+        return;
+    }
     change_assignment(records->client, item, item->offset, rd_kafka_incremental_unassign);
     if (message->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && !records->is_reset[at]) {
         records->is_reset[at] = true;
@@ -89,13 +97,14 @@ static void first_records_take(struct first_records *records, size_t at,
     }
     if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
         item->answer = FIRST_RECORD_NONE;
-        item->end_offset = message->offset;
+        item->found_offset = message->offset;
     } else if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset >= item->offset) {
         struct provenance provenance = {0};
 
         (void)record_headers_provenance(message, &provenance);
         memcpy(item->job, provenance.job, sizeof(item->job));
         item->answer = FIRST_RECORD_FOUND;
+        item->found_offset = message->offset;
         item->timestamp_ms = rd_kafka_message_timestamp(message, NULL);
     } else {
         item->answer = FIRST_RECORD_FAILED; /* also if the offset lies beyond the log's end */
@@ -105,9 +114,13 @@ static void first_records_take(struct first_records *records, size_t at,
 
 size_t first_records_wait(struct first_records *records, int timeout_ms)
 {
-    rd_kafka_message_t *message;
+    records->has_passed = false;
+    for (int taken = 0; taken < WAIT_MESSAGES_MAX; taken++) {
+        rd_kafka_message_t *message = rd_kafka_consumer_poll(records->client, timeout_ms);
 
-    while ((message = rd_kafka_consumer_poll(records->client, timeout_ms)) != NULL) {
+        if (message == NULL) {
+            break;
+        }
         for (size_t i = 0; message->rkt != NULL && i < records->count; i++) {
             const struct first_record *item = &records->items[i];
 
@@ -133,4 +146,52 @@ void first_records_end(struct first_records *records)
     }
     records->items = NULL;
     records->count = records->unanswered = 0;
+}
+
+/* At most FIRST_RECORDS_MAX items. */
+static bool first_records_pass_some(struct first_records *records, struct listed_offset *items,
+                                    size_t count, const struct patience *patience, struct err *err)
+{
+    struct first_record found[FIRST_RECORDS_MAX] = {0};
+    struct wait wait;
+    bool ok = true;
+
+    for (size_t i = 0; i < count; i++) {
+        found[i] = (struct first_record){.topic = items[i].topic,
+                                         .partition = items[i].partition,
+                                         .offset = items[i].offset,
+                                         .since_ms = items[i].time_ms};
+    }
+    wait_init(&wait, patience);
+    first_records_ask(records, found, count);
+    while (ok && first_records_wait(records, WAIT_STEP_MS) > 0) {
+        if (records->has_passed) {
+            wait_init(&wait, patience);
+        }
+        ok = wait_check(&wait, err);
+    }
+    first_records_end(records);
+    for (size_t i = 0; ok && i < count; i++) {
+        if (found[i].answer == FIRST_RECORD_FAILED) {
+            return err_set(err, ERR_TEMPORARY, 0, "'%s'[%d] is missing, or may not be read",
+                           items[i].topic, (int)items[i].partition);
+        }
+        items[i].offset = found[i].found_offset;
+    }
+    return ok;
+}
+
+bool first_records_pass_older(const struct config *config, struct listed_offset *items,
+                              size_t count, const struct patience *patience, struct err *err)
+{
+    struct first_records *records = NULL;
+    bool ok = first_records_new(config, &records, err);
+
+    for (size_t at = 0; ok && at < count; at += FIRST_RECORDS_MAX) {
+        size_t some = count - at < FIRST_RECORDS_MAX ? count - at : FIRST_RECORDS_MAX;
+
+        ok = first_records_pass_some(records, items + at, some, patience, err);
+    }
+    first_records_free(records);
+    return ok || err_wrap(err, "cannot find the first records of that time");
 }

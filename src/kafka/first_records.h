@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "config/config.h"
+#include "kafka/list_offsets.h"
 #include "protocol/provenance.h"
 
 /* Partitions in one question. Each may bring a whole record batch, so this bounds the traffic. */
@@ -29,11 +30,12 @@ struct first_record {
     const char *topic; /* borrowed until first_records_end */
     int32_t partition;
     int64_t offset;
+    int64_t since_ms; /* older records are passed over; 0 = none is */
     /* The answer. */
     enum first_record_answer answer;
     int64_t timestamp_ms;          /* FIRST_RECORD_FOUND; −1 = the record has none */
     char job[PROVENANCE_JOB_SIZE]; /* … the job in its header; "" = it has none */
-    int64_t end_offset;            /* FIRST_RECORD_NONE */
+    int64_t found_offset;          /* of that record; with FIRST_RECORD_NONE the log's end */
 };
 
 struct first_records;
@@ -54,5 +56,13 @@ size_t first_records_wait(struct first_records *records, int timeout_ms);
 
 /* Ends the question, also one that isn't answered. */
 void first_records_end(struct first_records *records);
+
+/* `items` have the answers to OFFSET_AT_TIME. The broker's search also finds transaction markers,
+ * which have the time of their commit, and records that a mirror has written are older. So this
+ * reads on, and moves each offset to the first record of that time or later, or to the log's end.
+ * The patience begins anew while records come. ERR_TEMPORARY: a partition can't be read. */
+MUST_CHECK bool first_records_pass_older(const struct config *config, struct listed_offset *items,
+                                         size_t count, const struct patience *patience,
+                                         struct err *err);
 
 #endif

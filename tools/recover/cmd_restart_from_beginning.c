@@ -150,6 +150,7 @@ static void tell_ledger(const struct restarting *it)
 static void tell_inputs_and_tables(const struct restarting *it)
 {
     const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
+    bool reads_less = false;
 
     for (size_t i = 0; i < inputs->count; i++) {
         const struct survey_partition *partition = &inputs->items[i];
@@ -159,6 +160,14 @@ static void tell_inputs_and_tables(const struct restarting *it)
                        partition->topic, (int)partition->partition, partition->input->next_offset,
                        partition->to);
         }
+        reads_less |= partition->input != NULL && !partition->is_other &&
+                      partition->input->began_offset >= 0 &&
+                      partition->to > partition->input->began_offset;
+    }
+    if (reads_less && it->survey->stages_batches) {
+        answer_add(&it->survey->answer,
+                   "The job once began at earlier offsets. Those records aren't read again, so an "
+                   "emptied table doesn't get their rows back.");
     }
     if (it->survey->config->start_group != NULL) {
         answer_add(&it->survey->answer,

@@ -197,6 +197,8 @@ static bool tell_skipped(struct survey *survey, struct err *err)
 #define JUMP_ADVICE "To jump forwards, and give up the records on the way: %s"
 #define JUMP_REASON "backlog"
 
+enum { REFUSAL_WAIT_MS = 4000 }; /* for brokers, which only improve the advice */
+
 static bool may_point_forwards(const struct command_line *line)
 {
     return line->offset_count > 0 || line->to_time != NULL;
@@ -229,6 +231,7 @@ static bool refuse_rewind(struct survey *survey, struct err *err)
     struct err ignored;
     char *jump = NULL;
 
+    survey->patience = (struct patience){.timeout_ms = REFUSAL_WAIT_MS};
     if (may_point_forwards(&survey->line) && survey_ask_topics(survey, &ignored) &&
         moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, &ignored)) {
         jump = find_jump(survey);
@@ -298,6 +301,7 @@ bool run_rewind(struct survey *survey, struct err *err)
     if (jump != NULL) {
         answer_add(&survey->answer, "The job isn't beyond that.\n" JUMP_ADVICE, jump);
         free(jump);
+        survey->answer.next = "without that command, the next start reads those records";
         survey->nothing = true;
         return true;
     }

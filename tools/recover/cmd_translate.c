@@ -259,6 +259,23 @@ static bool describe_hitch(const struct translating *it, const struct translate_
     return true;
 }
 
+/* A person has given these records up, so they are no reason to refuse. */
+static void describe_skipped(struct survey *survey, const struct translate_partition *pair)
+{
+    for (size_t i = 0; i < survey->skipped.count; i++) {
+        const struct skipped_range *range = &survey->skipped.items[i];
+
+        if (range->until > pair->offset && range->partition == pair->input->partition &&
+            strcmp(range->topic, pair->input->topic) == 0) {
+            answer_add(&survey->answer,
+                       "The group won't get %s[%d] offsets %" PRId64 " to %" PRId64
+                       ", which were skipped: %s",
+                       range->topic, (int)range->partition, range->from, range->until - 1,
+                       range->reason);
+        }
+    }
+}
+
 /* *same_out: the group has these offsets there already. */
 static bool describe_pairs(const struct translating *it, bool *same_out, struct err *err)
 {
@@ -275,6 +292,7 @@ static bool describe_pairs(const struct translating *it, bool *same_out, struct 
             answer_add(&it->survey->answer, "%s[%d] %" PRId64 " → %s[%d] %" PRId64,
                        pair->input->topic, (int)pair->input->partition, pair->offset,
                        pair->copy->topic, (int)pair->copy->partition, pair->to);
+            describe_skipped(it->survey, pair);
             *same_out &= committed(it->moved, pair->copy) == pair->to;
             continue;
         }
@@ -317,7 +335,8 @@ static bool translate_offsets(struct translating *it, struct err *err)
     bool same = false;
 
     if (!judge_settings(survey, err) || !survey_read_ledger(survey, err) ||
-        !survey_ask_topics(survey, err) || !judge_members(survey, err) ||
+        !survey_ask_skipped(survey, err) || !survey_ask_topics(survey, err) ||
+        !judge_members(survey, err) ||
         !consumer_group_read(survey->admin[SIDE_INPUTS], group, &survey->patience, &it->read,
                              err) ||
         !consumer_group_read(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,

@@ -38,6 +38,17 @@ static bool jump_find_inputs(struct survey *survey, struct err *err)
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const struct command_line *line = &survey->line;
 
+    for (size_t i = 0; i < line->offset_count; i++) {
+        const struct command_line_offset *target = &line->offsets[i];
+
+        for (size_t j = 0; j < i; j++) {
+            if (line->offsets[j].partition == target->partition &&
+                strcmp(line->offsets[j].topic, target->topic) == 0) {
+                return err_set(err, ERR_USAGE, 0, "--to names %s[%d] twice", target->topic,
+                               (int)target->partition);
+            }
+        }
+    }
     if (!survey_ask_topics(survey, err)) {
         return false;
     }
@@ -143,10 +154,17 @@ static bool jump_limit_target(struct survey *survey, struct survey_partition *pa
 static bool jump_choose_targets(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool ok = moved_inputs_choose(survey, err) &&
-              survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-              survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
-              survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err);
+    bool ok;
+
+    if (survey->line.to_time_ms > survey_wall_ms()) {
+        answer_add(&survey->answer,
+                   "--to-time is in the future. Only records that exist now are skipped.");
+    }
+    survey->passes_older = true;
+    ok = moved_inputs_choose(survey, err) &&
+         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
+         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
+         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];

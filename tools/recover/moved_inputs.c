@@ -16,8 +16,10 @@ bool moved_inputs_check_settled(const struct survey *survey, struct err *err)
     return !survey->in_doubt ||
            err_set(err, ERR_DECISION, 0,
                    "batch %" PRId64 " is in doubt: start the service, which finishes it, and stop "
-                   "it; then try again",
-                   survey->batch.number);
+                   "it; then try again. That delivers the batch's records, up to %" PRId64
+                   ". If the service can't finish it: %s",
+                   survey->batch.number, batch_planned(&survey->batch),
+                   advice_command("mend").text);
 }
 
 static bool is_read(const void *arg, const struct survey_partition *partition)

@@ -5,6 +5,7 @@
 #include "base/wait.h"
 #include "core/output_reader.h"
 #include "core/topics_inputs.h"
+#include "kafka/first_records.h"
 #include "kafka/group_members.h"
 #include "kafka/record_headers.h"
 #include "kafka/start_group.h"
@@ -37,6 +38,9 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
         }
     }
     ok = list_offsets_get(survey->admin[side], kind, items, count, &survey->patience, err);
+    if (ok && kind == OFFSET_AT_TIME && survey->passes_older) {
+        ok = first_records_pass_older(survey->config, items, count, &survey->patience, err);
+    }
     for (size_t i = partitions->count; ok && i-- > 0;) {
         if (partitions->items[i].is_there) {
             partitions->items[i].log[kind] = items[--count].offset;

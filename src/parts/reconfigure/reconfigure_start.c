@@ -21,7 +21,12 @@
 enum { ASK_MS = 5000 };
 
 /* What would take the job to input.start. */
-enum start_move { MOVE_NONE, MOVE_SKIP, MOVE_RESTART };
+enum start_move {
+    MOVE_NONE,
+    MOVE_SKIP,
+    MOVE_RESTART,
+    MOVE_RESTART_WITH_LESS, /* it may not read again all that the job has read */
+};
 
 /* A setting that was given for the first run only, and is gone now, asks for nothing. group:NAME
  * has its own warning (start_group.h), and means `earliest` after the first start. */
@@ -46,16 +51,22 @@ static enum start_move start_choose_move(const struct topics *topics,
 {
     bool is_restarted = topics->runtime->identity->settled > 0;
     bool is_behind = false;
+    bool is_beyond = false;
+    bool reads_less = false;
 
     for (size_t i = 0; i < count; i++) {
         const struct ledger_input *input =
             topics_inputs_find(topics, wanted[i].topic, wanted[i].partition);
 
-        if (wanted[i].offset < input->next_offset && wanted[i].offset != input->began_offset) {
-            return MOVE_RESTART;
-        }
+        is_beyond |=
+            wanted[i].offset < input->next_offset && wanted[i].offset != input->began_offset;
+        reads_less |=
+            wanted[i].offset > input->began_offset && input->next_offset > input->began_offset;
         is_behind |= wanted[i].offset > input->next_offset;
         is_restarted &= input->next_offset == input->began_offset;
+    }
+    if (is_beyond) {
+        return reads_less ? MOVE_RESTART_WITH_LESS : MOVE_RESTART;
     }
     if (is_restarted) {
         return MOVE_NONE; /* `latest` and a duration have moved on since that command */
@@ -70,7 +81,7 @@ static enum start_move start_ask_move(const struct topics *topics)
     struct runtime *runtime = topics->runtime;
     const struct patience patience = loop_patience(&runtime->loop, ASK_MS);
     struct listed_offset *wanted = mem_array(topics->inputs.count, sizeof(*wanted));
-    enum start_move move = MOVE_RESTART; /* without an answer: it works in both directions */
+    enum start_move move = MOVE_RESTART_WITH_LESS; /* without an answer */
     size_t count = 0;
     struct err ignored;
 
@@ -108,6 +119,12 @@ static void start_advise_move(const struct job *job)
     if (move == MOVE_RESTART) {
         log_warning(NO_EFFECT ". Starting over %s. To start over there, stop the job and run: %s",
                     start_restart_cost(job), advice_command("restart-from-beginning").text);
+    } else if (move == MOVE_RESTART_WITH_LESS) {
+        log_warning(
+            NO_EFFECT
+            ". The job goes on where it was. restart-from-beginning would move it, but that %s. "
+            "Records that are older, or that Kafka has deleted, wouldn't be read again",
+            start_restart_cost(job));
     } else if (move == MOVE_SKIP) {
         const struct advice skip = config->start == CONFIG_START_LATEST
                                        ? advice_command("skip --to-end --reason input.start")

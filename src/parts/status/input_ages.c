@@ -126,7 +126,7 @@ static void ages_take_answers(struct input_ages *ages, int64_t now_ms)
             if (record->answer == FIRST_RECORD_FOUND) {
                 age_found(age, record->timestamp_ms);
             } else if (record->answer == FIRST_RECORD_NONE) {
-                age_found_none(age, record->end_offset);
+                age_found_none(age, record->found_offset);
             } else {
                 age_failed(age, now_ms);
             }

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { OTHERS_ASK_MS = 500, OTHERS_WAIT_MS = 3000, RECORDS_WAIT_MS = 5000 };
+enum { OTHERS_ASK_MS = 500, OTHERS_WAIT_MS = 3000, RECORDS_WAIT_MS = 60000 };
 
 int64_t until_end_goal(const struct planner *planner, const char *topic, int32_t partition)
 {
@@ -38,45 +38,6 @@ static void until_end_note_lag(struct planner *planner)
     }
     ledger_note_ends(planner->runtime->ledger, &topics->inputs,
                      clock_now_ms(&planner->runtime->clock));
-}
-
-/* The broker's search by time also finds transaction markers, which have the time of their commit.
- * Records that a mirror has written are older. Looks at the record after `at_time`, in the first
- * FIRST_RECORDS_MAX partitions that have one. The goals are still the end offsets. */
-static void until_end_warn_of_markers(struct planner *planner, const struct listed_offset *at_time)
-{
-    const struct patience patience = loop_patience(&planner->runtime->loop, RECORDS_WAIT_MS);
-    struct first_record records[FIRST_RECORDS_MAX];
-    struct first_records *consumer;
-    size_t count = 0;
-    struct wait wait;
-    struct err ignored;
-
-    for (size_t i = 0; i < planner->goal_count && count < FIRST_RECORDS_MAX; i++) {
-        if (at_time[i].offset < planner->goals[i].offset) {
-            records[count++] = (struct first_record){.topic = at_time[i].topic,
-                                                     .partition = at_time[i].partition,
-                                                     .offset = at_time[i].offset};
-        }
-    }
-    if (count == 0 || !first_records_new(planner->runtime->config, &consumer, &ignored)) {
-        return;
-    }
-    wait_init(&wait, &patience);
-    first_records_ask(consumer, records, count);
-    while (first_records_wait(consumer, WAIT_STEP_MS) > 0 && wait_check(&wait, &ignored)) {
-    }
-    first_records_free(consumer);
-    for (size_t i = 0; i < count; i++) {
-        if (records[i].answer == FIRST_RECORD_FOUND && records[i].timestamp_ms < at_time->time_ms) {
-            log_warning(
-                "--end-time is at offset %" PRId64 " of '%s'[%" PRId32 "], where a transaction "
-                "has ended after that time. Older records follow, and this run leaves them out. "
-                "A run with --until-end delivers them, and all later ones",
-                records[i].offset, records[i].topic, records[i].partition);
-            return;
-        }
-    }
 }
 
 /* Lowers each goal to the offset in `at_time`. If the run can't end at that time, a warning names
@@ -116,6 +77,7 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
 static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct err *err)
 {
     struct runtime *runtime = planner->runtime;
+    const struct patience patience = loop_patience(&runtime->loop, RECORDS_WAIT_MS);
     const size_t count = end_time_ms < 0 ? 0 : planner->goal_count;
     struct listed_offset *at_time = mem_array(count, sizeof(*at_time));
     bool ok;
@@ -129,12 +91,12 @@ static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct e
         at_time[i].time_ms = end_time_ms;
     }
     ok = (count == 0 ||
-          runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_AT_TIME, at_time, count, err)) &&
+          (runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_AT_TIME, at_time, count, err) &&
+           first_records_pass_older(runtime->config, at_time, count, &patience, err))) &&
          runtime_list_offsets(runtime, SIDE_INPUTS, plan_ends_kind(planner), planner->goals,
                               planner->goal_count, err);
     if (ok && count > 0) {
         until_end_note_lag(planner);
-        until_end_warn_of_markers(planner, at_time);
         until_end_lower_goals(planner, at_time);
     }
     free(at_time);

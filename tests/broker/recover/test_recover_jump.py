@@ -152,6 +152,7 @@ def test_a_rewind_that_points_forwards_prints_only_the_jump(new_case, sql, code)
         run_printed(answer.text + answer.complaint, "--yes")
     assert story.skipped() == [(1, 3), (3, 5)]
     assert "oncesink-recover skip" not in repr(recover("rewind", story.file, *story.to(0)[:2]))
+    assert "twice" in refused("skip", story.file, *story.to(1)[:2], *story.to(2), code=64)
 
 
 def test_replay_leaves_the_skipped_records_out_and_rewind_reads_them(new_case, topics):
@@ -169,6 +170,17 @@ def test_replay_leaves_the_skipped_records_out_and_rewind_reads_them(new_case, t
     assert "offsets 3 to 3, which were skipped: flood" in story.do("rewind", *story.to(3)[:2]).text
     assert story.delivered() == [0, 4, 3, 4, 5]
     assert story.skipped() == [(1, 3)]
+
+
+def test_translate_names_the_skipped_records_that_a_group_has_not_read(new_case, topics):
+    story = Story(new_case)
+    story.add(4)
+    assert "is in the future" in recover("skip", story.file, "--to-time=2999-01-01T00:00:00Z", "--reason=typo").text
+    story.do("skip", *story.to(4))
+    story.run()
+    group = f"{story.case.name}-readers"
+    topics("alter_group", group=group, offsets={f"{story.case.name}-in": {0: 0}})
+    assert "offsets 1 to 3, which were skipped: flood" in recover("translate", story.file, "--group", group).text
 
 
 def test_a_target_must_be_ahead_and_within_the_stable_log(new_case, topics):

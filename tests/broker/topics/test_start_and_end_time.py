@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from recover import recover
 from service import BUILD
 from shared_sql import POD
 
@@ -102,17 +103,17 @@ def test_a_run_waits_neither_for_an_open_transaction_nor_for_the_future(hourly, 
     assert job.hours() == [0, 1]
 
 
-def test_a_commit_marker_that_ends_a_partition_early_gives_a_warning(hourly):
-    """A limit that the manual names: the broker's search by time also finds markers."""
-    job = hourly("transactional", range(4))
+def test_a_commit_marker_ends_neither_a_run_nor_a_jump(hourly):
+    """The broker's search by time also finds markers, and a mirror's are younger than its records."""
+    job = hourly("transactional", range(8))
     job.service.settings["batch.max.records"] = 2
     run(job)
-    assert job.hours() == [0, 1, 2, 3]
+    assert job.hours() == list(range(8))
     job.service.settings.update({"job.name": f"{job.name}-2", "ledger.path": job.service.folder / "second.db",
                                  "input.topics": f"{job.name}-out", "output.topic": f"{job.name}-copy"})
-    assert "reached the end: 2 records" in run(job, end=at(3))
-    assert "Older records follow" in job.service.log()
-    assert "reached the end: 2 records" in run(job)
+    assert "reached the end: 3 records" in run(job, end=at(3))
+    assert recover("skip", job.service.file, "--to-time", at(6), "--reason", "old", "--yes").code == 0
+    assert "reached the end: 2 records" in run(job, end=at(9))
 
 
 @pytest.mark.parametrize(("kind", "cost", "hours"), [("ledger", "empties the tables", [1, 2, 3]),
@@ -136,6 +137,16 @@ def test_a_later_start_names_the_command_that_skips(hourly, start, hours):
     follow(job, warning)
     assert not re.search(CHANGED, run(job, start))
     assert job.hours() == hours
+
+
+def test_no_command_is_advised_that_would_lose_rows(hourly, topics):
+    job = hourly("ledger", range(5))
+    run(job, at(1))
+    topics("delete_records", before={job.topic: {0: 2}})
+    for start in at(3), "earliest":
+        warning, = re.findall(CHANGED, run(job, start))
+        assert "wouldn't be read again" in warning and "oncesink-recover" not in warning
+    assert "doesn't get their rows back" in recover("restart-from-beginning", job.service.file).text
 
 
 def test_a_changed_start_of_a_shared_job_names_the_manual(hourly):
