@@ -65,11 +65,11 @@ RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs 
 
 # Quotes that fit several warnings, and how many: a new warning can't hide behind an old quote.
 SHARED = {
-    "isn't there": 2, "waiting for it for": 2, "a transaction is open": 2, "set aside": 5,
+    "isn't there": 2, "waiting for it for": 2, "a transaction is open": 3, "set aside": 5,
     "nothing came": 2, "take each other's place": 2, "may differ from its source now": 2,
     "became the default": 3, "gets Debezium's placeholder": 2, "a recovery would then stop": 2,
     "both read the records between": 2, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
-    "with a new producer": 2, "the service manager": 3, "has no effect": 4, "should be below": 2,
+    "with a new producer": 2, "the service manager": 3, "has no effect": 5, "should be below": 2,
     "the first batch of this new ledger": 2,
 }
 
