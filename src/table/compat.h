@@ -89,13 +89,15 @@ static inline bool compat_may_share(const struct table_def *def)
 
 /* In a partitioned copy, release 0.4 found a row by the whole primary key, and 0.5 by the record's
  * key alone. A job keeps its rule for all its tables. The ledger and oncesink_job have it as one of
- * these words. It is unknown if one of the two releases has shared the job, and no ledger is
- * left. */
+ * these words. Nothing tells the rule if one of the two releases has shared the job, and no ledger
+ * is left. It is undecided then, and the job stops for the setting. But release 0.6 went on by the
+ * primary key, and so does a job for which it has written: that one's rule is unknown. */
 static inline const char *compat_partitioned_word(enum partitioned_key key)
 {
     static const char *const WORDS[] = {[PARTITIONED_KEY_AUTO] = "",
                                         [PARTITIONED_KEY_RECORD] = "record",
                                         [PARTITIONED_KEY_PRIMARY] = "primary",
+                                        [PARTITIONED_KEY_UNDECIDED] = "undecided",
                                         [PARTITIONED_KEY_UNKNOWN] = "unknown"};
 
     return WORDS[key];

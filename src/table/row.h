@@ -120,4 +120,7 @@ void row_warn_of_null(const struct table_def *def, struct column *column);
 /* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */
 void row_warn_of_no_row(struct table_def *def);
 
+/* Warns, once for the table, that a truncate has left rows of that other topic. */
+void row_warn_of_spared(struct table_def *def, const char *topic);
+
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/advice.h"
 #include "base/log.h"
+#include "base/text.h"
 
 #include <yyjson.h>
 
@@ -88,7 +89,8 @@ static bool builder_key_has(const struct row_builder *builder, size_t column)
 }
 
 /* Without the setting, the log says once which key the job takes. If the job's rule is unknown,
- * that is the primary key: it may leave an old row, but it never overwrites another one. */
+ * that is the primary key: it may leave an old row, but it never overwrites another one. If the
+ * rule is undecided, output_table_store sees WARN_OF_PARTITIONED, and stops the job. */
 static bool builder_takes_record_key(const struct row_builder *builder)
 {
     enum partitioned_key setting = builder->source->settings->partitioned_key;
@@ -112,7 +114,7 @@ static bool builder_takes_record_key(const struct row_builder *builder)
             "%s: the whole primary key identifies a row, as in release 0.4. If no two rows of the "
             "source share a record's key, you may set output.table.partitioned.key = record",
             table);
-    } else {
+    } else if (rule == PARTITIONED_KEY_UNKNOWN) {
         copy_warning_add(builder->def->warnings, COPY_WRONG_KEY,
                          "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
                          "table. The whole primary key identifies a row, as in 0.4, so updates and "
@@ -245,6 +247,18 @@ bool row_builder_may_hide_key_change(const struct row_builder *builder)
     /* A column that the records' key lacks has its own warning. */
     return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
            !was_warned(builder->def->warned, WARN_OF_OLD_KEY) && change_is_from_postgres(change);
+}
+
+void row_warn_of_spared(struct table_def *def, const char *topic)
+{
+    char shown[TEXT_SHOWN_SIZE];
+
+    if (warn_once(&def->warned, WARN_OF_SPARED)) {
+        log_warning("%s: a truncate has left the rows of other topics, such as '%s'. If that is "
+                    "an earlier topic of the same source table, delete the rows that have it in "
+                    "kafka_topic. See oncesink-events(7), Several sources in one table",
+                    def->name, text_shown(topic, shown));
+    }
 }
 
 void row_warn_of_no_row(struct table_def *def)

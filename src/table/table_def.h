@@ -203,6 +203,7 @@ enum warning {
     WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
     WARN_OF_DUPLICATES,  /* … or events, in a table without a key */
     WARN_OF_PARTITIONED, /* no setting says which key finds a partitioned table's rows */
+    WARN_OF_SPARED,      /* a truncate has left the rows of another topic */
     WARN_OF_BASE,        /* the job fills both this partition and its parent table */
     WARN_OF_GUESS,       /* a type that may be guessed changes a value */
     WARN_OF_RETRY,       /* the topic no longer has a retried event */
