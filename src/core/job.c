@@ -28,6 +28,7 @@
 #include "core/topics_outputs.h"
 #include "kafka/client.h"
 #include "kafka/membership.h"
+#include "ledger/ledger_cache.h"
 #include "parts/codec/codec.h"
 #include "parts/database/database.h"
 #include "parts/members/members.h"
@@ -380,6 +381,7 @@ static bool conclude(struct job *job, bool ok, struct err *err)
         members_release(job);
         members_leave(job);
         note_end(job, EVENT_STOP, "stopped");
+        ledger_checkpoint_last(job->runtime.ledger);
         return true;
     }
     if (err->kind == ERR_FORCED && job->topics.keeper->shares_inputs) {

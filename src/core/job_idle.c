@@ -5,6 +5,7 @@
 #include "core/keeper.h"
 #include "core/plan_ends.h"
 #include "core/late_writes.h"
+#include "ledger/ledger_cache.h"
 #include "parts/database/database.h"
 #include "parts/members/members.h"
 #include "parts/until_end/until_end.h"
@@ -16,7 +17,6 @@ enum {
     REST_STEP_MS = 1000,  /* with nothing under way only signals and ticks are waited for */
     REST_AFTER_MS = 1000, /* since the last batch */
     BUSY_IDLE_MS = 20,    /* interval 0: how soon to look again when there was nothing */
-    BACKLOG_WAL_BYTES = 512 * 1024 * 1024,
 };
 
 /* Gives free memory and disk space back to the system once no batch has come for a while. */
@@ -41,7 +41,7 @@ bool job_keep_ledger_small(struct job *job, struct err *err)
     struct err trouble;
 
     /* Large batches write the same pages again and again. A later checkpoint copies each once. */
-    if (!job->has_large_batches || ledger_wal_bytes(job->runtime.ledger) >= BACKLOG_WAL_BYTES) {
+    if (!job->has_large_batches || !ledger_wal_may_grow(job->runtime.ledger)) {
         ledger_checkpoint_wal(job->runtime.ledger);
     }
     if (ledger_prune(job->runtime.ledger, job->runtime.config->ledger_keep_batches, &trouble) ||

@@ -16,17 +16,23 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "ledger/ledger_cache.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 enum {
     TIDY_BYTES = 8 * 1024 * 1024, /* below journal_size_limit, so that the WAL keeps its size */
     WAL_KEPT_BYTES = 16 * 1024 * 1024, /* journal_size_limit, which ledger_schema.c sets */
     WAL_LARGE_BYTES = 256 * 1024 * 1024,
+    WAL_BACKLOG_BYTES = 512 * 1024 * 1024,
+    WAL_FREE_FACTOR = 8, /* the next batch, the file and other programs need room, too */
+    LAST_TRIES = 10,
+    LAST_PAUSE_MS = 50,
     CHUNK_BYTES = 64 * 1024, /* the file grows by so much at once */
     HELD_UP_MS = 1000,       /* a copy that readers have held up is tried again after this time */
 };
@@ -83,6 +89,15 @@ int64_t ledger_wal_bytes(const struct ledger *ledger)
 
     free(path);
     return bytes;
+}
+
+bool ledger_wal_may_grow(const struct ledger *ledger)
+{
+    const int64_t bytes = ledger_wal_bytes(ledger);
+    struct statvfs disk;
+
+    return bytes < WAL_BACKLOG_BYTES && statvfs(ledger->real_path, &disk) == 0 &&
+           (uint64_t)bytes * WAL_FREE_FACTOR < (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
 void ledger_tell_reader(struct ledger *ledger, char text[LEDGER_READER_SIZE])
@@ -178,6 +193,20 @@ void ledger_checkpoint_wal(struct ledger *ledger)
     }
     ledger_empty_wal(ledger);
     say_when_large(ledger);
+}
+
+void ledger_checkpoint_last(struct ledger *ledger)
+{
+    for (int tries = 0; tries < LAST_TRIES; tries++) {
+        if (ledger_empty_wal(ledger)) {
+            return;
+        }
+        sqlite3_sleep(LAST_PAUSE_MS); /* a short query is no reason to warn */
+    }
+    log_warning(
+        "ledger %s: its newest changes are only in the -wal file beside it, as when another "
+        "program has a transaction open. Close that program before you copy or move the file",
+        ledger->path);
 }
 
 /* SQLITE_CHECKPOINT_TRUNCATE would need no commit. But when another program has the write lock, it

@@ -18,12 +18,12 @@ SIZE = "2m"
 
 
 class SmallDisk:
-    def __init__(self, service):
+    def __init__(self, service, size=SIZE):
         self.service, self.folder = service, service.folder / "disk"
         self.folder.mkdir()
         service.settings["ledger.path"] = f"{self.folder}/ledger.db"
         self.under = ("unshare", "--mount", "--map-root-user", "sh", "-c",
-                      f'mount -t tmpfs -o size={SIZE} tmpfs "{self.folder}" && exec "$@"', "sh")
+                      f'mount -t tmpfs -o size={size} tmpfs "{self.folder}" && exec "$@"', "sh")
 
     @property
     def _filler(self):

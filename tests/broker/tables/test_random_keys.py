@@ -8,6 +8,7 @@ import sqlite3
 import pytest
 
 from service import wait_until
+from small_disk import SmallDisk
 
 MEMORY = 4 * 1024 * 1024
 WAL_KEPT = 16 * 1024 * 1024
@@ -55,6 +56,18 @@ def test_large_batches_leave_the_rows_of_single_records_through_kills(new_case):
     assert sorted(written) == sorted(rows.items())
     assert sum(one < other for one, other in zip(written, written[1:])) > 0.8 * len(written)    # by chance: a half
     assert case.read("error") == [("refused", '{"n": -1}')] * len(refused)
+
+
+def test_the_wal_of_a_backlog_leaves_room_on_a_small_disk(new_case):
+    """The table takes 24 MiB. A full disk only repeats a batch, so the disk itself is watched."""
+    case = backlog(new_case, [(random_key(n), n) for n in range(4 * ROWS)])
+    disk = SmallDisk(case.service, "64m")
+    case.service.start("--until-end", under=disk.under)
+    folder = os.open(f"/proc/{case.service.pid}/root{disk.folder}", os.O_RDONLY)
+    free = []
+    wait_until(lambda: free.append(os.statvfs(folder).f_bavail) or not case.service.running())
+    os.close(folder)
+    assert case.service.wait() == 0 and min(free) > 1000, case.service.log_tail()
 
 
 def test_the_wal_shrinks_when_the_job_is_idle(new_case):
