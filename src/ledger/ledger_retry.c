@@ -42,6 +42,13 @@ bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out, struct
     return ledger_ask(ledger, batch_out, err, "SELECT unsure_until FROM oncesink_database");
 }
 
+bool ledger_retry_count_waiting(struct ledger *ledger, int64_t *count_out, struct err *err)
+{
+    return ledger_ask(ledger, count_out, err,
+                      "SELECT (SELECT count(*) FROM oncesink_set_aside WHERE retry IS NULL) + "
+                      "(SELECT count(*) FROM oncesink_refused_row WHERE retry IS NULL)");
+}
+
 bool ledger_retry_count_unsent(struct ledger *ledger, int64_t after_batch, int64_t *count_out,
                                struct err *err)
 {

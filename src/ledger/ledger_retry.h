@@ -29,6 +29,10 @@ MUST_CHECK bool ledger_retry_want(struct ledger *ledger, const struct ledger_rec
 MUST_CHECK bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out,
                                           struct err *err);
 
+/* Counts the records and rows that are set aside, and that nobody has asked to retry. */
+MUST_CHECK bool ledger_retry_count_waiting(struct ledger *ledger, int64_t *count_out,
+                                           struct err *err);
+
 /* Counts the records and rows that the batches after this one have set aside without a dead letter,
  * and that still wait. */
 MUST_CHECK bool ledger_retry_count_unsent(struct ledger *ledger, int64_t after_batch,

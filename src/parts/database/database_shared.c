@@ -543,5 +543,10 @@ bool database_is_at_end(struct database *database)
             database, shared_offsets_find(&found, goal->topic, goal->partition), goal->offset);
     }
     shared_offsets_deinit(&found);
+    if (is_at_end) { /* the run's last line tells how many entries wait now */
+        database->count_ms = 0;
+        database->waiting = -1;
+        poll_count(database, &ignored);
+    }
     return is_at_end;
 }

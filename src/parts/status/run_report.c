@@ -6,13 +6,17 @@
 #include "base/text.h"
 #include "config/config_time.h"
 #include "core/keeper.h"
+#include "ledger/ledger_retry.h"
+#include "parts/database/database.h"
 #include "parts/status/status_internal.h"
 #include "parts/until_end/until_end.h"
+#include "sql/filled_tables.h"
 #include "table/target.h"
 
 #include <stdlib.h>
 
 enum { SHOW_MS = 250, LOG_MS = 10000 };
+enum { COUNTED_ROWS_MAX = 100000 }; /* a short run must not read all of a large table */
 
 /* −1 = the ledger can't be read. */
 static int64_t count_set_aside(struct job *job)
@@ -74,7 +78,30 @@ void run_report_step(struct job *job, int64_t acknowledged)
     free(text);
 }
 
-/* The sqlite3 command for the first of output.table's tables that the ledger has. */
+int64_t run_report_waiting(const struct job *job)
+{
+    char number[NUMBER_SIZE];
+    int64_t waiting = 0;
+    struct err ignored;
+
+    if (job->pipeline == NULL) {
+        return 0; /* a mirror can't retry */
+    }
+    if (job->topics.keeper->shares_inputs) {
+        waiting = job->database != NULL ? database_waiting(job->database) : 0;
+    } else if (!ledger_retry_count_waiting(job->runtime.ledger, &waiting, &ignored)) {
+        return 0;
+    }
+    if (waiting > 0) {
+        log_warning("dead letters that wait: %s. No run reads them again by itself. To see why "
+                    "they failed, and retry them: %s",
+                    text_number(waiting, number), advice_command("retry").text);
+    }
+    return waiting;
+}
+
+/* The sqlite3 command for the first of output.table's tables that the ledger has. Its rows follow
+ * as a comment, so that a shell still takes the rest of the line. */
 static void advise_query(const struct job *job, struct buffer *line)
 {
     const struct targets *targets =
@@ -85,8 +112,16 @@ static void advise_query(const struct job *job, struct buffer *line)
             char *path = advice_path(job->runtime.config->ledger_path);
             char *query = mem_print("SELECT * FROM %s LIMIT 10", targets->items[i]->sql_name);
             char *word = text_shell_word(query);
+            char number[NUMBER_SIZE];
+            struct err ignored;
+            int64_t rows = 0;
 
-            strbuf_add(line, ". To look inside: sqlite3 -box %s %s", path, word);
+            strbuf_add(line, ". To look inside: sqlite3 -box %s %s #", path, word);
+            if (filled_tables_count_rows(job->runtime.ledger, targets->items[i]->name,
+                                         COUNTED_ROWS_MAX, &rows, &ignored)) {
+                strbuf_add(line, " rows in this table: %s%s", text_number(rows, number),
+                           rows == COUNTED_ROWS_MAX ? " or more" : "");
+            }
             free(word);
             free(query);
             free(path);
@@ -118,13 +153,21 @@ void run_report_end(struct job *job, bool ok, struct err *err)
     }
     text = run_progress_last_text(&progress);
     if (ok) {
+        const int64_t waiting = run_report_waiting(job);
         char end[CONFIG_TIME_SIZE];
+        char number[NUMBER_SIZE];
 
         if (job->options->end_time_ms >= 0) {
             strbuf_add(&line, "; the end time was %s",
                        config_time_text(job->options->end_time_ms, end));
         }
         advise_query(job, &line);
+        if (job->database != NULL && status->run.rows > 0) {
+            strbuf_add(&line, "; row changes: %s", text_number(status->run.rows, number));
+        }
+        if (waiting > 0) {
+            strbuf_add(&line, "; waiting dead letters: %s", text_number(waiting, number));
+        }
         log_notice("%s%s", text, strbuf_text(&line));
     } else {
         const struct err forced = *err;

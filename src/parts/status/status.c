@@ -365,6 +365,8 @@ void status_started(struct job *job)
     job->status->started = true;
     if (job->planner.until_end) {
         run_report_begin(job);
+    } else {
+        run_report_waiting(job);
     }
     job->status->turned_ms = clock_monotonic_ms();
     tell_state(job);
@@ -434,6 +436,7 @@ void status_settled(struct job *job, const struct ledger_settlement *row)
     batch_log_settled(&job->status->log, &job->active, row, clock_now_ms(&job->runtime.clock));
     warn_of_pace(job, row);
     job->status->run.settled.records += row->records;
+    job->status->run.rows += job->active.plan.sql.rows_changed;
     job->status->run.settled.offsets += batch_planned(&job->active.plan);
     job->status->due = true;
     status_turn(job);

@@ -32,6 +32,7 @@ struct standstill {
 struct run_report {
     struct run_progress settled; /* records and offsets */
     int64_t set_aside_before;    /* the ledger's total; −1 = unknown */
+    int64_t rows;                /* that its batches have changed, or sent to PostgreSQL */
     int64_t began_ms, shown_ms, logged_ms;
 };
 
@@ -84,6 +85,10 @@ void run_report_begin(struct job *job);
 
 /* Shows or logs the progress, if that is due. `acknowledged`: records of the batch under way. */
 void run_report_step(struct job *job, int64_t acknowledged);
+
+/* Warns if dead letters wait for a retry, and returns how many. A run calls it at its end, and a
+ * service at its start. */
+int64_t run_report_waiting(const struct job *job);
 
 /* As status_ended. */
 void run_report_end(struct job *job, bool ok, struct err *err);

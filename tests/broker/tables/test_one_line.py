@@ -108,6 +108,33 @@ def test_one_line_makes_a_table_and_then_fetches_what_is_new(reader):
     assert reader.ids() == list(range(23))
 
 
+def test_each_run_tells_the_rows_and_the_dead_letters_that_wait(reader):
+    reader.send(2)
+    reader.run()
+    reader.paste(f"""sqlite3 '{reader.folder}/{reader.name}.db' 'ALTER TABLE "{reader.name}" ADD size INTEGER'""")
+    reader.send(1, size="large")
+    for _ in range(2):
+        assert reader.run().endswith("# rows in this table: 2; waiting dead letters: 1")
+    reader.paste(re.search("and retry them: ([^\r]*)", reader.shown)[1] + " --yes")
+    assert reader.run("-Xoutput.table.exclude=size").endswith("# rows in this table: 3")
+    assert "dead letters" not in reader.shown
+
+
+def test_the_file_alone_has_all_rows_though_another_program_has_it_open(reader):
+    ledger = reader.folder / f"{reader.name}.db"
+    reader.send(2)
+    reader.run()
+    with contextlib.closing(sqlite3.connect(ledger)) as other:
+        other.executescript("SELECT * FROM totals")
+        reader.send(3)
+        reader.run()
+        subprocess.check_call(["cp", ledger, reader.folder / "copy.db"])    # our own close() would end the locks
+        assert reader.ids(file="copy.db") == list(range(5)) and "-wal file" not in reader.shown
+        other.executescript("BEGIN; SELECT * FROM totals")
+        reader.run()
+        assert "only in the -wal file" in reader.shown
+
+
 def test_after_the_file_was_deleted_the_printed_command_lets_the_line_work(reader):
     reader.send(20)
     reader.run()
