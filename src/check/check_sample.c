@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "kafka/client.h"
 #include "parts/stage/batch_load.h"
+#include "table/append.h"
 #include "table/near_miss.h"
 
 enum { SAMPLE_MS = 5000, POLL_MS = 100, TABLE_RECORDS = 100 };
@@ -124,7 +125,8 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
             if (missing != NULL) {
                 row_refuse(&refused, missing, "missing");
             }
-            agrees = map == NULL || field_map_check_record(map, &change, &err);
+            agrees = append_check_format(check->config, &change, &err) &&
+                     (map == NULL || field_map_check_record(map, &change, &err));
         }
         change_deinit(&change);
     }

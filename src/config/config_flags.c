@@ -46,6 +46,12 @@ bool config_flags_read(struct config *config, const char *path, const struct con
             ok = config_set(config, all[i].name, all[i].value, all[i].flag, err);
         }
     }
+    if (ok && flags->append && path == NULL) {
+        strbuf_add(&words, " --append");
+        ok = config_set_as_file(config, "output.table.rules", "append", "--append", err);
+    } else if (ok && flags->append) {
+        ok = config_set(config, "output.table.rules", "append", "--append", err);
+    }
     config->flags = path == NULL ? strbuf_take(&words) : NULL;
     return ok;
 }

@@ -12,6 +12,7 @@
 /* Borrowed from argv; NULL = not given. */
 struct config_flags {
     const char *brokers, *topics, *table;
+    bool append; /* short for output.table.rules = append */
 };
 
 /* For a command line without a file: what it lacks, as a question. NULL = nothing. */

@@ -93,10 +93,41 @@ static bool check_deletes(const struct config *config, struct err *err)
                    config_row_origin(config, "output.table.upsert"), other);
 }
 
+static bool check_rules(const struct config *config, struct err *err)
+{
+    const struct table_settings *table = &config->table;
+    const char *other = NULL;
+
+    if (table->rules != TABLE_RULES_APPEND) {
+        return true;
+    }
+    if (table->key == TABLE_KEY_KEY || table->key == TABLE_KEY_VALUE) {
+        other = "output.table.key";
+    } else if (table->key_fields != NULL) {
+        other = "output.table.key.fields";
+    } else if (table->upsert != TABLE_UPSERT_REPLACE) {
+        other = "output.table.upsert";
+    } else if (table->deletes != TABLE_DELETES_APPLY) {
+        other = "output.table.deletes";
+    } else if (table->version != NULL) {
+        other = "output.table.version";
+    } else if (config->source_database != NULL) {
+        other = "source.database";
+    }
+    return other == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s: %s can't go with output.table.rules = append, which makes a new row of "
+                   "each record. Leave one of them out",
+                   config_row_origin(config, other), other);
+}
+
 bool config_mapping_check(const struct config *config, struct err *err)
 {
     const struct table_settings *table = &config->table;
 
+    if (!check_rules(config, err)) {
+        return false;
+    }
     if (table->key_fields != NULL && table->key != TABLE_KEY_KEY && table->key != TABLE_KEY_VALUE) {
         return err_set(err, ERR_SETTINGS, 0,
                        "%s: output.table.key.fields needs output.table.key = key or value, which "

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "change/change_order.h"
 #include "config/config_list.h"
+#include "table/append.h"
 #include "table/compat.h"
 #include "table/later_events.h"
 #include "table/near_miss.h"
@@ -117,6 +118,11 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
         (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
         table_run->needs_ddl = target->needs_ddl = true;
     }
+    if (target->def->is_appended && settings->create_columns &&
+        (target->def->parts[FROM_KEY] == NULL || !table_def_keeps_value(target->def))) {
+        (void)ddl_add_record_columns(&target->ddl, target->def, target->def->dialect);
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
     if (!settings->create_columns || !compat_opens_envelopes(target->def)) {
         return;
     }
@@ -149,6 +155,9 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
         return table_run_set_aside(
             table_run, record,
             "key: begins like a schema registry's id or a binary number: set key.format", err);
+    }
+    if (!append_check_format(config, change, err)) {
+        return false;
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
     if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {

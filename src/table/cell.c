@@ -405,7 +405,7 @@ const char *cell_fill_text(struct cell *cell, const struct table_def *def,
     return cell_check(cell, def, column, in_key);
 }
 
-static void cell_take_scalar(struct cell *cell, yyjson_val *json)
+void cell_take_scalar(struct cell *cell, yyjson_val *json)
 {
     if (yyjson_is_bool(json)) {
         const char *word = yyjson_is_true(json) ? "true" : "false";

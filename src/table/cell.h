@@ -72,6 +72,9 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
 const char *cell_fill_text(struct cell *cell, const struct table_def *def,
                            const struct column *column, bool in_key, struct bytes text);
 
+/* Fills the cell with a string, a number or a boolean as it is, without a check. */
+void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
+
 /* The field `name` has found the column. Warns if a field of another name has found it, too. */
 void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
 

@@ -1,5 +1,6 @@
 #include "table/ddl.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "table/cell.h"
@@ -85,10 +86,25 @@ static void column_learn_extension(struct ddl_column *column, const struct chang
     }
 }
 
+/* With output.table.rules = append, a column of numbers takes any number. A stray string among
+ * them goes to kafka_raw. */
+static void column_guess(struct ddl_column *column, enum field_kind kind, bool is_appended)
+{
+    bool has_number = column->kind == FIELD_DECIMAL || kind == FIELD_DECIMAL || kind == FIELD_INT64;
+
+    column->is_guessed = true;
+    column->is_mixed |= is_appended || (kind != FIELD_TEXT && kind != FIELD_ANY);
+    column->kind = kind_of_both(column->kind, kind);
+    if (is_appended && has_number && column->kind != FIELD_STRUCT) {
+        column->kind = FIELD_DECIMAL;
+    }
+}
+
 /* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
  * first wins, as it would if its record were in an earlier batch, unless the later type is
  * wider. */
-static void column_learn(struct ddl_column *column, const struct change *change, struct field field)
+static void column_learn(const struct ddl *ddl, struct ddl_column *column,
+                         const struct change *change, struct field field)
 {
     const struct field_type *item =
         field.type != NULL && field.type->kind == FIELD_LIST ? field_type_item(field.type) : NULL;
@@ -98,8 +114,7 @@ static void column_learn(struct ddl_column *column, const struct change *change,
 
     if (field.type == NULL || field.type->kind == FIELD_ANY) {
         if (column->kind == FIELD_ANY || column->is_guessed) {
-            column->kind = kind_of_both(column->kind, kind_of_value(field.json));
-            column->is_guessed = true;
+            column_guess(column, kind_of_value(field.json), ddl->is_appended);
         }
         return;
     }
@@ -129,17 +144,19 @@ static bool name_is_allowed(const struct dialect *dialect, const char *text, siz
     return size > 0 && text_valid(text, size) == size;
 }
 
-/* The name of the field's column; "" if the field's name has a zero byte. */
-static const char *name_of_column(struct field_map *map, yyjson_val *name)
+/* The name of the field's column; "" if the field's name has a zero byte. With output.table.rules =
+ * append also for a name such as kafka_deleted, whose column would change what the table gets. */
+static const char *name_of_column(struct field_map *map, yyjson_val *name, bool is_appended)
 {
     const char *text = change_json_name(name);
 
-    return strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
+    text = strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
+    return is_appended && column_source_of(text) != FROM_FIELD ? "" : text;
 }
 
 bool ddl_may_add(const struct table_def *def, yyjson_val *name)
 {
-    const char *text = name_of_column(def->map, name);
+    const char *text = name_of_column(def->map, name, def->is_appended);
 
     return def->count + def->dropped_count < def->dialect->columns_max &&
            name_is_allowed(def->dialect, text, strlen(text)) &&
@@ -176,13 +193,13 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
 {
-    const char *text = name_of_column(map, name);
+    const char *text = name_of_column(map, name, ddl->is_appended);
     struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
         ddl->has_lost_types |=
             change->has_lost_types || (change->is_debezium && change->row.type == NULL);
-        column_learn(column, change,
+        column_learn(ddl, column, change,
                      (struct field){.json = yyjson_obj_iter_get_val(name),
                                     .type = field_type_member(part->type, change_json_name(name))});
     }
@@ -202,6 +219,7 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     }
     ddl->taken = def->count + def->dropped_count;
     ddl->is_for_columns = true;
+    ddl->is_appended = def->is_appended;
     column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
     return column != NULL && column->kind != FIELD_ANY;
 }
@@ -223,6 +241,44 @@ bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct 
                                       .default_expr = is_text ? "'false'" : "false"};
     }
     return column != NULL;
+}
+
+/* The timestamp stays a number: a producer may send one that no timestamptz takes. In SQLite, bytes
+ * get ANY as a guess does, so that UTF-8 can be a text. */
+bool ddl_add_record_columns(struct ddl *ddl, const struct table_def *def,
+                            const struct dialect *dialect)
+{
+    static const struct {
+        const char *name;
+        enum column_source source;
+        enum field_kind kind;
+    } COLUMNS[] = {
+        {"kafka_topic", FROM_TOPIC, FIELD_TEXT},
+        {"kafka_partition", FROM_PARTITION, FIELD_INT32},
+        {"kafka_offset", FROM_OFFSET, FIELD_INT64},
+        {"kafka_timestamp", FROM_TIMESTAMP, FIELD_INT64},
+        {"kafka_key", FROM_KEY, FIELD_BYTES},
+        {"kafka_raw", FROM_RAW, FIELD_BYTES},
+    };
+
+    ddl->taken = def == NULL ? 0 : def->count + def->dropped_count;
+    ddl->is_for_columns = def != NULL;
+    ddl->is_appended = true;
+    for (size_t i = 0; i < COUNT(COLUMNS); i++) {
+        const char *name = COLUMNS[i].name;
+        struct ddl_column *column;
+
+        if (def != NULL && def->parts[COLUMNS[i].source] != NULL) {
+            continue;
+        }
+        if ((def != NULL && table_def_column(def, name, strlen(name), 0) != NULL) || /* generated */
+            (column = ddl_find(ddl, name, strlen(name), dialect)) == NULL) {
+            return false;
+        }
+        column->kind = COLUMNS[i].kind;
+        column->is_guessed = column->kind == FIELD_BYTES;
+    }
+    return true;
 }
 
 /* Finds the value for a field of output.table.key.fields. False: the record has none. */
@@ -265,7 +321,7 @@ static const char *ddl_add_key_fields(struct ddl *ddl, const struct dialect *dia
         struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
 
         if (column != NULL && key_field_find(map, change, names->items[i], &field)) {
-            column_learn(column, change, field);
+            column_learn(ddl, column, change, field);
             column->is_key = ddl->has_record = true;
         }
     }
@@ -281,6 +337,14 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     const char *missing =
         names.max > 0 && map != NULL ? ddl_add_key_fields(ddl, dialect, map, change) : NULL;
 
+    if (settings->rules == TABLE_RULES_APPEND && ddl->count == 0) {
+        (void)ddl_add_record_columns(ddl, NULL, dialect);
+    }
+    if (ddl->is_appended && change->event != NULL &&
+        (column = ddl_find(ddl, "op", strlen("op"), dialect)) != NULL &&
+        column->kind == FIELD_ANY) {
+        column_guess(column, FIELD_TEXT, true);
+    }
     if (names.max == 0 || missing != NULL) {
         return missing;
     }

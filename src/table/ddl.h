@@ -14,6 +14,7 @@ struct ddl_column {
     enum field_kind kind;
     bool is_list; /* an array of `kind` */
     bool is_guessed;
+    bool is_mixed; /* a guess that must take other values than strings, too */
     bool is_key;
     const char *default_expr; /* NULL = none */
     /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
@@ -29,6 +30,7 @@ struct ddl {
     size_t taken;        /* of the dialect's columns_max, by the table as it is */
     bool has_record;     /* the key was taken from a record already */
     bool is_for_columns; /* the table exists: ALTER TABLE */
+    bool is_appended;    /* output.table.rules = append */
     bool has_lost_types; /* a record of Debezium's came without its logical types */
 };
 
@@ -51,6 +53,11 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
  * can't have that column. */
 bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
                      const struct table_settings *settings);
+
+/* Adds the kafka_ columns of output.table.rules = append that the table lacks. `def`: NULL = the
+ * table is missing. False: it has no room for all of them. */
+bool ddl_add_record_columns(struct ddl *ddl, const struct table_def *def,
+                            const struct dialect *dialect);
 
 /* Some column's type is known. */
 bool ddl_has_columns(const struct ddl *ddl);

@@ -184,7 +184,7 @@ static char *postgres_type_for(const struct ddl_column *column)
 static char *sqlite_type_for(const struct ddl_column *column)
 {
     /* A guessed type may be wrong for later values. ANY takes all, and keeps numbers as numbers. */
-    if (column->is_guessed && !column->is_key && column->kind != FIELD_TEXT) {
+    if (column->is_guessed && !column->is_key && (column->kind != FIELD_TEXT || column->is_mixed)) {
         return mem_text("ANY");
     }
     return mem_text(column->is_list ? "TEXT" : TYPES[column->kind].sqlite);

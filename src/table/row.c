@@ -166,7 +166,7 @@ static bool make_new_row(struct row_builder *builder)
                               &builder->change->row)) {
         builder->row->key = NULL; /* PostgreSQL names the column that is missing */
     }
-    return row_builder_fill_values(builder);
+    return def->is_appended ? row_builder_fill_appended(builder) : row_builder_fill_values(builder);
 }
 
 /* True: the record is retried, and its delete can't spare the rows that are newer. */

@@ -52,6 +52,14 @@ bool row_builder_fill_before(struct row_builder *builder, struct cell *cells);
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key);
 
+/* True: the column isn't written, because it is excluded or the database generates its value. */
+bool row_builder_leaves_out(const struct row_builder *builder, size_t index);
+
+/* ---- row_append.c ---- */
+
+/* As row_builder_fill_values, for a table that `is_appended`. */
+bool row_builder_fill_appended(struct row_builder *builder);
+
 /* ---- row_stand_in.c ---- */
 
 /* True: a null for that column may stand for a large value that the change didn't touch. */

@@ -149,6 +149,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
         text = (struct bytes){.at = change->topic, .size = (int64_t)strlen(change->topic)};
         break;
     case FROM_VALUE:
+    case FROM_RAW:
         text = change_value(change);
         break;
     case FROM_KEY:
@@ -179,8 +180,7 @@ static bool row_builder_is_copy(const struct row_builder *builder)
     return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
 }
 
-/* True: the column isn't written, because it is excluded or the database generates its value. */
-static bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
+bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
 {
     const struct column *column = &builder->def->columns[index];
     enum table_key_setting setting = builder->source->settings->key;

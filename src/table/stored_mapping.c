@@ -65,6 +65,7 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     const enum table_names_setting names = stored_names(stored);
     struct buffer text = {0};
 
+    stored_add_word(&text, "output.table.rules", (int)settings->rules);
     stored_add_word(&text, "output.table.names", (int)settings->names);
     stored_add_list(&text, "output.table.rename", settings->rename);
     stored_add_list(&text, "output.table.exclude", settings->exclude);
@@ -264,6 +265,30 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     return true;
 }
 
+/* kafka_raw is special only with output.table.rules = append. A run that forgets --append would
+ * drop values from a table whose readers count on all of them. */
+static bool moves_check_rules(const struct moves *moves, struct err *err)
+{
+    const struct table_def *def = moves->def;
+    const bool was_appended = moves->old->table.rules == TABLE_RULES_APPEND;
+    const struct column *raw = table_def_column(def, "kafka_raw", strlen("kafka_raw"), 0);
+    bool is_filled = false;
+
+    if (raw == NULL || moves->old->table.rules == moves->now->table.rules) {
+        return true;
+    }
+    if (!moves->catalog->has_values(moves->catalog->arg, def, was_appended ? NULL : raw, &is_filled,
+                                    err)) {
+        return false;
+    }
+    return !is_filled ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "the job has filled %s %s --append (output.table.rules = append): start it the "
+                   "same way. Or, to change the rules, first run: ALTER TABLE %s RENAME COLUMN "
+                   "kafka_raw TO old_kafka_raw;",
+                   def->name, was_appended ? "with" : "without", def->root_name);
+}
+
 static bool moves_check_table(struct moves *moves, const struct target *old,
                               const struct target *now, struct err *err)
 {
@@ -278,6 +303,7 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
         ok = catalog->has_values(catalog->arg, old_def, NULL, &is_left, err);
     }
     moves->def = is_left ? old_def : def;
+    ok = ok && (moves->def == NULL || moves_check_rules(moves, err));
     for (size_t i = 0; ok && moves->def != NULL && i < moves->def->count; i++) {
         ok = moves_check_column(moves, &moves->def->columns[i], err);
     }
@@ -293,7 +319,10 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
     struct config old = {
         .database = targets->config->database,
         .output_table = targets->config->output_table,
-        .table = {.names = stored_names(stored),
+        .table = {.rules = strstr(stored, "output.table.rules = append\n") != NULL
+                               ? TABLE_RULES_APPEND
+                               : TABLE_RULES_DEFAULT,
+                  .names = stored_names(stored),
                   .rename = stored_value(stored, "output.table.rename = "),
                   .deleted_column = stored_value(stored, "output.table.deleted.column = ")},
     };

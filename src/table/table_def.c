@@ -30,13 +30,13 @@ static int member_word(yyjson_val *object, const char *name, const char *const *
     return 0;
 }
 
-static enum column_source column_source_of(const char *name)
+enum column_source column_source_of(const char *name)
 {
     static const char *const NAMES[COLUMN_SOURCES] = {
         [FROM_TOPIC] = "kafka_topic",     [FROM_PARTITION] = "kafka_partition",
         [FROM_OFFSET] = "kafka_offset",   [FROM_TIMESTAMP] = "kafka_timestamp",
         [FROM_KEY] = "kafka_key",         [FROM_VALUE] = "kafka_value",
-        [FROM_DELETED] = "kafka_deleted",
+        [FROM_DELETED] = "kafka_deleted", [FROM_RAW] = "kafka_raw",
     };
 
     for (enum column_source source = FROM_TOPIC; source < COLUMN_SOURCES; source++) {
@@ -74,6 +74,9 @@ static bool column_read(struct column *column, yyjson_val *json, const struct di
         .is_strict = member_is_true(json, "strict"),
         .is_literal = member_is_true(json, "literal"),
     };
+    if (column->source == FROM_RAW) {
+        column->source = FROM_FIELD; /* until append_define */
+    }
     dialect->read_type(column);
     return true;
 }

@@ -58,6 +58,7 @@ enum column_source {
     FROM_KEY,
     FROM_VALUE,
     FROM_DELETED,
+    FROM_RAW, /* only with output.table.rules = append */
     COLUMN_SOURCES,
 };
 
@@ -165,6 +166,7 @@ struct table_def {
     struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
 
+    bool is_appended; /* output.table.rules = append */
     enum table_release release;
     bool has_skipped_0_4; /* it has a release, and 0.4 hasn't gone on with it */
     bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
@@ -192,6 +194,7 @@ enum warning {
     WARN_OF_NEAR_MISS,   /* near_miss_judge has let the job go on */
     WARN_OF_ENVELOPE,    /* change events of another form are stored as rows */
     WARN_OF_POLICY,      /* row security may keep rows from deletes */
+    WARN_OF_RAW,         /* only kafka_raw gives a field back */
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
@@ -254,6 +257,15 @@ const struct column *table_def_column_alike(const struct table_def *def, const c
 
 /* NULL = it has none. */
 const struct table_key *table_def_primary(const struct table_def *def);
+
+/* A field without a column isn't lost: kafka_value or kafka_raw has it. */
+static inline bool table_def_keeps_value(const struct table_def *def)
+{
+    return def->parts[FROM_VALUE] != NULL || def->parts[FROM_RAW] != NULL;
+}
+
+/* What a column of that name gets, whatever its capitals are. */
+enum column_source column_source_of(const char *name);
 
 bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL */
 

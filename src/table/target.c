@@ -5,6 +5,7 @@
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "protocol/rows.h"
+#include "table/append.h"
 #include "table/compat.h"
 #include "table/soft_delete.h"
 #include "table/stored_mapping.h"
@@ -273,6 +274,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     }
     if (def != NULL) {
         soft_delete_define(def, &targets->config->table);
+        append_define(def, &targets->config->table);
     }
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);
@@ -336,7 +338,7 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
                        "that column of the table %s",
                        def->name);
     }
-    if (!soft_delete_check(def, settings, err)) {
+    if (!soft_delete_check(def, settings, err) || !append_check_table(def, settings, err)) {
         return false;
     }
     if (settings->version != NULL &&

@@ -99,7 +99,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
         return true;
     }
     keeps_envelope = def != NULL &&
-                     (def->parts[FROM_VALUE] != NULL ||
+                     (table_def_keeps_value(def) ||
                       table_def_column(def, form->members[0], strlen(form->members[0]), 0) != NULL);
     if (form->is_debezium && is_copy && !keeps_envelope) {
         char *why = mem_print("the job doesn't read %s. %s", form->name, form->advice);

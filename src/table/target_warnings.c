@@ -158,7 +158,7 @@ void target_warnings_row(struct target *target, const struct change *change, con
     target->warnings.records++;
     target->warnings.last_record = index + 1;
     /* With the whole value in a column, no field is lost. */
-    if (row->extra_count > 0 && !row->has_usual_fields && target->def->parts[FROM_VALUE] == NULL) {
+    if (row->extra_count > 0 && !row->has_usual_fields && !table_def_keeps_value(target->def)) {
         warnings_extras(target, change, row);
     }
 }

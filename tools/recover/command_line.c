@@ -30,6 +30,7 @@ enum {
     KEY_TO_LAST_COPIED,
     KEY_ROW,
     KEY_TABLE,
+    KEY_APPEND,
     KEY_WAIT,
     KEY_METRICS,
     KEY_STRICT,
@@ -52,6 +53,7 @@ static const struct {
       "Sets bootstrap.servers. With -t TOPICS --table NAME it needs no FILE", 0}},
     {0, {NULL, 't', "TOPICS", 0, "Sets input.topics", 0}},
     {0, {"table", KEY_TABLE, "NAME", 0, "Sets output.table", 0}},
+    {0, {"append", KEY_APPEND, NULL, 0, "Sets output.table.rules = append", 0}},
     {TAKES_YES,
      {"yes", 'y', NULL, 0, "Do it; without this it is only shown what would be done", 0}},
     {TAKES_ASSUME,
@@ -99,6 +101,9 @@ static const struct {
     {TAKES_JUMP, {"input", 'i', "TOPIC", 0, "With --to-time or --to-end: only this topic", 0}},
     /* Scripts may have this prefix of --table, which --to would make ambiguous. */
     {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
+    /* The same for --assume and --accept-loss, beside --append. */
+    {TAKES_ASSUME | TAKES_RECORDS, {"a", 'a', "delivered|missing", OPTION_HIDDEN, NULL, 0}},
+    {TAKES_ACCEPT_LOSS, {"a", 'l', NULL, OPTION_HIDDEN, NULL, 0}},
     {TAKES_LAST_COPIED,
      {"to-last-copied", KEY_TO_LAST_COPIED, NULL, 0,
       "A shared job: go on after the last record that was copied, not at the group's offset", 0}},
@@ -331,6 +336,9 @@ static error_t parse_more(int key, char *text, struct argp_state *state)
     case 't':
         parsing->repeats_topics = line->flags.topics != NULL;
         line->flags.topics = text;
+        return 0;
+    case KEY_APPEND:
+        line->flags.append = true;
         return 0;
     case 'X':
         take_setting(state, text, line);
