@@ -23,6 +23,24 @@ static const char EXCLUDED[] = "excluded";
 static const char MASKED[] = "masked";
 static const char UNSENT[] = "in no event";
 
+/* output.table.exclude or include leaves the column out. An entry for a root in the source counts
+ * even if the copy's table is no partition. */
+static bool facts_leave_unmapped(const struct comparison_facts *facts, const char *name)
+{
+    struct field_map *map = facts->defs[IN_COPY]->map;
+    bool is_unmapped = field_map_excludes(map, name);
+
+    for (size_t i = 0; map != NULL && i < facts->ancestors.count; i++) {
+        const char *own = strstr(map->topic, facts->name);
+        char *topic = mem_print("%.*s%s", own == NULL ? 0 : (int)(own - map->topic), map->topic,
+                                facts->ancestors.items[i]);
+
+        is_unmapped |= mapping_lists(facts->config, topic, facts->config->table.exclude, name);
+        free(topic);
+    }
+    return is_unmapped;
+}
+
 /* Why no event brings the column's values; NULL = they do, as far as is known. */
 static const char *comparison_why_unsent(const struct comparison *comparison, const char *name)
 {
@@ -38,7 +56,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
         is_excluded |= config_columns_have(facts->config->source_excluded, whole);
         free(whole);
     }
-    if (is_excluded || field_map_excludes(facts->defs[IN_COPY]->map, name)) {
+    if (is_excluded || facts_leave_unmapped(facts, name)) {
         return EXCLUDED;
     }
     if (field == NULL) {
@@ -67,6 +85,9 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
 
     strbuf_list(&comparison->left_out, ", ", "%s (%s)", name, why);
     comparison->hides_values |= holds_field;
+    if (facts_leave_unmapped(&comparison->facts, name)) {
+        strbuf_list(&comparison->unmapped, ", ", "%s", name);
+    }
     if (why == EXCLUDED || why == MASKED) {
         return;
     }
@@ -273,6 +294,7 @@ void comparison_deinit(struct comparison *comparison)
     free(comparison->columns);
     free(comparison->insert_refusal);
     buffer_deinit(&comparison->left_out);
+    buffer_deinit(&comparison->unmapped);
     buffer_deinit(&comparison->unproven);
     buffer_deinit(&comparison->advice);
     *comparison = (struct comparison){0};
@@ -353,6 +375,10 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
         return "output.table.rename, exclude, include or key.fields nearly names one of its "
                "columns. "
                "Spell the entry as the source does, and start the job again";
+    }
+    if (facts->has_unknown_exclusion) {
+        return "an entry of source.exclude.columns or output.table.exclude matches a column of "
+               "neither source nor copy. Correct that entry, or remove it if its column is gone";
     }
     if (comparison->has_masked_key) {
         return "its key is masked or excluded";

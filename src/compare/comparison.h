@@ -31,9 +31,10 @@ struct comparison_facts {
     const struct source_table *source_table; /* its row in oncesink_source; NULL = none */
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];
-    bool has_stray_exclusion; /* an entry of source.exclude.columns matches nothing */
-    bool has_borrowed_fields; /* only another partition's events have shown some of them */
-    bool encodings_differ;    /* or they may */
+    bool has_stray_exclusion;   /* an entry of source.exclude.columns isn't in the source */
+    bool has_unknown_exclusion; /* one of it, or of output.table.exclude, is in neither database */
+    bool has_borrowed_fields;   /* only another partition's events have shown some of them */
+    bool encodings_differ;      /* or they may */
 };
 
 struct comparison {
@@ -45,6 +46,7 @@ struct comparison {
     char *matches[TABLE_SIDES];
     const struct column *deleted; /* the copy's column that flags a soft delete; NULL = none */
     struct buffer left_out;       /* the source's other columns, as "iban (masked), …" */
+    struct buffer unmapped;       /* the names of those that the mapping leaves out */
     struct buffer advice;         /* statements for the copy that would help, a line each */
     /* Those of `left_out` that are neither masked nor excluded, in the same form. Nobody has chosen
      * to leave them out, and they may differ. */

@@ -388,6 +388,7 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
                                      .ancestors = table->ancestors,
                                      .source_table = table->source_table,
                                      .has_stray_exclusion = diff->has_stray_exclusion,
+                                     .has_unknown_exclusion = diff->has_unknown_exclusion,
                                      .has_borrowed_fields = table->has_borrowed_fields,
                                      .encodings_differ = diff->uses_md5};
 

@@ -102,8 +102,8 @@ struct diff {
     struct postgres *servers[TABLE_SIDES];
     struct source_topics source_topics;
     bool uses_md5;
-    bool has_stray_exclusion;
-    FILE *candidates; /* of all tables */
+    bool has_stray_exclusion, has_unknown_exclusion; /* as in struct comparison_facts */
+    FILE *candidates;                                /* of all tables */
 };
 
 /* Doesn't connect. `config` is borrowed. */
@@ -133,9 +133,11 @@ bool diff_source_has_row(struct diff *diff, const char *row);
 MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,
                                  struct err *err);
 
-/* Before the first look. Gives the entries of source.exclude.columns that match no column, with
- * commas between. With such an entry, tables whose events can't show masks aren't repaired. */
-MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer *strays, struct err *err);
+/* Before the first look. Gives the entries that match no column, with commas between: those of
+ * source.exclude.columns for IN_SOURCE, and of output.table.exclude for IN_COPY. They may forbid a
+ * repair (comparison_refusal). */
+MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer strays[TABLE_SIDES],
+                                      struct err *err);
 
 /* *has_candidates_out: the second look is needed. */
 MUST_CHECK bool diff_first_look(struct diff *diff, bool *has_candidates_out, struct err *err);

@@ -14,7 +14,6 @@
 #include "table/target.h"
 
 #include "filling_jobs_sql.h"
-#include "stray_exclusions_sql.h"
 #include "unique_columns_sql.h"
 
 #include <inttypes.h>
@@ -201,34 +200,4 @@ bool diff_source_has_row(struct diff *diff, const char *row)
         return false;
     }
     return postgres_is_true(source, 0, 0);
-}
-
-bool diff_check_exclusions(struct diff *diff, struct buffer *strays, struct err *err)
-{
-    struct postgres *source = diff->servers[IN_SOURCE];
-    struct buffer given = {0};
-    char *setting;
-    bool ok;
-
-    if (diff->config->source_excluded == NULL) {
-        return true;
-    }
-    if (!diff_reach(diff, err)) {
-        return false;
-    }
-    setting = postgres_quote_text(diff->config->source_excluded);
-    strbuf_add(&given, "%s, '{0", setting);
-    for (size_t i = 0; i < diff->count; i++) {
-        strbuf_add(&given, ",%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
-    }
-    strbuf_add(&given, "}'");
-    ok = postgres_run(source, postgres_query(STRAY_EXCLUSIONS_SQL, ":given", given.at), err);
-    buffer_deinit(&given);
-    free(setting);
-    if (!ok) {
-        return diff_fail(diff, IN_SOURCE, err);
-    }
-    strbuf_add(strays, "%s", postgres_text(source, 0, 0));
-    diff->has_stray_exclusion = strays->size > 0;
-    return true;
 }

@@ -3,6 +3,7 @@
  *     diff.c              the servers, and the list of tables
  *     diff_others.c       the source's tables that have no topic
  *     diff_partitions.c   partitions that only one side has
+ *     diff_exclusions.c   entries of the settings that exclude no column
  *     diff_scan.c         the scan, which names the candidates
  *     diff_lookup.c       the two looks at them
  *     diff_guard.c        withholds those that aren't safe to write

@@ -2,7 +2,7 @@
 -- A partition counts only if it is among the tables to compare: its entry doesn't cover its root.
 --
 --     psql -v given="'public.accounts.iban', '{16384}'" -f stray_exclusions.sql
-SELECT string_agg(entry, ', ')
+SELECT entry
 FROM (SELECT :given) given (setting, ids),
      unnest(string_to_array(setting, ',')) item,
      btrim(item, E' \t\r\n') entry,

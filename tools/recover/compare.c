@@ -193,15 +193,17 @@ static bool compare_count_records(struct compare *compare, int sign, struct err 
 
 static bool compare_check_exclusions(struct compare *compare, struct err *err)
 {
-    struct buffer strays = {0};
-    bool ok = diff_check_exclusions(compare->diff, &strays, err);
+    struct buffer strays[TABLE_SIDES] = {0};
+    bool ok = diff_check_exclusions(compare->diff, strays, err);
 
-    if (strays.size > 0) {
-        fprintf(stderr,
-                "warning: in source.exclude.columns, these match no column of a source table: %s\n",
-                strays.at);
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        if (strays[side].size > 0) {
+            fprintf(stderr, "warning: in %s, these match no column of a source table: %s\n",
+                    side == IN_SOURCE ? "source.exclude.columns" : "output.table.exclude",
+                    strays[side].at);
+        }
+        buffer_deinit(&strays[side]);
     }
-    buffer_deinit(&strays);
     return ok;
 }
 

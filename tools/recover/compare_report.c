@@ -161,10 +161,27 @@ static void report_repair(const struct compare *compare, const struct diff_table
     buffer_deinit(&line);
 }
 
+/* output.table.include also narrows the tables that it doesn't name, which is easy to miss. */
+static void report_unmapped(const struct table_settings *settings, const struct diff_table *table)
+{
+    const struct comparison *comparison = &table->comparison;
+    const char *lists = settings->include == NULL ? "exclude" : "exclude or include";
+    bool has_only_key = comparison->count > 0 && comparison->count == comparison->key_count;
+    char *line = mem_print("%s: output.table.%s leaves out %s%s", table->name,
+                           settings->exclude == NULL ? "include" : lists, comparison->unmapped.at,
+                           has_only_key ? ", so only the key is compared" : "");
+
+    report_print(line);
+    free(line);
+}
+
 static void report_details(const struct compare *compare, const struct diff_table *table)
 {
     bool differs = diff_total(table->counts) > 0;
 
+    if (table->comparison.unmapped.size > 0) {
+        report_unmapped(&compare->survey->config->table, table);
+    }
     if (differs && table->comparison.key_count > 0) {
         report_examples(table);
     }

@@ -64,3 +64,13 @@ def test_repair_keeps_the_rows_that_a_renamed_field_marks_as_deleted(drift):
     drift.copy.run("UPDATE t SET gone = 'true' WHERE id = 1")
     drift.ask("repair", "--delete", "--yes", code=0)
     assert sorted(drift.copy.rows("TABLE t")) == [(1, "true"), (2, "true"), (3, "false")]
+
+
+def test_compare_names_what_the_mapping_leaves_out(drift):
+    drift.create("users", "id int PRIMARY KEY, name text, pin text", "(1, 'a', '1')")
+    drift.create("orders", "id int PRIMARY KEY, cents int", "(1, 100)")
+    drift.set(output__table__include="users.name")
+    drift.run_job()
+    lines = drift.recover("compare").text.splitlines()
+    assert "public.users: output.table.include leaves out pin" in lines
+    assert "public.orders: output.table.include leaves out cents, so only the key is compared" in lines

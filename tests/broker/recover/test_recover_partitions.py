@@ -56,10 +56,11 @@ def test_the_statements_attach_a_created_table_below_a_new_parent(parted):
     parted.ask("compare", "--strict", code=0)
 
 
-def test_an_excluded_column_of_the_root_is_excluded_in_its_partitions(parted):
+@pytest.mark.parametrize("setting, entry", [("source.exclude.columns", "public.t.v"), ("output.table.exclude", "t.v")])
+def test_an_excluded_column_of_the_root_is_excluded_in_its_partitions(parted, setting, entry):
+    parted.set(**{setting: entry})
     fill(parted)
     parted.copy.run("UPDATE t SET v = '***'")
-    parted.set(source__exclude__columns="public.t.v")
     parted.ask("repair", "--yes", "--strict", code=0)
     assert parted.copy.rows("SELECT DISTINCT v FROM t") == [("***",)]
 

@@ -61,10 +61,26 @@ def test_an_exclusion_that_matches_nothing_unmasks_nothing(drift):
     drift.copy.run("DELETE FROM t")
     answer = drift.recover("repair", "--yes")
     assert answer.code == 77 and "public.bear.v, public.t.it's" in answer.complaint, answer
-    assert (rows(drift.copy, "bare"), rows(drift.copy)) == ([(1, "*1*")], [(1, "a")])
+    assert (rows(drift.copy, "bare"), rows(drift.copy)) == ([(1, "*1*")], [])
     drift.set(source__exclude__columns=", Public.BARE.v ,")
     answer = drift.recover("repair", "--yes")
     assert answer.code == 0 and "source.exclude.columns" not in answer.complaint, answer
+
+
+@pytest.mark.parametrize("setting", ["source.exclude.columns", "output.table.exclude"])
+def test_nothing_is_written_while_an_exclusion_is_in_neither_database(drift, setting):
+    drift.create("t", f"{PLAIN}, iban text", "(1, 'a', 'DE1')", in_copy=f"{PLAIN}, iban text, dropped text")
+    drift.source.run("CREATE TABLE no_topic (pin text)")
+    drift.set(**{setting: "public.t.ibna"})
+    drift.run_job()
+    drift.copy.run("UPDATE t SET v = 'x', iban = '***'")
+    answer = drift.recover("repair", "--yes")
+    assert rows(drift.copy) == [(1, "x", "***", None)]
+    assert answer.code == 77 and f"in {setting}, these match no column of a source table: public.t.ibna" in answer.complaint, answer
+    drift.set(**{setting: "public.t.iban, public.t.dropped, public.no_topic.pin"})
+    drift.run_job()
+    drift.ask("repair", "--yes", code=0)
+    assert rows(drift.copy) == [(1, "a", "***", None)]
 
 
 def test_a_json_that_is_no_jsonb_is_judged(drift):
