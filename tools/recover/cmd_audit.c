@@ -464,7 +464,7 @@ static void print_json_result(const struct survey *survey, const struct audit *a
     if (result->database_batch >= 0) {
         printf(",\"database_batch\":%" PRId64, result->database_batch);
     }
-    printf(",\"skipped\":[");
+    printf(",\"scope\":\"%s\",\"skipped\":[", survey->config->group_share ? "member" : "job");
     print_skipped(survey);
     puts("]}");
 }
@@ -483,6 +483,10 @@ static bool audit_outputs(struct survey *survey, struct err *err)
         } else {
             print_result(&audit, &result);
             print_skipped(survey);
+            if (survey->config->group_share) {
+                puts("only this member's batches were checked: the audit can't tell whether "
+                     "another member has sent the same input records");
+            }
         }
         if (result.different > 0) {
             survey->code = EXIT_NOT_SO;

@@ -98,10 +98,39 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
     return true;
 }
 
+/* For shared SQL, whose outputs name no input. *has_out: another member has read today's topic, so
+ * the group's offsets must stay. Kafka deletes a topic's offsets with the topic, but a member may
+ * commit an old one just afterwards. An offset is such a one if this ledger has committed it, or
+ * if the new topic doesn't reach it. */
+static bool group_has_begun(struct survey *survey, bool *has_out, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_offset = false;
+    bool has_old_offset = false;
+
+    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+
+        if (input->mark.ours && input->mark.offset > input->log[OFFSET_LOG_START]) {
+            has_offset = true;
+            has_old_offset |=
+                input->mark.offset > input->log[OFFSET_LOG_END] ||
+                strcmp(input->mark.text.uuid, ledger_identity(survey->ledger)->uuid) == 0;
+        }
+    }
+    *has_out = has_offset && !has_old_offset;
+    return true;
+}
+
 bool run_forget(struct survey *survey, struct err *err)
 {
     bool has_database = config_shares_database(survey->config);
     bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
+    bool is_shared_sql = survey->config->group_share && !is_shared_copy && !has_database;
     bool has_begun = false;
     bool in_outputs = false;
     bool in_database = false;
@@ -120,6 +149,9 @@ bool run_forget(struct survey *survey, struct err *err)
         return false;
     }
     if (is_shared_copy && !in_ledger && !reconcile_shared_forget(survey, &in_outputs, err)) {
+        return false;
+    }
+    if (is_shared_sql && in_ledger && !group_has_begun(survey, &has_begun, err)) {
         return false;
     }
     same = !in_database && !in_ledger && !in_outputs;

@@ -5,9 +5,10 @@ import subprocess
 import pytest
 
 from job import noise
-from recover import recover
+from recover import follow, recover
 from service import program
-from shared_sql import POD, Crew, lose_ledger, set_offsets
+from shared_sql import POD, Crew, group_offsets, lose_ledger, set_offsets
+from trouble import await_true
 
 SQL = """CREATE TEMP VIEW rates (currency, rate) AS VALUES ('EUR', 2), ('NOK', 3);
          INSERT INTO output (key, value) SELECT key, (value ->> 'n') * rate FROM batch, rates WHERE currency = 'EUR';"""
@@ -121,3 +122,22 @@ def test_a_record_that_the_output_refuses_stops_the_job(new_job, topics):
     job.until_end(77)
     assert "is refused by" in job.service.log() and job.read("out") == []
     assert "nothing could tell whether a retry was committed" in recover("retry", job.service.file).complaint
+
+
+def test_a_late_forget_keeps_what_another_member_has_read_of_the_new_topic(new_job, topics):
+    job = new_job()
+    with Crew(job.service, 2) as crew:
+        for number in range(2):
+            feed(job, number)
+            assert crew[number].run("--until-end") == 0
+        topics("delete_topics", topics=list(job.inputs))
+        await_true("Kafka has deleted the offsets", lambda: not group_offsets(topics, job.service))
+        topics("create_topics", topics={f"{job.name}-in": {"partitions": 2}})
+        for number in range(2):
+            feed(job, 2 + number)
+            assert crew[number].run("--until-end") == 77
+            follow(crew[number], "forget")
+            assert crew[number].run("--until-end") == 0
+        assert "only this member's batches" in recover("audit", crew[1].file).text
+        assert recover("audit", crew[1].file, "--json").json()["scope"] == "member"
+    assert results(job) == [0, 1, 2, 3]
