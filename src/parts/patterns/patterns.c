@@ -21,6 +21,7 @@
 #include "ledger/ledger_state.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/topic_writers.h"
+#include "table/mapping.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,6 +44,8 @@ static bool patterns_list_has(const struct strlist *sorted, const char *name)
 
 struct pattern_search {
     struct config *config;
+    rd_kafka_t *admin;
+    const struct patience *patience;
     struct ledger_inputs inputs; /* the ledger's; none without one */
     struct strlist sent_to;      /* sorted: the ledger's outputs, whatever the settings say now */
     struct strlist outputs;      /* sorted: those of today's inputs, by the settings */
@@ -164,15 +167,72 @@ static bool search_judge_name(struct pattern_search *search, const char *topic, 
 
 #define NAME_IT ". To read it, add its name to input.topics"
 
+/* The table or topic that gets an input's records; the caller frees it. SQL gets the records of all
+ * inputs in one table. */
+static char *patterns_destination(const struct config *config, const char *input)
+{
+    if (config->output_table != NULL) {
+        return mapping_table(config->table.names, config->output_table, input);
+    }
+    return config_kind(config)->pairs_topics ? config_topic_name(config->output_topic, input)
+                                             : mem_text("batch");
+}
+
+/* True: the topic is named like the output or the dead-letter topic of one of `inputs`, and both
+ * have the same destination. */
+static bool patterns_would_mix(const struct config *config, const struct strlist *inputs,
+                               const char *topic)
+{
+    char *destination = patterns_destination(config, topic);
+    bool would = false;
+
+    for (size_t i = 0; !would && i < inputs->count; i++) {
+        char *output = config_topic_name(config->output_topic, inputs->items[i]);
+        char *errors = config_topic_name(config->error_topic, inputs->items[i]);
+        char *other = patterns_destination(config, inputs->items[i]);
+
+        would = (strcmp(topic, output) == 0 || strcmp(topic, errors) == 0) &&
+                strcmp(topic, inputs->items[i]) != 0 && strcmp(destination, other) == 0;
+        free(output);
+        free(errors);
+        free(other);
+    }
+    free(destination);
+    return would;
+}
+
+/* An application's rejects in orders_error would overwrite the rows of orders. Release 0.6 has read
+ * such a topic, so the group tells a new ledger whether to go on with it. */
+static bool search_judge_foreign(struct pattern_search *search, const char *topic, struct err *err)
+{
+    const struct config *config = search->config;
+    bool is_input = !patterns_would_mix(config, &config->input_topics, topic) &&
+                    !patterns_would_mix(config, &search->found, topic) &&
+                    !patterns_would_mix(config, &search->unsure, topic);
+
+    if (!is_input &&
+        !topic_was_read(config, search->admin, topic, search->patience, &is_input, err)) {
+        return false;
+    }
+    if (is_input) {
+        strlist_add(&search->found, mem_text(topic));
+    } else {
+        search_skip(search, topic,
+                    "it is named like the output or the dead-letter topic of another input, and "
+                    "the job would mix the records of both" NAME_IT);
+    }
+    return true;
+}
+
 /* A topic that is neither found nor skipped is looked at again the next time. */
-static void search_judge_writer(struct pattern_search *search, const char *topic,
-                                enum topic_writer writer)
+static bool search_judge_writer(struct pattern_search *search, const char *topic,
+                                enum topic_writer writer, struct err *err)
 {
     bool has_headers = search->config->provenance == PROVENANCE_HEADERS;
 
     if (patterns_list_has(&search->outputs, topic)) {
         search_skip(search, topic, writer == WRITER_FOREIGN && has_headers ? ALSO_OUTPUT : NULL);
-        return;
+        return true;
     }
     switch (writer) {
     case WRITER_NONE:
@@ -200,10 +260,11 @@ static void search_judge_writer(struct pattern_search *search, const char *topic
                         "an earlier release began this job, and skipped each name like an "
                         "output's" NAME_IT);
         } else {
-            strlist_add(&search->found, mem_text(topic));
+            return search_judge_foreign(search, topic, err);
         }
         break;
     }
+    return true;
 }
 
 static bool patterns_check_count(const struct config *config, const struct strlist *found,
@@ -229,7 +290,7 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
                             const struct patience *patience, struct strlist *found_out,
                             struct err *err)
 {
-    struct pattern_search search = {.config = config};
+    struct pattern_search search = {.config = config, .admin = admin, .patience = patience};
     enum topic_writer *writers;
     struct strlist there;
     struct strlist chosen;
@@ -260,7 +321,7 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
     ok = ok && (search.unsure.count == 0 ||
                 topic_writers_find(config, admin, &search.unsure, patience, writers, err));
     for (size_t i = 0; ok && i < search.unsure.count; i++) {
-        search_judge_writer(&search, search.unsure.items[i], writers[i]);
+        ok = search_judge_writer(&search, search.unsure.items[i], writers[i], err);
     }
     ok = ok && patterns_check_count(config, &search.found, err);
     if (ok) {

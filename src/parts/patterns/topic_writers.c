@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/first_records.h"
+#include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_metadata.h"
 
@@ -123,6 +124,28 @@ bool topic_writers_find(const struct config *config, rd_kafka_t *admin,
     ok = ok && writers_drop_empty(&search, admin, err) && writers_read(&search, err);
     free(search.partitions);
     free(search.writers);
+    topic_metadata_free(metadata);
+    return ok;
+}
+
+bool topic_was_read(const struct config *config, rd_kafka_t *admin, const char *topic,
+                    const struct patience *patience, bool *was_out, struct err *err)
+{
+    struct topic_metadata *metadata = topic_metadata_new(admin, &topic, 1);
+    bool ok = topic_metadata_refresh(metadata, patience, err);
+    size_t count = ok ? (size_t)topic_metadata_find(metadata, topic)->partitions : 0;
+    struct group_offset *offsets = mem_array(count, sizeof(*offsets));
+
+    for (size_t i = 0; i < count; i++) {
+        offsets[i] = (struct group_offset){.topic = topic, .partition = (int32_t)i};
+    }
+    ok = ok && (count == 0 || group_offsets_read(admin, config->group_id, OFFSETS_AS_THEY_ARE,
+                                                 offsets, count, patience, err));
+    *was_out = false;
+    for (size_t i = 0; ok && i < count; i++) {
+        *was_out |= offsets[i].ours;
+    }
+    free(offsets);
     topic_metadata_free(metadata);
     return ok;
 }

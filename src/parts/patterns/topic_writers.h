@@ -1,5 +1,5 @@
-/* Who has written a topic of the inputs' cluster, by the first record of each partition. Main
- * thread. */
+/* Who has written a topic of the inputs' cluster, by the first record of each partition; and
+ * whether the job has read it. Main thread. */
 #ifndef TOPIC_WRITERS_H
 #define TOPIC_WRITERS_H
 
@@ -21,5 +21,9 @@ enum topic_writer {
 MUST_CHECK bool topic_writers_find(const struct config *config, rd_kafka_t *admin,
                                    const struct strlist *topics, const struct patience *patience,
                                    enum topic_writer *writers_out, struct err *err);
+
+/* *was_out: the job's group has an offset of the topic that Oncesink has committed. */
+MUST_CHECK bool topic_was_read(const struct config *config, rd_kafka_t *admin, const char *topic,
+                               const struct patience *patience, bool *was_out, struct err *err);
 
 #endif

@@ -111,6 +111,10 @@ def with_default_outputs(new_case, names, **settings):
     return case
 
 
+def inputs_of(case):
+    return [topic.removeprefix(f"{case.name}-") for topic, in case.rows("SELECT DISTINCT topic FROM oncesink_input ORDER BY 1")]
+
+
 def warned_of(case):
     return sorted(re.findall(rf"matches '{case.name}-(\w+)', which isn't read", case.service.log()))
 
@@ -121,10 +125,27 @@ TABLES = ["job_error", "opt", "opt_out", "sync", "sync_error"]
 
 @pytest.mark.parametrize("policy, skipped", [("stop", []), ("set-aside", ["sync_error"])])
 def test_a_name_like_an_outputs_is_read_unless_the_job_writes_there(new_case, policy, skipped):
-    case = with_default_outputs(new_case, TABLES, sql=KEEP, **{"on.bad.record": policy})
+    case = with_default_outputs(new_case, TABLES, **{"output.table": "{topic}", "on.bad.record": policy})
     case.until_end()
-    assert case.rows("SELECT name FROM seen ORDER BY 1") == [(name,) for name in TABLES if name not in skipped]
+    assert inputs_of(case) == [name for name in TABLES if name not in skipped]
     assert warned_of(case) == skipped
+
+
+@pytest.mark.parametrize("settings", [{"sql": KEEP}, {"output.table": "t"}], ids=["SQL", "one table"])
+def test_a_name_like_the_output_of_another_input_stays_out_of_that_inputs_table(new_case, settings):
+    case = with_default_outputs(new_case, TABLES, **settings)
+    case.until_end()
+    assert (inputs_of(case), warned_of(case)) == (["job_error", "opt", "sync"], ["opt_out", "sync_error"])
+
+
+def test_a_member_with_a_new_ledger_mixes_such_topics_only_if_the_job_has_done_so_before(new_case):
+    case = with_default_outputs(new_case, ["new", "new_error", "old", "old_error"], **POD)
+    pattern = case.service.settings["input.topics"]
+    for more in f",{case.name}-old_error", "":
+        case.service.settings |= {"input.topics": pattern + more, "output.topic": f"{case.name}-all"}
+        case.until_end()
+        assert (inputs_of(case), warned_of(case)) == (["new", "old", "old_error"], ["new_error"])
+        lose_ledger(case.service)
 
 
 @pytest.mark.parametrize("policy, warnings", [("stop", 0), ("set-aside", 1)])
