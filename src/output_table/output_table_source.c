@@ -124,9 +124,28 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
     return ok;
 }
 
+/* No row is staged for which the job would have to guess its rule (table/compat.h). */
+static bool targets_check_partitioned(const struct targets *targets, struct err *err)
+{
+    for (size_t i = 0; targets->partitioned_key == PARTITIONED_KEY_UNDECIDED && i < targets->count;
+         i++) {
+        const struct table_def *def = targets->items[i]->def;
+
+        if (def != NULL && was_warned(def->warned, WARN_OF_PARTITIONED)) {
+            return err_set(
+                err, ERR_SETTINGS, 0,
+                "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
+                "table, and they find a row by different keys. After 0.5, set "
+                "output.table.partitioned.key = record; after 0.4, set it to primary",
+                def->name);
+        }
+    }
+    return true;
+}
+
 bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms, struct err *err)
 {
-    bool ok = true;
+    bool ok = targets_check_partitioned(table->targets, err);
 
     for (size_t i = 0; ok && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];

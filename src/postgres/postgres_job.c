@@ -31,15 +31,17 @@
     "SET LOCAL statement_timeout = 0; SET LOCAL client_min_messages = warning; "                   \
     "SAVEPOINT rows; SAVEPOINT chunk"
 
-/* The row's word for compat_partitioned_key; null before the first batch. Releases 0.4 and 0.5 have
- * stored none, but only 0.5 has stored the old tables. */
-#define KEY_SQL                                                                                    \
-    "CASE WHEN batch > 0 THEN coalesce(coalesce(offsets -> 0, offsets) ->> 'partitioned_key', "    \
-    "CASE WHEN ledger = '" SHARED "' THEN 'unknown' "                                              \
-    "WHEN offsets -> 0 ? 'old_tables' THEN 'record' ELSE 'primary' END) END"
-
 /* postgres_job.tables, whether the job is shared or not. */
 #define TABLES_SQL "coalesce(offsets -> 0 -> 'tables', offsets -> 'tables', '[]')"
+
+/* The row's word for compat_partitioned_key; null before the first batch. Releases 0.4 and 0.5 have
+ * stored none, but only 0.5 has stored the old tables. A member of 0.6 has stored its tables before
+ * it wrote to them. */
+#define KEY_SQL                                                                                    \
+    "CASE WHEN ledger = '" SHARED "' THEN coalesce(nullif(offsets ->> 'partitioned_key', "         \
+    "'unknown'), CASE " TABLES_SQL " WHEN '[]' THEN 'undecided' ELSE 'unknown' END) "              \
+    "WHEN batch > 0 THEN coalesce(offsets -> 0 ->> 'partitioned_key', "                            \
+    "CASE WHEN offsets -> 0 ? 'old_tables' THEN 'record' ELSE 'primary' END) END"
 
 #define MAPPING_SQL "coalesce(coalesce(offsets -> 0, offsets) ->> 'mapping', '')"
 
@@ -158,7 +160,8 @@ bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
     key = compat_partitioned_key(postgres_text(postgres, 0, 0));
     if (key == PARTITIONED_KEY_AUTO) {
         key = ours != PARTITIONED_KEY_AUTO ? ours : PARTITIONED_KEY_RECORD;
-    } else if (key == PARTITIONED_KEY_UNKNOWN && ours != PARTITIONED_KEY_AUTO && ours != key) {
+    } else if ((key == PARTITIONED_KEY_UNKNOWN || key == PARTITIONED_KEY_UNDECIDED) &&
+               (ours == PARTITIONED_KEY_RECORD || ours == PARTITIONED_KEY_PRIMARY)) {
         char *sql =
             mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
                       "UPDATE oncesink_job SET offsets = offsets || '{\"partitioned_key\":\"%s\"}'",
@@ -351,20 +354,27 @@ bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
     return ok;
 }
 
-/* Each member knows only some of the tables, so none takes any away. */
+#define ALL_TABLES_SQL                                                                             \
+    "(SELECT jsonb_agg(DISTINCT i) FROM jsonb_array_elements(" TABLES_SQL " || added) i)"
+
+/* Each member knows only some of the tables, so none takes any away. KEY_SQL depends on the tables,
+ * so its word is stored with them. */
 bool postgres_job_add_tables(struct postgres *postgres, const char *job, const char *tables,
-                             struct err *err)
+                             bool is_start, struct err *err)
 {
     char *sql = mem_print(
         POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-        "UPDATE oncesink_job SET offsets = offsets - 'is_new' || jsonb_build_object('tables', "
-        "(SELECT jsonb_agg(DISTINCT i) FROM jsonb_array_elements(" TABLES_SQL " || added) i)) "
+        "UPDATE oncesink_job SET offsets = CASE ledger WHEN '" SHARED "' THEN offsets - 'is_new' "
+        "|| jsonb_build_object('partitioned_key', " KEY_SQL ", 'tables', " ALL_TABLES_SQL ") "
+        "ELSE jsonb_set(offsets, '{0,tables}', " ALL_TABLES_SQL ") END "
         "FROM (SELECT jsonb '%s' AS added) a",
         tables);
-    bool ok =
-        postgres_job_run(postgres, sql, job,
-                         " AND ledger = '" SHARED "' AND NOT " TABLES_SQL " @> added; COMMIT", err);
+    char *rest =
+        mem_print(" AND %s AND NOT " TABLES_SQL " @> added; COMMIT",
+                  is_start ? "batch > 0 AND NOT offsets ? 'is_new'" : "ledger = '" SHARED "'");
+    bool ok = postgres_job_run(postgres, sql, job, rest, err);
 
+    free(rest);
     free(sql);
     return ok;
 }

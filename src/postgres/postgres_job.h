@@ -127,9 +127,10 @@ MUST_CHECK bool postgres_job_commit_offsets(struct postgres *postgres, const cha
                                             struct err *err);
 
 /* Adds to a shared job's postgres_job.tables, in a transaction of its own. A batch's transaction
- * can't do that: it holds rows of oncesink_offset, and others lock the job's row before these. */
+ * can't do that: it holds rows of oncesink_offset, and others lock the job's row before these.
+ * `is_start`: the job may run alone, too, but nothing is added unless it has written a batch. */
 MUST_CHECK bool postgres_job_add_tables(struct postgres *postgres, const char *job,
-                                        const char *tables, struct err *err);
+                                        const char *tables, bool is_start, struct err *err);
 
 /* Finds another job that has filled the table from a topic which this one doesn't read. The caller
  * frees its name; NULL = there is none. */

@@ -36,7 +36,8 @@ static void merges_take_answer(void *arg, size_t statement)
     }
 }
 
-/* Leaves only the rows that the statement returns. */
+/* Leaves only the rows that the statement returns. The planner would scan a partition that it takes
+ * for small, once for each row. The rollback undoes the setting that prevents this. */
 static bool merges_ask(struct merges *merges, enum statement statement, struct err *err)
 {
     struct postgres_writer *writer = merges->writer;
@@ -52,6 +53,8 @@ static bool merges_ask(struct merges *merges, enum statement statement, struct e
             writer->arrays.rows == writer->from->rows_max) {
             ok = postgres_send(postgres, "RELEASE chunk", err) &&
                  postgres_send(postgres, "SAVEPOINT chunk", err) &&
+                 (statement != STATEMENT_NOT_IN_PLACE ||
+                  postgres_send(postgres, "SET LOCAL enable_seqscan = off", err)) &&
                  postgres_writer_send(writer, statement, err) &&
                  postgres_send(postgres, "ROLLBACK TO chunk", err) &&
                  postgres_finish_rows(postgres, merges_take_answer, merges, err);

@@ -165,6 +165,10 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
         const char *flags = postgres_text(postgres, row, 0);
         const char *old;
 
+        if (flags[0] == '+') {
+            row_warn_of_spared(table->def, flags + 1);
+            continue;
+        }
         if (flags[0] == '-') {
             warn_of_new_placeholder(table, strtoul(flags + 1, NULL, 10) - 1);
             continue;

@@ -43,6 +43,7 @@ enum statement {
     STATEMENT_MOVE,
     STATEMENT_FREE_KEY, /* before it, for ROWS_MOVE_REPLACES: deletes the row with the new key */
     STATEMENT_TRUNCATE,
+    STATEMENT_SPARED,     /* after it: a plus sign and another topic that still has rows */
     STATEMENT_OLD_VALUES, /* for each column of an old row: 0 NULL, 2 a large value, else 1 */
     /* The numbers of some of the rows, from 1 on: see postgres_partitions.c. */
     STATEMENT_NOT_IN_PLACE,
@@ -206,7 +207,8 @@ void postgres_resets_warn_of_default(const struct table_def *def, struct column 
 bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until);
 
 /* Logs a warning for each column that the answer of that statement shows to lose a value. A
- * NULL is the answer of a write instead: an update has found no row. So is a negative number. */
+ * NULL is the answer of a write instead: an update has found no row. So is a negative number.
+ * The answer of STATEMENT_SPARED gets its warning here, too. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
 /* After rounds_plan. True: the row is an update, so the table should have its key. If the row

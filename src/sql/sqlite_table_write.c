@@ -171,11 +171,6 @@ static void statement_write(struct buffer *text, const struct sqlite_writer *wri
     free(condition);
 }
 
-static const char *deleted_literal(const struct column *deleted)
-{
-    return soft_delete_is_text(deleted) ? "'true'" : "1";
-}
-
 /* With the column kafka_deleted, a delete is a soft delete: an UPDATE. */
 static void statement_delete(struct buffer *text, const struct sqlite_writer *writer,
                              const struct lists *lists, const struct version_guard *guard,
@@ -577,7 +572,8 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
                 writer_find_row(&writer, row->cells, &(bool){false}, err)) &&
                writer_delete(&writer, row, row->cells, err);
     case ROW_TRUNCATE:
-        return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err);
+        return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err) &&
+               sqlite_table_warn_of_spared(tables, target->def, row, err);
     case ROW_MOVE:
         return (writer.settings->deletes != TABLE_DELETES_IGNORE ||
                 writer_run(&writer, TABLE_FREE_KEY, row->cells, row->others, err)) &&

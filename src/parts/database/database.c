@@ -262,6 +262,33 @@ static const struct batch *database_batch_to_load(const struct database *databas
     return needs_all ? NULL : &job->active.plan;
 }
 
+/* Once, at the start. The job's row names the tables of quiet topics, too, so that another job's
+ * truncate is refused. Releases before 0.6 have named none. */
+static bool database_note_tables(struct database *database, struct err *err)
+{
+    const struct job *job = database->job;
+    const struct definition *definition = &job->topics.definition;
+    struct targets *targets = output_table_targets(job->pipeline->table);
+    size_t count = targets != NULL ? definition->input_count : 0;
+    const char **names = mem_array(count, sizeof(*names));
+    char *tables = NULL;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        names[i] = targets_find(targets, definition->inputs[i].topic)->name;
+    }
+    /* A schema that the role may not use stops the job only when its topic has a record. */
+    ok = postgres_tables_read(&database->tables, database->postgres, names, count, err) ||
+         err->kind == ERR_DECISION;
+    database->has_noted_tables =
+        ok && database_list_tables(database, &tables, err) &&
+        postgres_job_add_tables(database->postgres, job->runtime.config->job_name, tables, true,
+                                err);
+    free((void *)names);
+    free(tables);
+    return database->has_noted_tables;
+}
+
 static bool database_load_columns(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
@@ -273,9 +300,13 @@ static bool database_load_columns(struct database *database, void *arg, struct e
         return false;
     }
     if (database->is_shared && !database->has_warned) {
-        database->has_warned =
-            database_columns_find_foreign_keys(&columns, database_warn, NULL, err);
-        return database->has_warned;
+        if (!database_columns_find_foreign_keys(&columns, database_warn, NULL, err)) {
+            return false;
+        }
+        database->has_warned = true;
+    }
+    if (!database->has_noted_tables && !database_note_tables(database, err)) {
+        return false;
     }
     /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */
     return database->is_shared || !output_table_is_finished(database->job->pipeline->table) ||
@@ -343,7 +374,11 @@ bool database_list_tables(struct database *database, char **json_out, struct err
     bool ok = true;
 
     for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
-        table_list_add(&list, targets->topics[i]->topic, targets->topics[i]->target->def);
+        const struct target *target = targets->topics[i]->target;
+
+        table_list_add(&list, targets->topics[i]->topic,
+                       target->def != NULL ? target->def
+                                           : postgres_tables_peek(&database->tables, target->name));
     }
     /* The user's SQL may fill each of its tables from each input. */
     for (size_t i = 0; ok && i < shape->table_count; i++) {

@@ -46,6 +46,7 @@ struct database {
     bool has_shared_batch; /* members had written rows by then */
     bool is_shared;
     bool is_altered_for_staged;
+    bool has_noted_tables;
 
     /* The rest is a member's. */
     struct shared_offsets held; /* its rows of oncesink_offset; only PARTITION_OWNED ones count */

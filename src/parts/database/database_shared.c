@@ -278,7 +278,7 @@ static bool publish_tables(struct database *database, struct err *err)
 
     if (ok &&
         (database->published_tables == NULL || strcmp(tables, database->published_tables) != 0)) {
-        ok = postgres_job_add_tables(database->postgres, job_name(database), tables, err);
+        ok = postgres_job_add_tables(database->postgres, job_name(database), tables, false, err);
     }
     free(database->published_tables);
     database->published_tables = tables; /* after a failure the member connects again */

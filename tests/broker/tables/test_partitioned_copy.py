@@ -55,6 +55,17 @@ def test_inserts_and_updates_read_few_rows_and_keep_only_their_partition_locked(
     assert (database.rows("SELECT DISTINCT name FROM locked"), work // (10 * count)) == ([(f"t{DAYS}",)], 0)
 
 
+def test_a_partition_that_was_analyzed_while_empty_is_not_scanned_for_each_insert(new_copy, database):
+    count = 400
+    case = new_copy(**{"batch.max.records": 100})
+    database.run("ANALYZE t")
+    case.feed(*(event("c", n, DAYS, list=[1]) for n in range(count)))
+    case.until_end()
+    of_partition = f"FROM pg_stat_user_tables WHERE relname = 't{DAYS}'"
+    database.await_rows(f"SELECT n_tup_ins {of_partition}", [(count,)])
+    assert database.rows(f"SELECT seq_tup_read {of_partition}")[0][0] < 10 * count
+
+
 def test_each_key_has_one_row_wherever_its_events_put_it(new_copy, database):
     """Inserts come for keys that are there, as when Debezium repeats them. Some rows fit no partition, and some days are no numbers."""
     case = new_copy(**{"batch.max.records": 25, "on.bad.record": "set-aside"})
@@ -162,9 +173,25 @@ def test_a_member_with_its_old_ledger_tells_the_others_the_key(new_copy, databas
     assert key_in_use(case, database) == key and "nothing tells" not in case.service.log()
 
 
-def test_members_without_an_old_ledger_overwrite_no_row_and_ask_for_the_setting(new_copy, database):
-    case = new_copy(**POD)
+@pytest.mark.parametrize("row", ["{}", '{"partitioned_key": "unknown", "tables": []}'], ids=["of 0.5", "0.6 has only started"])
+def test_members_without_an_old_ledger_write_nothing_until_they_get_the_setting(new_copy, database, row):
+    case = new_copy(**POD, **{"on.bad.record": "set-aside"})
     leave_as("0.5", case, database)
+    database.run(f"UPDATE oncesink_job SET offsets = '{row}'")
+    case.feed(event("u", 1, 3))
+    for _ in range(2):
+        lose_ledger(case)
+        case.until_end(78)
+        assert SETTING in case.service.log() and database.rows("SELECT day FROM t") == [(2,)]
+    case.service.settings[SETTING] = "record"
+    case.until_end()
+    assert database.rows("SELECT day FROM t") == [(3,)]
+
+
+def test_such_members_go_on_by_the_primary_key_if_release_0_6_has_written(new_copy, database):
+    case = new_copy(**POD)
+    key_in_use(case, database)
+    database.run("UPDATE oncesink_job SET offsets = offsets - 'partitioned_key'")
     lose_ledger(case)
     for _ in range(2):
         assert key_in_use(case, database) == "primary" and "nothing tells whether release 0.4 or 0.5" in case.service.log()
