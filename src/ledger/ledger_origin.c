@@ -40,6 +40,17 @@ bool ledger_origin_note(struct ledger *ledger, int64_t schema, struct err *err)
            ledger_exec_made(ledger, ledger_rows(ledger, err, MARK_SQL), "note its tables", err);
 }
 
+/* With SQLite 3.40 the portable answers are the library's, and outlast its next upgrade. */
+bool ledger_origin_note_json(struct ledger *ledger, int64_t schema, struct err *err)
+{
+    enum { SCHEMA_0_5 = 22 };
+
+    return schema > SCHEMA_0_5 || sqlite3_libversion_number() < 3041000 ||
+           ledger_run(ledger, err,
+                      "INSERT INTO main.oncesink_state VALUES ('" STATE_JSON
+                      "', '', 'library', 0)");
+}
+
 /* ---- asking for it ---- */
 
 /* The parameters of both: ?1 is the table, ?2 is in_database. Only SQLite's names ignore case. */

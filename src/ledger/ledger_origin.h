@@ -37,6 +37,12 @@ MUST_CHECK bool ledger_origin_has_skipped_0_4(struct ledger *ledger, bool *has_o
 MUST_CHECK bool ledger_origin_partitioned_key(struct ledger *ledger, char **word_out,
                                               struct err *err);
 
+/* This kind of oncesink_state has a row if pipeline.json = auto means library. */
+#define STATE_JSON "json"
+
+/* [txn] Adds that row if the ledger needs it. `schema`: the one that it had before this upgrade. */
+MUST_CHECK bool ledger_origin_note_json(struct ledger *ledger, int64_t schema, struct err *err);
+
 /* [txn] The table is filled anew: from now on it has ORIGIN_TODAY. */
 MUST_CHECK bool ledger_origin_forget(struct ledger *ledger, const char *table, bool in_database,
                                      struct err *err);

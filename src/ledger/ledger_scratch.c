@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "ledger/ledger_internal.h"
+#include "ledger/ledger_origin.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -153,7 +154,7 @@ static bool copy_origin(struct ledger *ledger, struct err *err)
                          "SET upgraded_from = (SELECT f.upgraded_from FROM file.oncesink_ledger f)",
                          err);
     }
-    ok = ok && copy_state(ledger, schema, err);
+    ok = ok && copy_state(ledger, schema, err) && ledger_origin_note_json(ledger, schema, err);
     if (schema < LEDGER_ORIGIN_SCHEMA) {
         return ok && ledger_origin_note(ledger, schema, err);
     }

@@ -9,6 +9,7 @@
 #ifndef USER_SQL_H
 #define USER_SQL_H
 
+#include "config/config.h"
 #include "ledger/ledger.h"
 #include "protocol/batch_run.h"
 
@@ -21,6 +22,7 @@ struct user_sql_text {
     /* Several processes run it, each with a ledger that may be lost. So it may use no table of the
      * ledger, and may write either to `output` or to the database. */
     bool is_shared;
+    enum pipeline_json json;
 };
 
 /* Runs the CREATE statements, in a transaction of its own, and prepares the others. Tables that are

@@ -133,6 +133,10 @@ struct yyjson_val *user_sql_json_root(struct user_sql_json *json, sqlite3_value 
  * False: SQLite had no memory; free it then, too. */
 MUST_CHECK bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out);
 
+/* After that: applies the setting pipeline.json, also to the functions that write JSON. */
+MUST_CHECK bool user_sql_json_choose(struct user_sql *sql, enum pipeline_json setting,
+                                     struct err *err);
+
 /* Finds out which warnings this text and this ledger need. Each comes once. */
 MUST_CHECK bool user_sql_json_watch(struct user_sql *sql, struct err *err);
 

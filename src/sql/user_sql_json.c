@@ -14,13 +14,17 @@
  * - A text with U+0000 is whole. SQLite 3.40 ends it there. Its json_each and json_tree still do,
  *   so the job warns of that.
  *
- * tests/ledger/test_user_sql_json.c compares them. */
+ * tests/ledger/test_user_sql_json.c compares them.
+ *
+ * With pipeline.json = library, SQLite's own functions answer wherever its versions differ, on a
+ * connection that still has them. Releases before 0.6 did so. */
 #include "sql/user_sql_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "formats/json_reader.h"
 #include "ledger/ledger_origin.h"
+#include "ledger/ledger_state.h"
 #include "sql/json_path.h"
 
 #include <ctype.h>
@@ -36,6 +40,7 @@ enum { JSON, VALID, ROOT_TYPE, TYPE, EXTRACT, ARROW, ARROW_TEXT, FUNCTION_COUNT 
 struct json_function {
     struct user_sql_json *json;
     size_t which;
+    sqlite3_stmt *library; /* calls SQLite's own function; NULL = the answers are portable */
 };
 
 struct user_sql_json {
@@ -295,14 +300,54 @@ static bool json_answer(sqlite3_context *context, const struct json_reader *read
     return true;
 }
 
+/* SQLite 3.45 and later read a short path in other ways, unless it is one name or an index. */
+static bool json_path_is_portable(sqlite3_value *path)
+{
+    const bool is_integer = sqlite3_value_type(path) == SQLITE_INTEGER;
+    const char *text = (const char *)sqlite3_value_text(path);
+
+    if (text == NULL || text[0] == '$' || sqlite3_libversion_number() < 3045000) {
+        return true;
+    }
+    if (is_integer) {
+        return text[0] != '-';
+    }
+    return strchr("\"0123456789", text[0]) == NULL && strpbrk(text, ".[") == NULL;
+}
+
+static void json_ask_library(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    const struct json_function *function = sqlite3_user_data(context);
+    sqlite3 *db = function->json->db;
+    bool ok = true;
+
+    for (int i = 0; ok && i < argc; i++) {
+        ok = sqlite3_bind_value(function->library, i + 1, argv[i]) == SQLITE_OK;
+    }
+    if (ok && sqlite3_step(function->library) == SQLITE_ROW) {
+        sqlite3_result_value(context, sqlite3_column_value(function->library, 0));
+    } else {
+        sqlite3_result_error(context, sqlite3_errmsg(db), -1);
+        sqlite3_result_error_code(context, sqlite3_errcode(db));
+    }
+    sqlite3_reset(function->library);
+    sqlite3_clear_bindings(function->library);
+}
+
 static void json_call(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     const struct json_function *function = sqlite3_user_data(context);
     struct user_sql_json *json = function->json;
     sqlite3_value *path = argc == 2 ? argv[1] : NULL;
+    const bool is_plain = user_sql_json_root(json, argv[0]) != NULL;
     struct bytes text;
 
-    if (user_sql_json_root(json, argv[0]) != NULL && json_answer(context, &json->reader, path)) {
+    if (function->library != NULL &&
+        (!is_plain || (path != NULL && !json_path_is_portable(path)))) {
+        json_ask_library(context, argc, argv);
+        return;
+    }
+    if (is_plain && json_answer(context, &json->reader, path)) {
         return;
     }
     text = user_sql_bytes(argv[0]);
@@ -352,6 +397,44 @@ bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out)
     /* SQLite makes these two tables at their first use. Then the authorizer would refuse it. */
     return ok && sqlite3_exec(db, "SELECT 1 FROM json_each('0'), json_tree('0')", NULL, NULL,
                               NULL) == SQLITE_OK;
+}
+
+bool user_sql_json_choose(struct user_sql *sql, enum pipeline_json setting, struct err *err)
+{
+    static const char *const CALLS[FUNCTION_COUNT] = {
+        [JSON] = "SELECT json(?)",
+        [VALID] = "SELECT json_valid(?)",
+        [ROOT_TYPE] = "SELECT json_type(?)",
+        [TYPE] = "SELECT json_type(?, ?)",
+        [EXTRACT] = "SELECT json_extract(?, ?)",
+        [ARROW] = "SELECT ? -> ?",
+        [ARROW_TEXT] = "SELECT ? ->> ?",
+    };
+    const int version = sqlite3_libversion_number();
+    char *noted = NULL;
+    bool uses_library;
+    bool ok;
+
+    if (setting == PIPELINE_JSON_AUTO &&
+        !ledger_state_find(sql->ledger, STATE_JSON, "", &noted, err)) {
+        return false;
+    }
+    if (noted != NULL && sql->is_shared) {
+        log_warning(
+            "%s: this ledger keeps the JSON answers of an earlier release, but a member with "
+            "a new ledger wouldn't. Set pipeline.json = library for all members",
+            sql->file);
+    }
+    uses_library = setting == PIPELINE_JSON_LIBRARY || noted != NULL;
+    free(noted);
+    /* Before 3.45, the functions that write JSON are replaced only to correct a wrong result. */
+    ok = (uses_library && version >= 3045000) ||
+         user_sql_json_write_add(sql->ledger->db, sql->text, version);
+    for (size_t i = 0; ok && uses_library && i < FUNCTION_COUNT; i++) {
+        ok = sqlite3_prepare_v2(sql->json->db, CALLS[i], -1, &sql->json->functions[i].library,
+                                NULL) == SQLITE_OK;
+    }
+    return ok || ledger_error(sql->ledger, err, "cannot prepare for the user's SQL");
 }
 
 /* Does the text use json_each or json_tree? */
@@ -413,6 +496,9 @@ void user_sql_json_free(struct user_sql_json *json)
         return;
     }
     user_sql_json_forget(json);
+    for (size_t i = 0; i < FUNCTION_COUNT; i++) {
+        sqlite3_finalize(json->functions[i].library);
+    }
     sqlite3_finalize(json->read_real);
     sqlite3_close(json->db);
     free(json);

@@ -461,8 +461,7 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
         user_sql_headers_add(db) && user_sql_strings_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==
             SQLITE_OK &&
-        user_sql_changes_add(sql) && user_sql_json_add(db, &sql->json) &&
-        user_sql_json_write_add(db, sql->text, sqlite3_libversion_number())) {
+        user_sql_changes_add(sql) && user_sql_json_add(db, &sql->json)) {
         return true;
     }
     return ledger_error(sql->ledger, err, "cannot prepare for the user's SQL");

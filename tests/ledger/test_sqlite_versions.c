@@ -1,4 +1,5 @@
 /* What must not depend on SQLite's version. `tools/test newest_sqlite` runs it with another one. */
+#include "ledger/ledger_scratch.h"
 #include "sql/user_sql_internal.h"
 #include "support_ledger.h"
 
@@ -111,11 +112,85 @@ static void new_json_is_the_same_with_each_version(void **state)
     place_remove(&place);
 }
 
+/* The result or the error. The caller frees it with sqlite3_free. */
+static char *answer_of(sqlite3 *db, const char *select)
+{
+    sqlite3_stmt *row = NULL;
+    bool ok = sqlite3_prepare_v2(db, select, -1, &row, NULL) == SQLITE_OK &&
+              sqlite3_step(row) == SQLITE_ROW;
+    char *text =
+        sqlite3_mprintf("%Q", ok ? (const char *)sqlite3_column_text(row, 0) : sqlite3_errmsg(db));
+
+    sqlite3_finalize(row);
+    return text;
+}
+
+/* Closes the ledger. With SQLite 3.40, only the first query tells the two apart. */
+static bool answers_as_library(struct ledger *ledger, enum pipeline_json setting)
+{
+    static const char *const SELECTS[] = {
+        "SELECT typeof(CAST('[18446744073709551617]' AS BLOB) ->> 0)",
+        "SELECT '{\"a.b\":1}' ->> 'a.b'",
+        "SELECT '{\"3ds\":1}' ->> '3ds'",
+        "SELECT '[7]' ->> -1",
+        "SELECT '[7]' ->> '0'",
+        "SELECT json_array('{a:[1]}' -> 'a')",
+        "SELECT jsonb('[7]') ->> 0",
+        "SELECT json_array(jsonb('[7]'), 0.1 + 0.2)",
+        "SELECT json_type('NaN')",
+        "SELECT json_valid(NULL)",
+        "SELECT json('{')",
+    };
+    const struct user_sql_text text = {.file = "", .text = "", .json = setting};
+    struct err err = {0};
+    struct user_sql *sql;
+    sqlite3 *library;
+    bool is_same = true;
+
+    must(user_sql_new(ledger, &text, &sql, &err));
+    assert_int_equal(sqlite3_open(":memory:", &library), SQLITE_OK);
+    for (size_t i = 0; i < sizeof(SELECTS) / sizeof(SELECTS[0]); i++) {
+        char *ours = answer_of(ledger->db, SELECTS[i]);
+        char *theirs = answer_of(library, SELECTS[i]);
+
+        is_same &= strcmp(ours, theirs) == 0;
+        sqlite3_free(ours);
+        sqlite3_free(theirs);
+    }
+    sqlite3_close(library);
+    user_sql_close(sql);
+    ledger_close(ledger);
+    return is_same;
+}
+
+static void the_setting_or_a_ledger_of_0_5_gets_the_answers_of_the_library(void **state)
+{
+    const bool is_newer = sqlite3_libversion_number() >= 3041000;
+    struct ledger *scratch = NULL;
+    struct err err = {0};
+
+    (void)state;
+    place_make(&place);
+    assert_false(answers_as_library(must_open(&place), PIPELINE_JSON_AUTO));
+    assert_true(answers_as_library(must_open(&place), PIPELINE_JSON_LIBRARY));
+
+    make_older(&place, 22);
+    must(ledger_scratch_open(place.path, "job", false, &scratch, &err));
+    assert_int_equal(answers_as_library(scratch, PIPELINE_JSON_AUTO), is_newer);
+    assert_false(answers_as_library(must_open(&place), PIPELINE_JSON_PORTABLE));
+    assert_int_equal(answers_as_library(must_open(&place), PIPELINE_JSON_AUTO), is_newer);
+
+    tell(&place, "DELETE FROM oncesink_state WHERE kind = 'json'"); /* as if 0.6 had upgraded it */
+    assert_false(answers_as_library(must_open(&place), PIPELINE_JSON_AUTO));
+    place_remove(&place);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(paths_texts_and_numbers_mean_the_same_with_each_version),
         cmocka_unit_test(new_json_is_the_same_with_each_version),
+        cmocka_unit_test(the_setting_or_a_ledger_of_0_5_gets_the_answers_of_the_library),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

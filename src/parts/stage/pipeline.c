@@ -69,6 +69,7 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
         .text = text,
         .only_creates = config->output_table != NULL,
         .is_shared = config->group_share,
+        .json = config->pipeline_json,
     };
     return text;
 }
