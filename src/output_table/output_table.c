@@ -265,6 +265,9 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
         later_events_judge(table_run->run->later, record,
                            is_paired ? table_run->order[at + 1] : SIZE_MAX, topic->target->def,
                            &table_run->targets->config->table, &table_run->row);
+    } else {
+        later_events_judge_plain(table_run->run->later, record, topic->target->def,
+                                 &table_run->row);
     }
     return table_run->row.fault[0] == '\0';
 }

@@ -397,6 +397,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     writer->arrays.items = mem_array(2 * (writer->width + 1), sizeof(*writer->arrays.items));
     writer->nulls_are_defaults = rows->roles == NULL && rows_have_op_column(rows);
     writer->guard.is_retry = rows->is_retry;
+    writer->guard.spares_marked = rows->spares_marked;
     /* age() counts from this transaction, whose savepoints have later ids. */
     writer->guard.is_own_row = writer->def->shows_xmin ? "age(t.xmin) <= 0" : NULL;
     writer->guard.is_one_partition = rows->is_one_partition;

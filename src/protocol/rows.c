@@ -400,8 +400,10 @@ char *rows_json(const struct rows_table *table, struct bytes line, const char *i
 
 static void rows_pack_roles(struct buffer *out, const struct rows_table *table)
 {
+    const char *retry = table->spares_marked ? "2" : "1";
+
     PUT(out, "\t" ROLES_FLAG);
-    buffer_put(out, table->is_retry ? "1" : "0", 1);
+    buffer_put(out, table->is_retry ? retry : "0", 1);
     buffer_put(out, table->is_one_partition ? "1" : "0", 1);
     buffer_put(out, table->roles, strlen(table->roles));
     if (table->conflict != ROWS_UPSERT) {
@@ -433,6 +435,7 @@ static bool rows_unpack_roles(struct bytes rest, struct rows_table *table)
         return false;
     }
     table->is_retry = rest.at[0] != '0';
+    table->spares_marked = rest.at[0] == '2';
     table->is_one_partition = rest.at[1] == '1';
     table->roles = mem_print("%.*s", (int)rest.size - 2, rest.at + 2);
     return strlen(table->roles) == table->column_count - 1;

@@ -37,7 +37,7 @@ void sqlite_table_forget(struct sqlite_tables *tables, const struct target *targ
 }
 
 static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const struct target *target,
-                                         const struct table_key *key, bool is_one_partition)
+                                         const struct row *row, bool is_one_partition)
 {
     struct user_sql *sql = tables->sql;
     bool is_retry = sql->run != NULL && sql->run->is_retry;
@@ -51,11 +51,13 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
     }
     table = &tables->items[target->index];
     is_one_partition &= is_retry; /* only a retry's version guard uses it */
-    if (table->key != key || table->is_retry != is_retry ||
-        table->is_one_partition != is_one_partition) {
+    if (table->key != row->key || table->spares_marked != row->spares_marked ||
+        table->is_retry != is_retry || table->is_one_partition != is_one_partition) {
         sqlite_table_forget(tables, target);
-        *table = (struct sqlite_table){
-            .key = key, .is_retry = is_retry, .is_one_partition = is_one_partition};
+        *table = (struct sqlite_table){.key = row->key,
+                                       .is_retry = is_retry,
+                                       .spares_marked = row->spares_marked,
+                                       .is_one_partition = is_one_partition};
     }
     return (struct sqlite_writer){.sql = sql,
                                   .settings = &tables->targets->config->table,
@@ -235,6 +237,7 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
     const char *version = writer->settings->version;
     char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
     struct version_guard guard = {.is_retry = writer->table->is_retry,
+                                  .spares_marked = writer->table->spares_marked,
                                   .is_own_row = is_own_row,
                                   .is_one_partition = writer->table->is_one_partition};
     struct buffer text = {0};
@@ -302,7 +305,7 @@ bool sqlite_table_prepare(struct sqlite_tables *tables, const struct target *tar
                           struct err *err)
 {
     const struct table_key *key = row_usual_key(target->def, &tables->targets->config->table);
-    struct sqlite_writer writer = writer_begin(tables, target, key, false);
+    struct sqlite_writer writer = writer_begin(tables, target, &(struct row){.key = key}, false);
 
     return writer_statement(&writer, TABLE_WRITE, err) != NULL &&
            (key == NULL || writer_statement(&writer, TABLE_DELETE, err) != NULL);
@@ -559,7 +562,7 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
                         struct input_record *input, struct row *row, bool is_one_partition,
                         struct err *err)
 {
-    struct sqlite_writer writer = writer_begin(tables, target, row->key, is_one_partition);
+    struct sqlite_writer writer = writer_begin(tables, target, row, is_one_partition);
 
     tables->sql->last = input; /* if a trigger fails, this record is the cause */
     switch (row->op) {

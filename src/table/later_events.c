@@ -1,6 +1,7 @@
 #include "table/later_events.h"
 
 #include "base/hash.h"
+#include "base/log.h"
 
 #include <search.h>
 
@@ -194,6 +195,7 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
     const struct row_history *all;
     enum verdict verdict;
 
+    row->spares_marked = def->parts[FROM_DELETED] != NULL && !event->is_in_log;
     if (row->op == ROW_SKIP || row->op == ROW_TRUNCATE ||
         (settings->key != TABLE_KEY_KEY && row_usual_key(def, settings) == NULL)) {
         return; /* a truncate has its own rule, and a log of changes takes each event */
@@ -221,6 +223,29 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
             "%s: the topic no longer has a retried event, so later ones of its row may be gone, "
             "too. The event is written, and may undo them. " WAY_OUT,
             def->name);
+    }
+}
+
+void later_events_judge_plain(struct later_events *later, size_t record, struct table_def *def,
+                              struct row *row)
+{
+    const struct input_record *input = &later->retried->items[record];
+    struct retried_event *event = &later->events[record];
+
+    row->spares_marked = def->parts[FROM_DELETED] != NULL && !event->is_in_log;
+    if (def->parts[FROM_DELETED] == NULL || row->op != ROW_WRITE || row->key == NULL) {
+        return;
+    }
+    (void)history_ask(later, history_name(input->range, NULL, NULL)); /* the range must be read */
+    event->history = history_ask(later, history_name(input->range, row->key, row->cells));
+    event->is_outdated = event->history->deleted > input->offset;
+    if (later->is_due || event->is_outdated) {
+        row->op = ROW_SKIP;
+    } else if (!event->is_in_log && warn_once(&def->warned, WARN_OF_RETRY)) {
+        log_warning("%s: the topic no longer has a retried record, so it can't tell whether a "
+                    "delete has followed. A row that is marked as deleted stays so, unless its "
+                    "kafka_ columns show that it is older",
+                    def->name);
     }
 }
 

@@ -31,6 +31,12 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
                         struct table_def *def, const struct table_settings *settings,
                         struct row *row);
 
+/* The same for a record that is no change event. It is judged only in a table with soft deletes,
+ * and only a later delete outdates it. Both calls set row->spares_marked if the partition has lost
+ * the record, and so may have lost such a delete. */
+void later_events_judge_plain(struct later_events *later, size_t record, struct table_def *def,
+                              struct row *row);
+
 /* True: records of that range were judged, so its partition must be read, from the range's first
  * offset on. */
 bool later_events_need_range(const struct later_events *later, uint32_t range);

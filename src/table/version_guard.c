@@ -89,6 +89,20 @@ static char *version_guard_for_retried_version(const struct version_guard *guard
     return all;
 }
 
+static char *version_guard_for_retried_write(const struct version_guard *guard, const char *values)
+{
+    char *condition = version_guard_for_retry(guard, values);
+
+    if (condition == NULL && guard->spares_marked && guard->parts[FROM_DELETED] != NULL) {
+        char *is_alive = version_guard_not_lower(guard->parts[FROM_DELETED], values);
+
+        condition = mem_print("(%s OR %s)", is_alive,
+                              guard->is_own_row != NULL ? guard->is_own_row : "false");
+        free(is_alive);
+    }
+    return condition;
+}
+
 char *version_guard_for_write(const struct version_guard *guard, const char *values)
 {
     if (guard->version != NULL) {
@@ -96,7 +110,7 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
                                : version_guard_not_lower(guard->version, values);
     }
     if (guard->is_retry) {
-        return version_guard_for_retry(guard, values);
+        return version_guard_for_retried_write(guard, values);
     }
     if (guard->parts[FROM_PARTITION] != NULL && guard->parts[FROM_TIMESTAMP] != NULL) {
         return version_guard_by(guard, NULL, guard->parts[FROM_TIMESTAMP], values);

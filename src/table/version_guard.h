@@ -10,6 +10,7 @@ struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_retry;                              /* the record was set aside earlier */
+    bool spares_marked;                         /* … and a soft delete may have followed it */
     bool is_one_partition;                      /* only one partition fills the table */
     /* True in SQL if this batch has written the row `t`; NULL = nothing tells that. */
     const char *is_own_row;

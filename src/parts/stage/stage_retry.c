@@ -168,6 +168,7 @@ static bool loading_take_row(void *arg, int64_t id, struct rows *one)
     struct rows_table *last = rows->table_count == 0 ? NULL : &rows->tables[rows->table_count - 1];
 
     one->tables[0].is_retry = one->tables[0].roles != NULL; /* newer rows are left alone */
+    one->tables[0].spares_marked = one->tables[0].is_retry;
     if (last != NULL && table_takes_lines(last, one)) {
         buffer_put(&last->lines, one->tables[0].lines.at, one->tables[0].lines.size);
         last->count++;

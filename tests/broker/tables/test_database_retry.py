@@ -200,6 +200,18 @@ def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new
     assert (story.table(), story.aside()) == ([1, 21], [])
 
 
+def test_a_write_that_is_retried_as_a_row_spares_a_marked_row(new_story, database):
+    story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_deleted boolean)", **SET_ASIDE)
+    send_in_one_millisecond(story, (1, {"a": 10}), (2, {"a": 20}))
+    story.die("stage-after-commit")
+    story.lose_input(2)
+    story.run()
+    database.run(f"{MEND}; INSERT INTO t VALUES (1, 1, true), (2, 2, false)")
+    story.do("retry")
+    story.run()
+    assert database.rows("TABLE t ORDER BY id") == [(1, 1, True), (2, 20, False)]
+
+
 def test_a_delete_that_is_retried_as_a_row_spares_a_newer_version(new_story, database):
     story = new_story([], table="(id int PRIMARY KEY, a int)", **SET_ASIDE, **{"output.table.version": "a"})
     database.run("INSERT INTO t VALUES (1, 1); CREATE TABLE child (id int REFERENCES t); INSERT INTO child VALUES (1)")

@@ -103,3 +103,22 @@ def test_a_log_of_changes_gets_each_retried_event(new_case, database):
     job.copy(event("c", 1, "bad"), event("u", 1, "newer"))
     job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 1}})
     assert job.retry() == ([(1, "bad", ""), (1, "newer", "")], [])
+
+
+@pytest.mark.parametrize("place", ["ledger", "database"])
+def test_a_retried_plain_record_undoes_only_an_earlier_soft_delete(new_case, database, place):
+    def write(key, v):
+        return {"id": key}, {"v": v}
+
+    def delete(key):
+        return {"id": key}, None
+
+    job = Copy(new_case, database, place, **{"output.table.deletes": "mark", "output.create.columns": "true"})
+    job.copy(*(write(key, "old") for key in range(1, 5)), write(1, "bad"), write(2, "bad"))
+    job.copy(delete(1), write(3, "bad"), delete(4), write(4, "bad"), write(5, "bad"))
+    job.copy(delete(3), delete(5))
+    job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 7}})     # all of rows 1 and 2
+    assert job.retry()[1] == []
+    rows = (job.case if place == "ledger" else database).rows("SELECT id, v FROM t WHERE NOT kafka_deleted ORDER BY 1")
+    assert rows == [(2, "bad"), (4, "bad")]
+    assert "no longer has a retried record" in job.case.service.log()
