@@ -116,6 +116,7 @@ prefixes() {
     while IFS=: read -r words meant; do
         echo "$words was$meant"
         if grep -qxF "${meant# }=" "$today/flags"; then words+='=1'; fi
+        if [[ $meant == *--assume ]]; then words+='=missing'; fi
         PATH=$build:$PATH bash -c "$words --help" >/dev/null
     done <shared
 }

@@ -143,7 +143,7 @@ def test_random_records_are_read_back_after_kills(line):
     seed = int(os.environ.get("ONCESINK_SEED") or random.randrange(10**9))
     print(f"ONCESINK_SEED={seed}")
     draw = random.Random(seed)
-    places = ["plan-after-commit", "settle-before-commit", "settle-after-commit"]
+    places = ["stage-before-commit", "stage-after-commit", "settle-before-commit"]
     places += ["database-after-rows", "database-after-commit"] if line.database else []
     for run in range(20 if FULL else 4):
         for partition in 0, 1:
