@@ -110,12 +110,35 @@ static bool read_real(struct bytes text, double *number_out)
     return end != text.at && end[strspn(end, " \t\r\n")] == '\0';
 }
 
+/* Most integers: no sign, no leading zero, and too short to overflow. strtoll took a fifteenth of
+ * a row's instructions. */
+static bool cell_read_digits(struct bytes text, int64_t *number_out)
+{
+    enum { DIGITS_MAX = 18 };
+    int64_t number = 0;
+
+    if (text.size < 1 || text.size > DIGITS_MAX || (text.at[0] == '0' && text.size > 1)) {
+        return false;
+    }
+    for (int64_t i = 0; i < text.size; i++) {
+        if (text.at[i] < '0' || text.at[i] > '9') {
+            return false;
+        }
+        number = number * 10 + (text.at[i] - '0');
+    }
+    *number_out = number;
+    return true;
+}
+
 bool cell_read_integer(struct bytes text, int64_t *number_out)
 {
     const double exact_max = 9007199254740992.0; /* 2^53 */
     char *end;
     double real;
 
+    if (cell_read_digits(text, number_out)) {
+        return true;
+    }
     errno = 0;
     *number_out = text.size > 0 ? strtoll(text.at, &end, 10) : 0;
     if (text.size > 0 && errno == 0 && end == text.at + text.size) {
@@ -133,6 +156,10 @@ static OUT_OF_LINE const char *cell_check_strictly(struct cell *cell, const stru
     int64_t integer;
     double real;
 
+    if (column->kind == COLUMN_INTEGER && cell->kind == CELL_NUMBER &&
+        cell_read_digits(cell->text, &integer)) {
+        return NULL;
+    }
     if (column->kind == COLUMN_INTEGER &&
         (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0)) {
         if (!cell_read_integer(cell->text, &integer)) {
