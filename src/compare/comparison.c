@@ -31,11 +31,13 @@ static bool facts_leave_unmapped(const struct comparison_facts *facts, const cha
     bool is_unmapped = field_map_excludes(map, name);
 
     for (size_t i = 0; map != NULL && i < facts->ancestors.count; i++) {
-        const char *own = strstr(map->topic, facts->name);
-        char *topic = mem_print("%.*s%s", own == NULL ? 0 : (int)(own - map->topic), map->topic,
-                                facts->ancestors.items[i]);
+        const char *own = strstr(map->scope.topic, facts->name);
+        char *topic = mem_print("%.*s%s", own == NULL ? 0 : (int)(own - map->scope.topic),
+                                map->scope.topic, facts->ancestors.items[i]);
 
-        is_unmapped |= mapping_lists(facts->config, topic, facts->config->table.exclude, name);
+        is_unmapped |=
+            mapping_lists(&(struct mapping_scope){.config = facts->config, .topic = topic},
+                          facts->config->table.exclude, name);
         free(topic);
     }
     return is_unmapped;

@@ -6,7 +6,7 @@
 #include "base/strbuf.h"
 #include "config/config_mapping.h"
 #include "postgres/postgres_query.h"
-#include "table/mapping.h"
+#include "table/field_map.h"
 
 #include "stray_exclusions_sql.h"
 
@@ -42,7 +42,9 @@ static bool entry_find_in_copy(struct diff *diff, const char *entry, entry_reade
         char *field = field_of(diff, table, entry);
 
         if (field != NULL) {
-            char *column = mapping_column(diff->config, table->topic, field);
+            const struct mapping_scope scope =
+                table_def_scope(table->defs[IN_COPY], diff->config, table->topic);
+            char *column = mapping_column(&scope, field);
             char *quoted = postgres_quote_text(column);
 
             strbuf_add(&columns, ", (%" PRId64 ", %s)", table->relations[IN_COPY].id, quoted);
@@ -107,7 +109,9 @@ static bool source_entries_check(struct diff *diff, struct buffer *strays, struc
 static char *mapping_entry_field(const struct diff *diff, const struct diff_table *table,
                                  const char *entry)
 {
-    struct strlist fields = mapping_fields(diff->config, table->topic, entry);
+    const struct mapping_scope scope =
+        table_def_scope(table->defs[IN_COPY], diff->config, table->topic);
+    struct strlist fields = mapping_fields(&scope, entry);
     char *field = fields.count == 0 ? NULL : mem_text(fields.items[0]);
 
     strlist_deinit(&fields);
@@ -149,7 +153,9 @@ static bool mapping_entry_find_in_source(struct diff *diff, const char *entry, b
         for (size_t i = 0; i < diff->count; i++) {
             topic = diff->tables[i].relations[IN_SOURCE].id == id ? diff->tables[i].topic : topic;
         }
-        *is_found_out = mapping_lists(diff->config, topic, entry, postgres_text(source, row, 3));
+        *is_found_out =
+            mapping_lists(&(struct mapping_scope){.config = diff->config, .topic = topic}, entry,
+                          postgres_text(source, row, 3));
         free(guess);
     }
     return ok || diff_fail(diff, IN_SOURCE, err);

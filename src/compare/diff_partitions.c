@@ -129,7 +129,8 @@ static bool partition_keys_agree(const struct partitions *all, const struct part
     strbuf_add(&key, "%.1s", source->key);
     for (const char *at = source->key; (at = strchr(at, '/')) != NULL; at++) {
         char *field = mem_print("%.*s", (int)strcspn(at + 1, "/"), at + 1);
-        char *column = mapping_column(all->diff->config, topic, field);
+        char *column = mapping_column(
+            &(struct mapping_scope){.config = all->diff->config, .topic = topic}, field);
 
         strbuf_add(&key, "/%s", column);
         free(column);
@@ -333,7 +334,8 @@ static void partition_add_key(const struct config *config, const char *topic, co
             end += *end != '\0';
         }
         end += end == at;
-        column = mapping_column(config, topic, strbuf_text(&field));
+        column = mapping_column(&(struct mapping_scope){.config = config, .topic = topic},
+                                strbuf_text(&field));
         /* A string, a function, a type and a collation keep their names. */
         if (*at == '\'' || *end == '(' || *last == ':' || *last == '.' || *end == '.' ||
             (at - key >= 8 && strncmp(at - 8, "COLLATE ", 8) == 0) ||

@@ -57,12 +57,34 @@ static void warn_of_rest(const struct config_kafka *setting)
     }
 }
 
+/* A comment behind a list spoils its last entry: an excluded field or topic is copied after all.
+ * False: the setting is no list, or has no comment. */
+static bool quotes_warn_of_list(const struct config_row *row, const struct config_given *given)
+{
+    static const char *const LISTS[] = {"output.table.exclude", "output.table.include",
+                                        "output.table.rename", "output.table.key.fields",
+                                        "source.exclude.columns"};
+    bool is_list = row->type == CONFIG_TYPE_TOPICS;
+
+    for (size_t i = 0; i < sizeof(LISTS) / sizeof(LISTS[0]); i++) {
+        is_list |= strcmp(row->name, LISTS[i]) == 0;
+    }
+    if (!is_list || (strstr(given->value, " #") == NULL && strstr(given->value, "# ") == NULL)) {
+        return false;
+    }
+    log_warning("%s: %s has a '#', which belongs to the value, so the name before it doesn't "
+                "count. Give the comment a line of its own",
+                given->origin, row->name);
+    return true;
+}
+
 void config_quotes_warn(const struct config *config)
 {
     for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
         const struct config_given *given = config_row_given(config, &CONFIG_ROWS[i]);
 
-        if (given->value != NULL && CONFIG_ROWS[i].type == CONFIG_TYPE_TEXT) {
+        if (given->value != NULL && !quotes_warn_of_list(&CONFIG_ROWS[i], given) &&
+            CONFIG_ROWS[i].type == CONFIG_TYPE_TEXT) {
             quotes_warn(given->origin, CONFIG_ROWS[i].name, given->value, given->hidden);
         }
     }

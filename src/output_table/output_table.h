@@ -92,11 +92,19 @@ MUST_CHECK bool output_table_check_moves(struct output_table *table, const char 
 MUST_CHECK bool output_table_is_of_0_3(struct output_table *table, const char *name, bool *is_out,
                                        struct err *err);
 
-/* After output_table_needs_ddl, before any DDL: near_miss_judge for each target that has one.
- * `has_shared_batch`: members have written rows, which this ledger needn't know. */
+/* [txn] After a run, before target_warnings_end: notes which tables still wait for a first row. */
+MUST_CHECK bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
+                                          struct err *err);
+
+/* Records that the job has read have become rows. Of release 0.6, any record counts. */
+MUST_CHECK bool output_table_has_upsert(const struct output_table *table,
+                                        const struct target *target, bool *has_out,
+                                        struct err *err);
+
+/* After output_table_needs_ddl, before any DDL: near_miss_judge for each target that has one. */
 MUST_CHECK bool output_table_judge_near_misses(struct output_table *table,
                                                const struct table_catalog *catalog,
-                                               bool has_shared_batch, struct err *err);
+                                               struct err *err);
 
 /* ---- output_table_steps.c ---- */
 

@@ -150,7 +150,9 @@ static bool catalog_create(struct output_table *table, struct target *target, in
                            struct err *err)
 {
     assert(table->sqlite != NULL);
-    return sqlite_table_run_ddl(table->sqlite, target, wall_ms, err) &&
+    return (target->def != NULL ||
+            output_table_has_upsert(table, target, &target->has_upsert, err)) &&
+           sqlite_table_run_ddl(table->sqlite, target, wall_ms, err) &&
            output_table_load(table, target, err) && target_check_created(target, err) &&
            target_check(table->targets, target, err) &&
            sqlite_table_prepare(table->sqlite, target, err);
@@ -170,8 +172,8 @@ bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct er
 {
     struct targets *targets = table->targets;
     const struct table_catalog catalog = sqlite_tables_catalog(table->sqlite);
-    bool ok = ledger_begin(table->ledger, err) &&
-              output_table_judge_near_misses(table, &catalog, false, err);
+    bool ok =
+        ledger_begin(table->ledger, err) && output_table_judge_near_misses(table, &catalog, err);
 
     for (size_t i = 0; ok && i < targets->count; i++) {
         if (targets->items[i]->needs_ddl) {

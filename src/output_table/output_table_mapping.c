@@ -6,6 +6,9 @@
 #include "ledger/ledger_state.h"
 #include "table/near_miss.h"
 
+/* A table's value is "none" while its records have brought only deletes and bad records. */
+#define STATE_UPSERTS "upserts"
+
 bool output_table_check_moves(struct output_table *table, const char *stored,
                               const struct table_catalog *catalog, struct err *err)
 {
@@ -75,18 +78,63 @@ bool output_table_store_mapping(struct output_table *table, int64_t wall_ms, str
     return ok;
 }
 
+bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
+                               struct err *err)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < run->batch->range_count; i++) {
+        const struct range *range = &run->batch->ranges[i];
+        struct target *target =
+            targets_find(table->targets, run->batch->definition.inputs[range->input].topic);
+        char *state = NULL;
+
+        if (target->has_upsert || range->from == range->until) {
+            continue;
+        }
+        ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
+        if (ok && target->warnings.last_record > 0) {
+            target->has_upsert = state == NULL || strcmp(state, "none") != 0;
+            ok = target->has_upsert || ledger_state_put(table->ledger, STATE_UPSERTS, target->name,
+                                                        "some", run->time_ms, err);
+        } else if (ok && state == NULL) {
+            ok = output_table_has_batch(table, &target->topics, &target->has_upsert, err) &&
+                 (target->has_upsert || ledger_state_put(table->ledger, STATE_UPSERTS, target->name,
+                                                         "none", run->time_ms, err));
+        }
+        free(state);
+    }
+    return ok;
+}
+
+bool output_table_has_upsert(const struct output_table *table, const struct target *target,
+                             bool *has_out, struct err *err)
+{
+    char *state = NULL;
+    bool ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
+
+    *has_out = false;
+    if (ok && (state == NULL || strcmp(state, "none") != 0)) {
+        ok = output_table_has_batch(table, &target->topics, has_out, err);
+    }
+    free(state);
+    return ok;
+}
+
 bool output_table_judge_near_misses(struct output_table *table, const struct table_catalog *catalog,
-                                    bool has_shared_batch, struct err *err)
+                                    struct err *err)
 {
     bool ok = true;
 
     for (size_t i = 0; ok && i < table->targets->count; i++) {
         struct target *target = table->targets->items[i];
-        bool has_batch;
+        bool has_upsert = target->near_miss.has_shared_batch;
 
+        /* A member's ledger keeps nothing of a run, so only the database can tell. */
         ok = target->near_miss.field == NULL ||
-             (output_table_has_batch(table, &target->topics, &has_batch, err) &&
-              near_miss_judge(table->targets, target, has_batch || has_shared_batch, catalog, err));
+             ((config_shares_database(table->targets->config) ||
+               output_table_has_upsert(table, target, &has_upsert, err)) &&
+              near_miss_judge(table->targets, target, has_upsert, catalog, err));
     }
     return ok;
 }

@@ -412,7 +412,8 @@ bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
         "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'), "
         "'tables', " TABLES_SQL ", "
         "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
-        "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END",
+        "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END "
+        "|| jsonb_strip_nulls(jsonb_build_object('near_misses', offsets -> 'near_misses'))",
         compat_partitioned_word(key), text);
     bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
 

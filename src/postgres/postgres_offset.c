@@ -33,6 +33,8 @@ enum { ACQUIRE_LOCK_MS = 1000 };
     "EXISTS (SELECT " ENTRIES_OF_ROW " AND state = 'wanted') "                                     \
     "FROM oncesink_offset o WHERE job = %s ORDER BY topic COLLATE \"C\", partition"
 
+#define NEAR_MISSES_SQL "coalesce(offsets -> 'near_misses', '{}')"
+
 #define IS_LISTED "o.job = %s AND (o.topic, o.partition) = (p.topic, p.partition)"
 
 bool postgres_offset_find_tables(struct postgres *postgres, bool *are_there_out, struct err *err)
@@ -124,6 +126,46 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
     if (ok) {
         offsets_add_rows(postgres, offsets);
     }
+    return ok;
+}
+
+bool postgres_offset_note_near_miss(struct postgres *postgres, const char *job, const char *table,
+                                    struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    char *quoted = postgres_quote_text(table);
+    bool ok = postgres_run(
+        postgres,
+        mem_print(
+            POSTGRES_BEGIN
+            "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{near_misses}', " NEAR_MISSES_SQL
+            " || jsonb_build_object(%s, true)) WHERE job = %s; COMMIT",
+            quoted, name),
+        err);
+
+    free(quoted);
+    free(name);
+    return ok;
+}
+
+bool postgres_offset_has_begun(struct postgres *postgres, const char *job, const char *table,
+                               const struct strlist *topics, bool *has_out, struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    char *quoted = postgres_quote_text(table);
+    bool ok = postgres_run(
+        postgres,
+        mem_print("SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
+                  "job = %s AND next_offset > 0 AND NOT " NEAR_MISSES_SQL " ? %s",
+                  name, quoted),
+        err);
+
+    *has_out = false;
+    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
+        *has_out |= strlist_has(topics, postgres_text(postgres, i, 0));
+    }
+    free(quoted);
+    free(name);
     return ok;
 }
 

@@ -3,6 +3,7 @@
 #ifndef POSTGRES_OFFSET_H
 #define POSTGRES_OFFSET_H
 
+#include "base/strlist.h"
 #include "postgres/postgres_job.h"
 #include "protocol/shared_offsets.h"
 
@@ -43,6 +44,15 @@ MUST_CHECK bool postgres_offset_terminate_holders(struct postgres *postgres, con
 MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job,
                                       const struct shared_offsets *partitions,
                                       struct postgres_xact_start *begun_out, struct err *err);
+
+/* Notes in the job's row that a near miss in the table has stopped a member (table/near_miss.h). */
+MUST_CHECK bool postgres_offset_note_near_miss(struct postgres *postgres, const char *job,
+                                               const char *table, struct err *err);
+
+/* Members may have filled the table: it has no such note, and an offset of its topics isn't 0. */
+MUST_CHECK bool postgres_offset_has_begun(struct postgres *postgres, const char *job,
+                                          const char *table, const struct strlist *topics,
+                                          bool *has_out, struct err *err);
 
 /* ---- inside a transaction of postgres_job_begin ---- */
 

@@ -351,8 +351,9 @@ static bool catalog_add_table(struct sqlite_tables *tables, struct target *targe
                     "output.table = %s meant?",
                     sql->file, other, target->name, other);
     }
-    /* A table that is created for its first record has missed no records: no warning of that. */
-    ok = user_sql_make_table(sql, target->name, statement, !target->needs_ddl, wall_ms, err);
+    /* A table that is created for its first row has missed no records: no warning of that. */
+    ok = user_sql_make_table(sql, target->name, statement, !target->needs_ddl || target->has_upsert,
+                             wall_ms, err);
     if (ok) {
         (void)sqlite3_exec(sql->ledger->db, "SELECT name FROM sqlite_schema WHERE type = 'table'",
                            catalog_warn_of_near_table, target, NULL);

@@ -20,10 +20,10 @@ struct field_map *field_map_new(const struct config *config, const struct dialec
     map = mem_zero(sizeof(*map));
     *map = (struct field_map){.config = config,
                               .dialect = dialect,
-                              .topic = topic,
-                              .key_fields = mapping_key_fields(config, topic),
+                              .scope = {.config = config, .topic = topic},
                               .may_exclude =
                                   config->table.exclude != NULL || config->table.include != NULL};
+    map->key_fields = mapping_key_fields(&map->scope);
     return map;
 }
 
@@ -40,11 +40,23 @@ static void mapped_fields_free(struct mapped_field **first)
     }
 }
 
+static void field_map_reset(struct field_map *map)
+{
+    for (size_t i = 0; i < FIELD_MAP_BUCKETS; i++) {
+        mapped_fields_free(&map->buckets[i]);
+    }
+    mapped_fields_free(&map->overflow);
+    free(map->is_spared);
+    map->is_spared = NULL;
+    map->count = 0;
+    map->has_included = false;
+    strlist_deinit(&map->key_fields);
+}
+
 void field_map_free(struct field_map *map)
 {
     if (map != NULL) {
-        field_map_bind(map, NULL);
-        strlist_deinit(&map->key_fields);
+        field_map_reset(map);
         free(map);
     }
 }
@@ -54,7 +66,7 @@ void field_map_free(struct field_map *map)
 /* The index of the field's column, also if the field is excluded; def->count = there is none. */
 static size_t field_map_index(const struct field_map *map, const char *field)
 {
-    char *name = mapping_column(map->config, map->topic, field);
+    char *name = mapping_column(&map->scope, field);
     const struct column *column = table_def_column(map->def, name, strlen(name), 0);
 
     free(name);
@@ -96,14 +108,15 @@ static bool field_map_needs(const struct field_map *map, const char *name)
 /* Decides anew for the columns of the list's fields. */
 static void field_map_spare(struct field_map *map, const char *list, bool is_spared)
 {
-    struct strlist fields = mapping_fields(map->config, map->topic, list);
+    struct strlist fields = mapping_fields(&map->scope, list);
 
     for (size_t i = 0; i < fields.count; i++) {
         size_t index = field_map_index(map, fields.items[i]);
 
         if (index < map->def->count && map->def->columns[index].source == FROM_FIELD &&
-            mapping_excludes(map->config, map->topic, fields.items[i]) == is_spared) {
+            mapping_excludes(&map->scope, fields.items[i]) == is_spared) {
             map->is_spared[index] = is_spared;
+            map->has_included |= list == map->config->table.include;
         }
     }
     strlist_deinit(&fields);
@@ -114,13 +127,9 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     if (map == NULL) {
         return;
     }
-    for (size_t i = 0; i < FIELD_MAP_BUCKETS; i++) {
-        mapped_fields_free(&map->buckets[i]);
-    }
-    mapped_fields_free(&map->overflow);
-    free(map->is_spared);
-    map->is_spared = NULL;
-    map->count = 0;
+    field_map_reset(map);
+    map->scope = table_def_scope(def, map->config, map->scope.topic);
+    map->key_fields = mapping_key_fields(&map->scope);
     map->def = def;
     map->key = def == NULL ? NULL : field_map_find_key(map);
     if (def == NULL) {
@@ -148,7 +157,7 @@ static bool field_map_refuse_key(const struct field_map *map, struct err *err)
     struct buffer advice = {0};
 
     for (size_t i = 0; i < map->key_fields.count; i++) {
-        char *name = mapping_column(map->config, map->topic, map->key_fields.items[i]);
+        char *name = mapping_column(&map->scope, map->key_fields.items[i]);
         char *quoted = strbuf_quote(name, '"');
 
         strbuf_list(&columns, ", ", "%s", quoted);
@@ -183,14 +192,14 @@ static bool field_map_refuse_key(const struct field_map *map, struct err *err)
 static const char *field_map_lost_field(const struct field_map *map)
 {
     const struct config *config = map->config;
-    struct strlist fields = mapping_fields(config, map->topic, config->table.exclude);
+    struct strlist fields = mapping_fields(&map->scope, config->table.exclude);
     const char *lost = strlist_has(&fields, CHANGE_DELETED_FIELD) ? CHANGE_DELETED_FIELD : NULL;
 
     for (size_t i = 0; i < map->key_fields.count; i++) {
         lost = strlist_has(&fields, map->key_fields.items[i]) ? map->key_fields.items[i] : lost;
     }
     for (size_t i = 0; config->table.version != NULL && i < fields.count; i++) {
-        char *column = mapping_column(config, map->topic, fields.items[i]);
+        char *column = mapping_column(&map->scope, fields.items[i]);
 
         lost = strcmp(column, config->table.version) == 0 ? config->table.version : lost;
         free(column);
@@ -209,7 +218,7 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table.key.fields names no field for the topic '%s', whose table is "
                        "missing: add its key as TABLE.FIELD",
-                       map->topic);
+                       map->scope.topic);
     }
     for (size_t i = 0; def != NULL && map->may_exclude && i < def->count; i++) {
         const char *name = def->columns[i].name;
@@ -230,7 +239,7 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table.exclude: the topic '%s' needs %s as a key, a version or the "
                        "mark of a delete. Take that field off the list",
-                       map->topic, lost);
+                       map->scope.topic, lost);
     }
     return def == NULL || map->key_fields.count == 0 || map->key != NULL ||
            field_map_refuse_key(map, err);
@@ -290,12 +299,12 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
         field->column_name = mem_text("");
         return field;
     }
-    column = field->column_name = mapping_column(config, map->topic, field->name);
+    column = field->column_name = mapping_column(&map->scope, field->name);
     column[dialect_name_size(map->dialect, column, strlen(column))] = '\0';
     is_needed = field_map_needs(map, column) || strcmp(field->name, CHANGE_DELETED_FIELD) == 0;
-    field->is_in_exclude = mapping_lists(config, map->topic, config->table.exclude, field->name);
+    field->is_in_exclude = mapping_lists(&map->scope, config->table.exclude, field->name);
     field->is_excluded =
-        is_needed ? field->is_in_exclude : mapping_excludes(config, map->topic, field->name);
+        is_needed ? field->is_in_exclude : mapping_excludes(&map->scope, field->name);
     field->column = map->def == NULL ? NULL : table_def_column(map->def, column, strlen(column), 0);
     if (field->is_excluded && field->column != NULL) {
         /* Only now is it known that a column such as `source` isn't meant for the envelope. */
@@ -303,10 +312,11 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
             change_is_envelope_name(column, strlen(column));
         field->column = NULL;
     }
-    field->misspelt = mapping_misspelt(config, map->topic, field->name);
+    field->misspelt = mapping_misspelt(&map->scope, field->name);
     field->shares_column = !field->is_excluded &&
                            (map->count < FIELDS_MAX || field->column != NULL) &&
                            field_map_rival(map, field, NULL) != NULL;
+    map->has_excluded |= field->is_excluded;
     map->has_doubts |= field->shares_column || field->misspelt != NULL;
     return field;
 }
@@ -337,6 +347,12 @@ bool field_map_has(const struct field_map *map, const char *name)
     return field_map_peek(map, name, strlen(name)) != NULL;
 }
 
+bool field_map_includes_nothing(const struct field_map *map)
+{
+    return map != NULL && map->config->table.include != NULL && map->has_excluded &&
+           !map->has_included;
+}
+
 /* ---- a record ---- */
 
 /* Only the fields of one record count. So `rename` can follow a field that the source has renamed,
@@ -355,14 +371,14 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
             return err_set(err, ERR_DECISION, 0,
                            "output.table: the fields %.100s and %.100s of the topic '%s' meet in "
                            "the column %.100s. Name one of them in output.table.rename or exclude",
-                           rival->name, field->name, map->topic, field->column_name);
+                           rival->name, field->name, map->scope.topic, field->column_name);
         }
         if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
             return err_set(
                 err, ERR_DECISION, 0,
                 "output.table.rename, exclude, include or key.fields has %.100s, but the topic "
                 "'%s' has the field %.100s. Spell the entry as topic and records do",
-                field->misspelt, map->topic, field->name);
+                field->misspelt, map->scope.topic, field->name);
         }
     }
     return true;
@@ -399,7 +415,8 @@ bool field_map_check_record(struct field_map *map, const struct change *change, 
             return err_set(err, ERR_DECISION, 0,
                            "output.table.%s leaves out the field %.100s, which is in the keys of "
                            "the topic '%s'. The table gets these keys: change the list",
-                           field->is_in_exclude ? "exclude" : "include", field->name, map->topic);
+                           field->is_in_exclude ? "exclude" : "include", field->name,
+                           map->scope.topic);
         }
     }
     map->has_records |= change->row.json != NULL;

@@ -30,7 +30,7 @@ struct mapped_field {
 
 struct field_map {
     const struct config *config;
-    const char *topic;
+    struct mapping_scope scope;
     struct strlist key_fields;   /* of output.table.key.fields */
     const struct table_key *key; /* the table's key of these fields; NULL = it has none */
     bool may_exclude;            /* `exclude` or `include` is set */
@@ -39,8 +39,10 @@ struct field_map {
     /* Private to field_map.c. */
     const struct dialect *dialect;
     const struct table_def *def;
-    bool *is_spared; /* for each column */
-    bool has_doubts; /* some field shares its column, or is misspelt in the settings */
+    bool *is_spared;   /* for each column */
+    bool has_included; /* `include` names a column */
+    bool has_excluded; /* a field has come that is left out */
+    bool has_doubts;   /* some field shares its column, or is misspelt in the settings */
     struct mapped_field *buckets[FIELD_MAP_BUCKETS];
     size_t count;
     struct mapped_field *overflow; /* the last field for which the map had no room */
@@ -60,6 +62,9 @@ const struct mapped_field *field_map_find(struct field_map *map, const char *nam
 /* A field of that name has come since field_map_bind. */
 bool field_map_has(const struct field_map *map, const char *name);
 
+/* `include` leaves fields out, and names none of the table's columns. Accepts NULL. */
+bool field_map_includes_nothing(const struct field_map *map);
+
 /* ERR_SETTINGS: the table contradicts the lists, or output.table.key.fields. Accepts NULL. */
 MUST_CHECK bool field_map_check_table(const struct field_map *map, struct err *err);
 
@@ -69,6 +74,16 @@ MUST_CHECK bool field_map_check_record(struct field_map *map, const struct chang
                                        struct err *err);
 
 /* ---- with or without a map ---- */
+
+/* `def` may be NULL. */
+static inline struct mapping_scope table_def_scope(const struct table_def *def,
+                                                   const struct config *config, const char *topic)
+{
+    const bool is_partition = def != NULL && def->root_name != def->name;
+
+    return (struct mapping_scope){
+        .config = config, .topic = topic, .root = is_partition ? def->root_name : NULL};
+}
 
 /* As table_def_column, but for a field's name. */
 static inline struct column *table_def_field_column(const struct table_def *def, const char *name,

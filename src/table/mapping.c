@@ -77,82 +77,142 @@ static const char *entry_behind(const char *entry, const char *name, compare_nam
     }
 }
 
-/* The entry without its TABLE, if that is the topic's; else the whole entry. */
-static const char *entry_field(const struct config *config, const char *topic, const char *entry,
-                               compare_names *compare)
+/* The FIELD of an entry whose TABLE is the topic or its table; else NULL. */
+static const char *entry_own_field(const struct mapping_scope *scope, const char *entry,
+                                   compare_names *compare)
 {
-    const char *field = entry_behind(entry, topic, compare);
+    const struct config *config = scope->config;
+    const char *field = entry_behind(entry, scope->topic, compare);
 
     if (field == NULL && strchr(entry, '.') != NULL) {
-        char *table = mapping_table(config->table.names, config->output_table, topic);
+        char *table = mapping_table(config->table.names, config->output_table, scope->topic);
 
         field = entry_behind(entry, table, compare);
         free(table);
+    }
+    return field;
+}
+
+static const char *name_last_part(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot == NULL ? name : dot + 1;
+}
+
+/* The root's name without quotes. PostgreSQL leaves out a schema of the search path. */
+static char *root_plain_name(const char *root)
+{
+    char *name = mem_print("%s%s", strchr(root, '.') == NULL ? "public." : "", root);
+    size_t size = 0;
+
+    for (const char *at = name; *at != '\0'; at++) {
+        if (*at != '"') {
+            name[size++] = *at;
+        }
+    }
+    name[size] = '\0';
+    return name;
+}
+
+/* The same for the root of the topic's table. The job needn't read the root's topic, so each part
+ * of the entry is tried as the end of that topic's name. */
+static const char *entry_root_field(const struct mapping_scope *scope, const char *entry,
+                                    compare_names *compare)
+{
+    const struct config *config = scope->config;
+    const int prefix = (int)(name_last_part(scope->topic) - scope->topic);
+    char *root = root_plain_name(scope->root);
+    char *in_server = mem_print("%.*s.%s", (int)strcspn(scope->topic, "."), scope->topic, root);
+    const char *field = entry_behind(entry, in_server, compare);
+
+    for (const char *at = entry, *dot; field == NULL && (dot = strchr(at, '.')) != NULL;
+         at = dot + 1) {
+        char *topic = mem_print("%.*s%.*s", prefix, scope->topic, (int)(dot - at), at);
+        char *table = mapping_table(config->table.names, config->output_table, topic);
+
+        if (strcmp(name_last_part(table), name_last_part(root)) == 0) {
+            field = entry_own_field(&(struct mapping_scope){.config = config, .topic = topic},
+                                    entry, compare);
+        }
+        free(table);
+        free(topic);
+    }
+    free(in_server);
+    free(root);
+    return field;
+}
+
+/* The entry without its TABLE, if that is the topic's or its root's; else the whole entry. */
+static const char *entry_field(const struct mapping_scope *scope, const char *entry,
+                               compare_names *compare)
+{
+    const char *field = entry_own_field(scope, entry, compare);
+
+    if (field == NULL && scope->root != NULL) {
+        field = entry_root_field(scope, entry, compare);
     }
     return field != NULL ? field : entry;
 }
 
 /* A field's own name may have a dot, too. */
-static bool entry_names(const struct config *config, const char *topic, const char *entry,
-                        const char *field)
+static bool entry_names(const struct mapping_scope *scope, const char *entry, const char *field)
 {
     return strstr(entry, field) != NULL &&
-           (strcmp(entry, field) == 0 ||
-            strcmp(entry_field(config, topic, entry, strncmp), field) == 0);
+           (strcmp(entry, field) == 0 || strcmp(entry_field(scope, entry, strncmp), field) == 0);
 }
 
-static struct strlist list_entries(const struct config *config, const char *list)
+static struct strlist list_entries(const struct mapping_scope *scope, const char *list)
 {
     struct strlist entries = config_mapping_entries(list);
 
-    for (size_t i = 0; list == config->table.rename && i < entries.count; i++) {
+    for (size_t i = 0; list == scope->config->table.rename && i < entries.count; i++) {
         (void)config_mapping_cut(entries.items[i]);
     }
     return entries;
 }
 
-bool mapping_lists(const struct config *config, const char *topic, const char *list,
-                   const char *field)
+bool mapping_lists(const struct mapping_scope *scope, const char *list, const char *field)
 {
-    struct strlist entries = list_entries(config, list);
+    struct strlist entries = list_entries(scope, list);
     bool is_named = false;
 
     for (size_t i = 0; !is_named && i < entries.count; i++) {
-        is_named = entry_names(config, topic, entries.items[i], field);
+        is_named = entry_names(scope, entries.items[i], field);
     }
     strlist_deinit(&entries);
     return is_named;
 }
 
-struct strlist mapping_fields(const struct config *config, const char *topic, const char *list)
+struct strlist mapping_fields(const struct mapping_scope *scope, const char *list)
 {
-    struct strlist entries = list_entries(config, list);
+    struct strlist entries = list_entries(scope, list);
 
     for (size_t i = 0; i < entries.count; i++) {
-        const char *field = entry_field(config, topic, entries.items[i], strncmp);
+        const char *field = entry_field(scope, entries.items[i], strncmp);
 
         memmove(entries.items[i], field, strlen(field) + 1);
     }
     return entries;
 }
 
-char *mapping_misspelt(const struct config *config, const char *topic, const char *field)
+char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
 {
-    const struct table_settings *settings = &config->table;
+    const struct table_settings *settings = &scope->config->table;
     const char *lists[] = {settings->exclude, settings->include, settings->rename,
                            settings->key_fields};
     char *spelled = mapping_name(settings->names, field);
     char *found = NULL;
 
     for (size_t l = 0; l < COUNT(lists); l++) {
-        struct strlist entries = mapping_fields(config, topic, lists[l]);
+        struct strlist entries = mapping_fields(scope, lists[l]);
 
         for (size_t i = 0; found == NULL && i < entries.count; i++) {
-            const char *meant = entry_field(config, topic, entries.items[i], strncasecmp);
+            const char *meant = entry_field(scope, entries.items[i], strncasecmp);
 
             if ((strcasecmp(meant, field) == 0 || strcasecmp(meant, spelled) == 0) &&
-                !mapping_lists(config, topic, lists[l], field) &&
-                !mapping_lists(config, topic, settings->exclude, field)) {
+                !mapping_lists(scope, lists[l], field) &&
+                !mapping_lists(scope, settings->exclude, field)) {
                 found = mem_text(entries.items[i]);
             }
         }
@@ -164,51 +224,58 @@ char *mapping_misspelt(const struct config *config, const char *topic, const cha
 
 /* ---- fields ---- */
 
-char *mapping_column(const struct config *config, const char *topic, const char *field)
+char *mapping_column(const struct mapping_scope *scope, const char *field)
 {
-    struct strlist entries = config_mapping_entries(config->table.rename);
+    struct strlist entries = config_mapping_entries(scope->config->table.rename);
     const char *renamed = NULL;
-    size_t longest = 0;
+    size_t best = 0;
     char *column;
 
     for (size_t i = 0; i < entries.count; i++) {
         char *entry = entries.items[i];
         const char *name = config_mapping_cut(entry);
+        const bool is_own = scope->root != NULL && entry_own_field(scope, entry, strncmp) != NULL;
+        const size_t rank = strlen(entry) + (is_own ? SIZE_MAX / 2 : 0);
 
-        if (strlen(entry) > longest && entry_names(config, topic, entry, field)) {
-            longest = strlen(entry);
+        if (rank > best && entry_names(scope, entry, field)) {
+            best = rank;
             renamed = name;
         }
     }
-    column = renamed != NULL ? mem_text(renamed) : mapping_name(config->table.names, field);
+    column = renamed != NULL ? mem_text(renamed) : mapping_name(scope->config->table.names, field);
     strlist_deinit(&entries);
     return column;
 }
 
-bool mapping_excludes(const struct config *config, const char *topic, const char *field)
+bool mapping_excludes(const struct mapping_scope *scope, const char *field)
 {
-    const struct table_settings *settings = &config->table;
+    const struct table_settings *settings = &scope->config->table;
 
-    return mapping_lists(config, topic, settings->exclude, field) ||
-           (settings->include != NULL && !mapping_lists(config, topic, settings->include, field));
+    return mapping_lists(scope, settings->exclude, field) ||
+           (settings->include != NULL && !mapping_lists(scope, settings->include, field));
 }
 
-struct strlist mapping_key_fields(const struct config *config, const char *topic)
+struct strlist mapping_key_fields(const struct mapping_scope *scope)
 {
-    struct strlist entries = config_mapping_entries(config->table.key_fields);
-    struct strlist own = {0};
-    struct strlist common = {0};
+    struct strlist entries = config_mapping_entries(scope->config->table.key_fields);
+    struct strlist fields = {0};
 
-    for (size_t i = 0; i < entries.count; i++) {
-        const char *field = entry_field(config, topic, entries.items[i], strncmp);
+    /* The table's own entries, or else its root's, or else those without a table. */
+    for (int pass = 0; fields.count == 0 && pass < 3; pass++) {
+        for (size_t i = 0; i < entries.count; i++) {
+            const char *entry = entries.items[i];
+            const char *field = strchr(entry, '.') == NULL ? entry : NULL;
 
-        if (field != entries.items[i]) {
-            strlist_add(&own, mem_text(field));
-        } else if (strchr(field, '.') == NULL) {
-            strlist_add(&common, mem_text(field));
+            if (pass == 0) {
+                field = entry_own_field(scope, entry, strncmp);
+            } else if (pass == 1) {
+                field = scope->root == NULL ? NULL : entry_root_field(scope, entry, strncmp);
+            }
+            if (field != NULL) {
+                strlist_add(&fields, mem_text(field));
+            }
         }
     }
     strlist_deinit(&entries);
-    strlist_deinit(own.count > 0 ? &common : &own);
-    return own.count > 0 ? own : common;
+    return fields;
 }

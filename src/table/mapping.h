@@ -3,7 +3,8 @@
  *
  * An entry of these lists is FIELD or TABLE.FIELD, as the records spell them. TABLE is the topic's
  * name or the name of the table that it fills, or the end of either behind a dot. An entry with a
- * table wins over one without.
+ * table wins over one without. An entry of a partitioned table also holds for its partitions, whose
+ * own entries win.
  *
  * Of `config`, only output_table and table are read. The functions parse the lists, so don't call
  * them for each record. The caller frees what they return. Any thread. */
@@ -11,6 +12,13 @@
 #define MAPPING_H
 
 #include "config/config.h"
+
+/* Whose fields are meant. Borrows its members. */
+struct mapping_scope {
+    const struct config *config;
+    const char *topic;
+    const char *root; /* as table_def.root_name, if the topic's table is a partition; else NULL */
+};
 
 /* False: each field has the column of its own name. */
 bool mapping_is_set(const struct table_settings *settings);
@@ -22,26 +30,25 @@ char *mapping_name(enum table_names_setting names, const char *name);
 char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic);
 
 /* The name of the field's column, also if the field is excluded. It isn't truncated. */
-char *mapping_column(const struct config *config, const char *topic, const char *field);
+char *mapping_column(const struct mapping_scope *scope, const char *field);
 
 /* True: `exclude` names the field, or `include` doesn't. But a table always gets its key, its
  * version and the mark of a delete: `include` needn't name these. */
-bool mapping_excludes(const struct config *config, const char *topic, const char *field);
+bool mapping_excludes(const struct mapping_scope *scope, const char *field);
 
 /* The fields that output.table.key.fields names for the topic; there may be none. */
-struct strlist mapping_key_fields(const struct config *config, const char *topic);
+struct strlist mapping_key_fields(const struct mapping_scope *scope);
 
 /* ---- `list` is one of the four in config->table, and may be NULL ---- */
 
-bool mapping_lists(const struct config *config, const char *topic, const char *list,
-                   const char *field);
+bool mapping_lists(const struct mapping_scope *scope, const char *list, const char *field);
 
 /* The list's entries in their order, without a new name, and without TABLE where that is the
  * topic's. Other entries with a dot stay whole, as a field's own name may have one. */
-struct strlist mapping_fields(const struct config *config, const char *topic, const char *list);
+struct strlist mapping_fields(const struct mapping_scope *scope, const char *list);
 
 /* An entry, as mapping_fields gives it, that misses the field only by case, or is spelled as
  * output.table.names spells the column. NULL = there is none. */
-char *mapping_misspelt(const struct config *config, const char *topic, const char *field);
+char *mapping_misspelt(const struct mapping_scope *scope, const char *field);
 
 #endif

@@ -108,7 +108,9 @@ bool near_miss_judge(const struct targets *targets, struct target *target, bool 
     }
     if (has_values) {
         char *setting = near_miss_setting(field, column->name);
-        char *name = mapping_column(targets->config, target->topics.items[0], field);
+        const struct mapping_scope scope =
+            table_def_scope(target->def, targets->config, target->topics.items[0]);
+        char *name = mapping_column(&scope, field);
         char *quoted = strbuf_quote(name, '"');
 
         err_set(

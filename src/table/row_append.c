@@ -143,8 +143,8 @@ static void appending_check_names(struct appending *appending)
             count++;
         } else if (yyjson_get_len(name) > def->dialect->name_max &&
                    (def->map == NULL ||
-                    !mapping_lists(def->map->config, def->map->topic,
-                                   builder->source->settings->rename, change_json_name(name)))) {
+                    !mapping_lists(&def->map->scope, builder->source->settings->rename,
+                                   change_json_name(name)))) {
             appending_need_raw(appending, change_json_name(name),
                                "the name is too long for a column", &def->warned);
         }

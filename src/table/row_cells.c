@@ -45,6 +45,13 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
         if (row->fields[near].json == NULL) { /* of two with one name, the first counts */
             row->fields[near] =
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
+        } else if (yyjson_obj_get(part->json, text) == row->fields[near].json &&
+                   !table_def_keeps_value(builder->def) &&
+                   warn_once(&column->warned, WARN_OF_NAME)) {
+            copy_warning_add(builder->def->warnings, COPY_NAME_CLASH,
+                             "%s: a record has the same field twice, and the column %s gets the "
+                             "first value. A column kafka_value keeps both",
+                             builder->def->name, column->name);
         }
         if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
             warn_once(&column->warned, WARN_OF_NAME)) {

@@ -6,6 +6,7 @@
  *     none    no key: each record is a new row */
 #include "table/row_builder.h"
 
+#include "base/log.h"
 #include "protocol/rows.h"
 #include "table/compat.h"
 
@@ -139,6 +140,28 @@ static void warn_of_surplus_field(const struct row_builder *builder, const struc
     }
 }
 
+/* The settings may name a part of a record's key on purpose. But Debezium's key is the source's
+ * primary key, so several rows of the source may have the same part. */
+static void warn_of_wider_key(const struct row_builder *builder, const struct table_key *key)
+{
+    const struct table_def *def = builder->def;
+    const struct change_part *part = &builder->change->key;
+    struct column *first = &def->columns[key->columns[0]];
+    const char *surplus;
+
+    if (!builder->change->is_debezium || yyjson_obj_size(part->json) <= key->count ||
+        !warn_once(&first->warned, WARN_OF_KEY)) {
+        return;
+    }
+    surplus = key_surplus_field(builder, key);
+    if (surplus != NULL && row_part_name(def, part, first) != NULL) {
+        log_warning("%s: Debezium's key has the field %.63s, which the table's key lacks. Rows "
+                    "that differ only there become one row. If the source can have such rows, fill "
+                    "a new table that has the whole key, also in output.table.key.fields",
+                    def->name, surplus);
+    }
+}
+
 /* The key of output.table.key.fields, the primary key, or the only unique index; NULL = none. */
 static const struct table_key *key_only(const struct table_def *def)
 {
@@ -198,7 +221,8 @@ static bool choose_by_record_key(struct row_builder *builder)
     builder->finding = FIND_BY_KEY;
     builder->row->key = field_map_key(def);
     if (builder->row->key != NULL) {
-        return true; /* it may be a part of the record's key on purpose */
+        warn_of_wider_key(builder, builder->row->key);
+        return true;
     }
     for (size_t i = 0; def->key_count > 1 && i < def->key_count; i++) {
         if (key_fits(builder, &def->keys[i], &change->key)) {
@@ -249,6 +273,9 @@ bool row_builder_choose_key(struct row_builder *builder)
     row->key = row_usual_key(builder->def, builder->source->settings);
     if (setting == TABLE_KEY_VALUE) {
         builder->finding = FIND_BY_VALUE;
+        if (row->key != NULL) {
+            warn_of_wider_key(builder, row->key);
+        }
         return row->key != NULL ||
                row_builder_refuse(builder, "output.table.key = value",
                                   "the table needs a primary key, or one unique index");
@@ -301,7 +328,7 @@ bool row_builder_lacks_old_row(const struct row_builder *builder)
            !row_builder_can_move(builder, &change->key);
 }
 
-/* ---- what looks wrong with output.table.key = auto ---- */
+/* ---- a record's key that may not be its row's ---- */
 
 static const char *scalar_text(yyjson_val *json)
 {
@@ -312,15 +339,15 @@ static const char *scalar_text(yyjson_val *json)
 static void warn_of_contradiction(const struct row_builder *builder, const struct column *column,
                                   const char *key_text)
 {
-    const char *value_text =
-        scalar_text(row_part_field(builder->def, &builder->change->row, column).json);
+    const char *value_text = scalar_text(builder->row->fields[column - builder->def->columns].json);
 
     if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
         warn_once(&builder->def->warned, WARN_OF_KEY)) {
         copy_warning_add(
             builder->def->warnings, COPY_WRONG_KEY,
             "%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. "
-            "Say which is meant: output.table.key = key, or value",
+            "If the value's field identifies the row, set output.table.key = value. To keep both, "
+            "rename that field before it reaches the topic",
             builder->def->name, key_text, column->name, value_text);
     }
 }
@@ -358,10 +385,11 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     *seen = (struct serial_key){.number = number + 1, .offset = offset};
 }
 
+/* In a change event, key and row agree. A transform that flattens it may end that. */
 static bool may_warn_of_key(const struct row_builder *builder)
 {
-    return builder->source->settings->key == TABLE_KEY_AUTO && builder->change->row.json != NULL &&
-           !builder->change->is_debezium && !was_warned(builder->def->warned, WARN_OF_KEY);
+    return builder->change->event == NULL && builder->change->row.json != NULL &&
+           !was_warned(builder->def->warned, WARN_OF_KEY);
 }
 
 /* ---- the key's cells ---- */
@@ -378,12 +406,16 @@ static const char *fill_whole_key(struct row_builder *builder, struct cell *cell
     if (compat_keeps_whole_key(builder->def)) {
         return cell_fill_text(cell, builder->def, column, true, record_key);
     }
+    if (may_warn_of_key(builder)) {
+        warn_of_contradiction(builder, column,
+                              key->text.size < 0 ? scalar_text(key->json) : key->text.at);
+    }
     if (key->text.size < 0) {
         return cell_fill(cell, &builder->rules, column, true,
                          (struct field){.json = key->json, .type = key->type});
     }
-    if (may_warn_of_key(builder) && key->json == NULL) {
-        warn_of_contradiction(builder, column, key->text.at);
+    if (may_warn_of_key(builder) && key->json == NULL && !builder->change->is_debezium &&
+        builder->source->settings->key == TABLE_KEY_AUTO) {
         warn_of_serial(builder, column, key->text.at);
     }
     if (key->json != NULL || key->type == NULL || key->type->kind < FIELD_BYTES) {
@@ -430,7 +462,7 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (!(is_only && compat_keeps_whole_key(def))) {
         field = row_part_field(def, key, column);
     }
-    if (field.json != NULL && may_warn_of_key(builder)) {
+    if (field.json != NULL && key == &builder->change->key && may_warn_of_key(builder)) {
         warn_of_contradiction(builder, column, scalar_text(field.json));
     }
     if (field.json == NULL && !is_only) {

@@ -149,7 +149,8 @@ static void moves_add(struct moves *moves, char *statement)
 static const struct column *moves_column_of(const struct moves *moves, const struct config *config,
                                             const char *field)
 {
-    char *name = mapping_column(config, moves->topic, field);
+    const struct mapping_scope scope = table_def_scope(moves->def, config, moves->topic);
+    char *name = mapping_column(&scope, field);
     const struct column *column = table_def_column(moves->def, name, strlen(name), 0);
 
     free(name);
@@ -161,7 +162,8 @@ static const struct column *moves_column_of(const struct moves *moves, const str
 static char *moves_find_field(const struct moves *moves, const struct config *renaming,
                               const struct config *config, const struct column *column)
 {
-    struct strlist fields = mapping_fields(renaming, moves->topic, renaming->table.rename);
+    const struct mapping_scope scope = table_def_scope(moves->def, renaming, moves->topic);
+    struct strlist fields = mapping_fields(&scope, renaming->table.rename);
     char *found = NULL;
 
     for (size_t i = 0; found == NULL && i < fields.count; i++) {
@@ -201,7 +203,9 @@ static char *moves_new_name(const struct moves *moves, const struct column *colu
     } else if (field == NULL || column->source != FROM_FIELD) {
         name = mem_text(column->name);
     } else {
-        name = mapping_column(moves->now, moves->topic, field);
+        const struct mapping_scope scope = table_def_scope(moves->def, moves->now, moves->topic);
+
+        name = mapping_column(&scope, field);
     }
     *is_taken_out = coming != NULL;
     free(coming);

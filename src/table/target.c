@@ -276,6 +276,8 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         soft_delete_define(def, &targets->config->table);
         append_define(def, &targets->config->table);
     }
+    target->warnings.awaits_key |=
+        target->def == NULL && target->needs_ddl && targets->config->table.create_tables;
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);
     table_def_free(target->def);

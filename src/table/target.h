@@ -20,10 +20,12 @@ struct target_warnings {
     struct strlist left_out; /* fields without a column that the log has named */
     uint64_t left_out_hash;  /* of the last record's fields without a column */
     bool has_batch;          /* a batch with fields has ended since the start */
-    bool has_events;         /* change events were seen: tombstones only repeat deletes */
-    int64_t tombstones;      /* skipped since the start */
-    int64_t new_tombstones;  /* skipped in this run */
-    size_t last_record;      /* index of this run's last record with fields, plus 1; 0 = none */
+    bool awaits_key; /* this process has created the table, and has judged no record's key yet */
+    bool is_include_told;
+    bool has_events;        /* change events were seen: tombstones only repeat deletes */
+    int64_t tombstones;     /* skipped since the start */
+    int64_t new_tombstones; /* skipped in this run */
+    size_t last_record;     /* index of this run's last record with fields, plus 1; 0 = none */
 };
 
 struct target {
@@ -32,6 +34,8 @@ struct target {
     char *sql_name;        /* in quotes, since it may be an SQL keyword */
     char *schema;          /* in quotes; NULL = none is named */
     struct strlist topics; /* that fill it */
+    bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
+    bool has_upsert; /* the ledger says that the job has written a row; false = not asked yet */
 
     struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
     int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
@@ -47,6 +51,7 @@ struct target {
     struct {
         char *field; /* NULL = this run has found none (near_miss.h) */
         size_t column;
+        bool has_shared_batch; /* members may have written rows, which this ledger needn't know */
     } near_miss;
     bool is_sharing_told;
 };
@@ -140,8 +145,8 @@ bool target_may_be_envelope(struct yyjson_val *value);
 /* ---- target_warnings.c ---- */
 
 /* Notes that the record at `index` has become `row`. Logs new fields that have no column. */
-void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
-                         size_t index);
+void target_warnings_row(struct target *target, const struct table_settings *settings,
+                         const struct change *change, const struct row *row, size_t index);
 
 /* After a run that has succeeded: warns of skipped tombstones, and of columns that stay empty. */
 void target_warnings_end(struct target *target, const struct batch *batch,

@@ -10,7 +10,7 @@ enum { MEMBERS_MAX = 5 };
 
 struct foreign_form {
     const char *name;
-    const char *members[MEMBERS_MAX]; /* an event has them all; the first one has its row */
+    const char *members[MEMBERS_MAX]; /* an event has them all; the first one tells its row */
     const char *advice;
     bool is_debezium; /* so the connector can write a form that the job reads */
 };
@@ -31,7 +31,12 @@ static const struct foreign_form FORMS[] = {
     {"Maxwell's events", {"data", "database", "table", "type", "ts"}, IN_SQL, false},
     {"GoldenGate's events", {"after", "op_type", "op_ts"}, IN_SQL, false},
     {"GoldenGate's events", {"before", "op_type", "op_ts"}, IN_SQL, false},
+    {"MongoDB's change streams", {"documentKey", "operationType"}, IN_SQL, false},
+    {"DynamoDB's streams", {"dynamodb", "eventName"}, IN_SQL, false},
+    {"Qlik Replicate's events", {"data", "beforeData", "headers"}, IN_SQL, false},
+    {"wal2json's events", {"columns", "action", "schema", "table"}, IN_SQL, false},
 };
+static const struct foreign_form DMS = {"AWS DMS's events", {"data"}, IN_SQL, false};
 static const struct foreign_form EXTENDED = {
     "Debezium's events with more members than their envelope has",
     {"after"},
@@ -49,7 +54,10 @@ bool target_may_be_envelope(yyjson_val *value)
 
         if ((first == 'a' && yyjson_equals_str(name, "after")) ||
             (first == 'b' && yyjson_equals_str(name, "before")) ||
-            (first == 'd' && yyjson_equals_str(name, "data"))) {
+            (first == 'c' && yyjson_equals_str(name, "columns")) ||
+            (first == 'd' &&
+             (yyjson_equals_str(name, "data") || yyjson_equals_str(name, "documentKey") ||
+              yyjson_equals_str(name, "dynamodb")))) {
             return true;
         }
     }
@@ -76,6 +84,10 @@ static const struct foreign_form *form_find(const struct change *change)
             return &FORMS[i];
         }
     }
+    if (yyjson_equals_str(yyjson_obj_get(yyjson_obj_get(value, "metadata"), "record-type"),
+                          "data")) {
+        return &DMS;
+    }
     if (!yyjson_is_obj(after) && !yyjson_is_null(after)) {
         return NULL;
     }
@@ -95,7 +107,8 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
     bool is_copy = settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE;
     bool keeps_envelope;
 
-    if (form == NULL || (def != NULL && !compat_opens_envelopes(def))) {
+    if (form == NULL || settings->rules == TABLE_RULES_APPEND ||
+        (def != NULL && !compat_opens_envelopes(def))) {
         return true;
     }
     keeps_envelope = def != NULL &&
@@ -108,7 +121,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
         free(why);
         return false;
     }
-    if (def == NULL || (keeps_envelope && row_usual_key(def, settings) == NULL)) {
+    if (def == NULL || (keeps_envelope && !is_copy && row_usual_key(def, settings) == NULL)) {
         return true;
     }
     if (warn_once(&def->warned, WARN_OF_ENVELOPE)) {

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "base/text.h"
 #include "config/config_mapping.h"
 #include "table/near_miss.h"
 
@@ -58,12 +59,46 @@ static void warnings_tell_left_out(const struct target *target, const struct ddl
     free(statement);
 }
 
+/* Adds the entries of output.table.rename that part a field from the column with other capitals.
+ * Without an entry of its own, that column's field would count as misspelt. */
+static void renames_add(struct strlist *renames, const struct column *alike, const char *field)
+{
+    char *own = mem_print("%s:%s", alike->name, alike->name);
+    size_t number = 2;
+
+    if (strlist_has(renames, own)) {
+        number = renames->count + 1;
+        free(own);
+    } else {
+        strlist_add(renames, own);
+    }
+    strlist_add(renames, mem_print("%s:%s_%zu", field, field, number));
+}
+
+static void warnings_tell_impossible(const struct table_def *def, const char *fields,
+                                     const struct strlist *renames)
+{
+    struct buffer advice = {0};
+
+    for (size_t i = 0; i < renames->count; i++) {
+        strbuf_add(&advice, "%s%s",
+                   i == 0 ? ". For columns from now on, set output.create.columns = true and "
+                            "output.table.rename = "
+                          : ",",
+                   renames->items[i]);
+    }
+    log_warning("%s can't have a column for these fields, which are left out: %s. %s%s", def->name,
+                fields, def->dialect->column_rules, strbuf_text(&advice));
+    buffer_deinit(&advice);
+}
+
 static void warnings_extras(struct target *target, const struct change *change,
                             const struct row *row)
 {
     struct target_warnings *warnings = &target->warnings;
     struct ddl ddl = {0};
     struct buffer impossible = {0};
+    struct strlist renames = {0};
     uint64_t hash = 0;
 
     for (size_t i = 0; i < row->extra_count; i++) {
@@ -90,6 +125,9 @@ static void warnings_extras(struct target *target, const struct change *change,
             if (alike != NULL && !alike->has_field) {
                 continue; /* warnings_columns tells of that column, and of the capitals */
             }
+            if (alike != NULL && target->def->dialect->ignores_case) {
+                renames_add(&renames, alike, name);
+            }
             list_add(&impossible, name[0] != '\0' ? name : "\"\"");
         } else if (!ddl_add_field(&ddl, target->def, change, row->extras[i])) {
             continue;
@@ -97,9 +135,9 @@ static void warnings_extras(struct target *target, const struct change *change,
         strlist_add(&warnings->left_out, mem_text(name));
     }
     if (impossible.size > 0) {
-        log_warning("%s can't have a column for these fields, which are left out: %s. %s",
-                    target->def->name, impossible.at, target->def->dialect->column_rules);
+        warnings_tell_impossible(target->def, impossible.at, &renames);
     }
+    strlist_deinit(&renames);
     buffer_deinit(&impossible);
     if (ddl_has_columns(&ddl)) {
         warnings_tell_left_out(target, &ddl);
@@ -128,8 +166,82 @@ static void warnings_excluded(const struct table_def *def, const struct change *
     }
 }
 
-void target_warnings_row(struct target *target, const struct change *change, const struct row *row,
-                         size_t index)
+/* ---- the keys of a created table's records ---- */
+
+/* Some field of `json`, at any depth up to `depth`, is that string or number. */
+static bool json_has_scalar(yyjson_val *json, struct bytes text, int depth)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(json);
+    const char *own = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
+
+    for (yyjson_val *name; depth > 0 && (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (json_has_scalar(yyjson_obj_iter_get_val(name), text, depth - 1)) {
+            return true;
+        }
+    }
+    return own != NULL && (int64_t)yyjson_get_len(json) == text.size &&
+           memcmp(own, text.at, (size_t)text.size) == 0;
+}
+
+static bool value_repeats_key(const struct change *change)
+{
+    enum { DEPTH_MAX = 4 };
+    yyjson_val *key = change->key.json;
+    yyjson_obj_iter names = yyjson_obj_iter_with(key);
+    struct bytes text = change->key.text;
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (!yyjson_equals(yyjson_obj_iter_get_val(name),
+                           yyjson_obj_get(change->row.json, change_json_name(name)))) {
+            return false;
+        }
+    }
+    if (yyjson_is_raw(key)) {
+        text = (struct bytes){.at = yyjson_get_raw(key), .size = (int64_t)yyjson_get_len(key)};
+    } else if (text.size >= 2 && text.at[0] == '"' && text.at[text.size - 1] == '"') {
+        text = (struct bytes){.at = text.at + 1, .size = text.size - 2};
+    }
+    return yyjson_is_obj(key) || json_has_scalar(change->row.json, text, DEPTH_MAX);
+}
+
+static bool settings_ask_for_key(const struct table_settings *settings)
+{
+    return settings->key != TABLE_KEY_AUTO || settings->upsert != TABLE_UPSERT_REPLACE ||
+           settings->version != NULL || settings->deletes == TABLE_DELETES_MARK;
+}
+
+/* Nobody has chosen the columns of a created table, so the first record with a key tells the user
+ * what becomes of keys. */
+static void warnings_key(const struct target *target, const struct table_settings *settings,
+                         const struct change *change, const struct row *row)
+{
+    const struct table_def *def = target->def;
+    const struct bytes key = change->record->key;
+    const bool is_text = text_valid(key.at, (size_t)key.size) == (size_t)key.size &&
+                         strlen(key.at) == (size_t)key.size;
+    const char *binary = def->dialect->is_ledger ? "BLOB" : "bytea";
+
+    if (def->parts[FROM_KEY] != NULL || change->is_debezium) {
+        return;
+    }
+    if (row->key != NULL && !settings_ask_for_key(settings) && !target->is_compacted) {
+        log_warning("%s keeps only the latest record of each key, since the key's fields became "
+                    "its primary key. If that is meant, set output.table.key = key. For a row for "
+                    "each record, fill a new table with another job.name and --append",
+                    def->name);
+    } else if (row->key == NULL && !value_repeats_key(change)) {
+        log_warning("%s doesn't get the records' keys. To keep all of them, fill a new table with "
+                    "another job.name and --append. Or keep them from now on. %sRun: ALTER TABLE "
+                    "%s ADD COLUMN kafka_key %s",
+                    def->name, def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", def->name,
+                    is_text ? "text" : binary);
+    }
+}
+
+/* ---- a row ---- */
+
+void target_warnings_row(struct target *target, const struct table_settings *settings,
+                         const struct change *change, const struct row *row, size_t index)
 {
     warnings_excluded(target->def, change, row);
     if (row->op == ROW_SKIP && !row->is_ignored) {
@@ -154,6 +266,11 @@ void target_warnings_row(struct target *target, const struct change *change, con
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;
+    }
+    if (target->warnings.awaits_key && change->record->key.size > 0 &&
+        !change_part_is_null(&change->key)) {
+        target->warnings.awaits_key = false;
+        warnings_key(target, settings, change, row);
     }
     target->warnings.records++;
     target->warnings.last_record = index + 1;
@@ -286,7 +403,7 @@ static void targets_judge_list(struct targets *targets, const char *setting, con
     struct strlist *fields = mem_array(targets->topic_count, sizeof(*fields));
 
     for (size_t i = 0; i < targets->topic_count; i++) {
-        fields[i] = mapping_fields(targets->config, targets->topics[i]->topic, list);
+        fields[i] = mapping_fields(&targets->topics[i]->map->scope, list);
     }
     for (size_t i = 0; i < entries.count; i++) {
         targets_judge_entry(targets, setting, entries.items[i], fields, i);
@@ -367,6 +484,14 @@ void target_warnings_end(struct target *target, const struct batch *batch,
         change_read(&last, target_schemas(target), batch, records, warnings->last_record - 1);
         warnings_columns(target, &last);
         change_deinit(&last);
+    }
+    if (warnings->last_record > 0 && !warnings->is_include_told &&
+        field_map_includes_nothing(target->def->map)) {
+        warnings->is_include_told = true;
+        log_warning("output.table.include names no column of %s, so that table gets only its key. "
+                    "The list holds for all tables: add this one's fields as TABLE.FIELD, or use "
+                    "output.table.exclude",
+                    target->name);
     }
     warnings->has_batch |= warnings->last_record > 0;
     target_begin_run(target);

@@ -34,7 +34,7 @@ UNLISTED = {
     ],
     "has its whole fix: what to write in the SQL or the sample": [
         "a string that isn't UTF-8", "Write an ordinary space", "finds nothing", "more than 64 bits",
-        "U+0000", "has no such field",
+        "U+0000", "U+FFFD", "has no such field",
     ],
 }
 
@@ -70,7 +70,7 @@ SHARED = {
     "became the default": 3, "gets Debezium's placeholder": 2, "a recovery would then stop": 2,
     "both read the records between": 2, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
     "with a new producer": 2, "the service manager": 3, "has no effect": 5, "should be below": 2,
-    "the first batch of this new ledger": 2,
+    "the first batch of this new ledger": 2, "belongs to the value": 2, "is new and empty": 2,
 }
 
 STRING = r'"(?:\\.|[^"\\\n])*"'

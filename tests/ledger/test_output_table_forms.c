@@ -42,6 +42,18 @@ static void the_forms_of_other_tools_are_named_once(void **state)
     PLAY(TABLE, .records = {"1 " CANAL, "2 " CANAL}, .rows = "1|0; 2|0", .warnings = {"Canal"});
     PLAY(TABLE, .records = {"1 " MAXWELL}, .rows = "1|0", .warnings = {"Maxwell"});
     PLAY(TABLE, .records = {"1 " GOLDENGATE}, .rows = "1|0", .warnings = {"GoldenGate"});
+    PLAY(TABLE, .records = {"1 {'data':{},'metadata':{'record-type':'data'}}"}, .rows = "1|0",
+         .warnings = {"DMS"});
+    PLAY(TABLE, .records = {"1 {'operationType':'delete','documentKey':{}}"}, .rows = "1|0",
+         .warnings = {"change streams"});
+    PLAY(TABLE, .records = {"1 {'eventName':'REMOVE','dynamodb':{}}"}, .rows = "1|0",
+         .warnings = {"DynamoDB"});
+    PLAY(TABLE, .records = {"1 {'data':{},'beforeData':null,'headers':{}}"}, .rows = "1|0",
+         .warnings = {"Qlik"});
+    PLAY(TABLE, .records = {"1 {'action':'I','schema':'s','table':'t','columns':[]}"},
+         .rows = "1|0", .warnings = {"wal2json"});
+    PLAY("(data)", .settings.key = TABLE_KEY_KEY, .records = {"- " MAXWELL}, .rows = "'{'a':1}'",
+         .warnings = {"Maxwell"});
     PLAY("(id TEXT PRIMARY KEY, after)", .records = {"[1] {'after':null}"}, .rows = "'[1]'|NULL",
          .warnings = {"CockroachDB"});
 }
@@ -63,7 +75,7 @@ static void a_record_that_only_resembles_the_first_one_is_looked_at_anew(void **
          .rows = "1|2; 4|3; 5|6; 7|NULL");
     PLAY("(a, ab)", .records = {"1 {'ab':1}", "2 {'a':2}"}, .rows = "NULL|1; 2|NULL");
     PLAY("(a, b)", .records = {"1 {'a':1,'a':2,'b':3}", "2 {'a':4,'a':5,'b':6}"},
-         .rows = "1|3; 4|6");
+         .rows = "1|3; 4|6", .warnings = {"the same field twice"});
     PLAY(TABLE, .settings.key = TABLE_KEY_KEY,
          .records = {"1 {'after':1,'source':2,'op':3,'region':4}", "2 " EXTENDED}, .rows = "1|0",
          .refused = "more members");

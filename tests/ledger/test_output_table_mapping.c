@@ -70,7 +70,7 @@ static void new_columns_follow_the_mapping(void **state)
     PLAY(NULL, CREATES, SNAKE, SET(exclude, "c, d"),
          .records = {"{'Id':1} {'aB':1,'c':1,'d':1}", "{'Id':2} {'x\\');Y':'z','d':1}"},
          .query = "SELECT name, pk FROM pragma_table_info('t') ORDER BY 1",
-         .rows = "'a_b'|0; 'id'|1; 'x');y'|0");
+         .rows = "'a_b'|0; 'id'|1; 'x');y'|0", .warnings = {"only the latest record"});
     PLAY(NULL, CREATES, BY_KEY, SET(include, "a"), .records = {"{'id':1} {'id':1,'a':2,'c':3}"},
          .rows = "2|1");
 }
@@ -142,11 +142,12 @@ static void a_part_of_a_changed_key_warns_with_several_partitions(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"),
-         .records = {REST_CHANGES, "{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2");
+         .records = {REST_CHANGES, "{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2",
+         .warnings = {"become one row"});
     PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"), .has_partitions = true,
          .is_one_by_one = true,
          .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}") " @1", REST_CHANGES}, .rows = "",
-         .warnings = {"a changed key may lose its row"});
+         .warnings = {"become one row", "a changed key may lose its row"});
 }
 
 static void an_existing_table_must_have_that_key(void **state)
@@ -168,6 +169,52 @@ static void an_excluded_field_gives_no_sign_of_drift(void **state)
          .rows = "1; 2");
 }
 
+static void a_key_that_merges_rows_or_replaces_a_field_warns(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, n)", BY_VALUE,
+         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2",
+         .warnings = {"Debezium's key has the field n"});
+    PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"),
+         .records = {"{'id':1,'n':2} {'id':1,'n':2}"}, .rows = "1|2");
+    PLAY("(id TEXT PRIMARY KEY)", BY_KEY, .records = {"{'id':'a'} {'id':7} __debezium.x=y"},
+         .rows = "'a'", .warnings = {"The key counts"});
+    PLAY("(id TEXT PRIMARY KEY)", BY_KEY, .records = {"a {'id':7}"}, .rows = "'a'",
+         .warnings = {"The key counts"});
+    PLAY("(id TEXT PRIMARY KEY)", .records = {"{'n':1} {'id':7}"}, .rows = "'{'n':1}'",
+         .warnings = {"The key counts"});
+}
+
+static void a_created_table_tells_of_keys_that_no_value_repeats(void **state)
+{
+    (void)state;
+    PLAY(NULL, CREATES, .records = {"- {'a':1}", "x {'a':2}", "y {'a':3}"}, .rows = "1; 2; 3",
+         .warnings = {"ADD COLUMN kafka_key text"});
+    PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'b':1} {'a':1}"}, .rows = "1",
+         .warnings = {"--append"});
+    PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'a':1} {'a':1}"},
+         .rows = "1");
+    PLAY(NULL, CREATES, .records = {"'x' {'a':{'id':'x'}}"}, .rows = "'{'id':'x'}'");
+}
+
+static void a_table_that_include_leaves_with_its_key_warns(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, a)", SET(include, "users.a"), .records = {"1 {'a':1}", "2 {'a':2}"},
+         .rows = "1|NULL; 2|NULL", .warnings = {"gets only its key", "matched no field"});
+    PLAY("(id INT PRIMARY KEY, a)", SET(include, "t.id"), .records = {"1 {'id':1,'a':1}"},
+         .rows = "1|NULL");
+}
+
+static void fields_that_differ_in_case_get_a_rename_that_works(void **state)
+{
+    (void)state;
+    PLAY(NULL, CREATES, .records = {"- {'b':1,'B':2}"}, .rows = "1",
+         .warnings = {"output.table.rename = b:b,B:B_2\n"});
+    PLAY("(b)", CREATES, SET(rename, "b:b,B:B_2"), .records = {"- {'b':1,'B':2}", "- {'b':3}"},
+         .rows = "1|2; 3|NULL");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +230,10 @@ int main(void)
         cmocka_unit_test(a_part_of_a_changed_key_warns_with_several_partitions),
         cmocka_unit_test(an_existing_table_must_have_that_key),
         cmocka_unit_test(an_excluded_field_gives_no_sign_of_drift),
+        cmocka_unit_test(a_key_that_merges_rows_or_replaces_a_field_warns),
+        cmocka_unit_test(a_created_table_tells_of_keys_that_no_value_repeats),
+        cmocka_unit_test(a_table_that_include_leaves_with_its_key_warns),
+        cmocka_unit_test(fields_that_differ_in_case_get_a_rename_that_works),
     };
 
     return cmocka_run_group_tests(tests, started_setup, started_teardown);

@@ -18,10 +18,10 @@ static void auto_takes_the_key_and_warns_if_the_value_contradicts_it(void **stat
          .rows = "42|2", .warnings = {"key is 42, but its value has id = 1. The key counts"});
     PLAY("(id INT PRIMARY KEY, a)",
          .records = {"{'id':42} {'id':1,'a':1}", "{'id':42} {'id':2,'a':2}"}, .rows = "42|2",
-         .warnings = {"output.table.key = key, or value"});
+         .warnings = {"output.table.key = value"});
     PLAY("(id INT PRIMARY KEY, a)", .records = {"42 {'id':42,'a':1}"}, .rows = "42|1");
     PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY, .records = {"42 {'id':1,'a':1}"},
-         .rows = "42|1");
+         .rows = "42|1", .warnings = {"The key counts"});
 }
 
 #define EVENTS "1 " INSERT("{'a':1}"), "1 " UPDATE("null", "{'a':2}"), "1 " DELETE("{'a':2}")

@@ -11,6 +11,9 @@
     (&(struct config){.output_table = (char[]){"copy_{table}"},                                    \
                       .table = {.names = TABLE_NAMES_SNAKE, .list = (char[]){text}}})
 
+#define SCOPE(list, text) (&(struct mapping_scope){CONFIG(list, text), TOPIC, NULL})
+#define PART(list, text)  (&(struct mapping_scope){CONFIG(list, text), TOPIC, "copy_all_lines"})
+
 static void assert_name(char *name, const char *expected)
 {
     assert_string_equal(name, expected);
@@ -37,22 +40,21 @@ static void only_the_placeholders_of_a_table_change(void **state)
 static void an_entry_may_name_the_topic_its_end_or_the_table(void **state)
 {
     (void)state;
-    assert_true(mapping_excludes(CONFIG(exclude, TOPIC ".a"), TOPIC, "a"));
-    assert_true(mapping_excludes(CONFIG(exclude, "b , OrderLines.a"), TOPIC, "a"));
-    assert_true(mapping_excludes(CONFIG(exclude, "copy_order_lines.a"), TOPIC, "a"));
-    assert_true(mapping_excludes(CONFIG(exclude, "a.b"), TOPIC, "a.b"));
-    assert_false(mapping_excludes(CONFIG(exclude, "Lines.a, sales.a, ab"), TOPIC, "a"));
-    assert_name(mapping_column(CONFIG(rename, "a:x, OrderLines.a : Y, other.a:z"), TOPIC, "a"),
-                "Y");
+    assert_true(mapping_excludes(SCOPE(exclude, TOPIC ".a"), "a"));
+    assert_true(mapping_excludes(SCOPE(exclude, "b , OrderLines.a"), "a"));
+    assert_true(mapping_excludes(SCOPE(exclude, "copy_order_lines.a"), "a"));
+    assert_true(mapping_excludes(SCOPE(exclude, "a.b"), "a.b"));
+    assert_false(mapping_excludes(SCOPE(exclude, "Lines.a, sales.a, ab"), "a"));
+    assert_name(mapping_column(SCOPE(rename, "a:x, OrderLines.a : Y, other.a:z"), "a"), "Y");
 }
 
 static void an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt(void **state)
 {
     (void)state;
-    assert_name(mapping_misspelt(CONFIG(exclude, "orderlines.a"), TOPIC, "a"), "orderlines.a");
-    assert_name(mapping_misspelt(CONFIG(exclude, "card_no"), TOPIC, "cardNo"), "card_no");
-    assert_name(mapping_misspelt(CONFIG(rename, "A:b"), TOPIC, "a"), "A");
-    assert_null(mapping_misspelt(CONFIG(include, "A, a"), TOPIC, "a"));
+    assert_name(mapping_misspelt(SCOPE(exclude, "orderlines.a"), "a"), "orderlines.a");
+    assert_name(mapping_misspelt(SCOPE(exclude, "card_no"), "cardNo"), "card_no");
+    assert_name(mapping_misspelt(SCOPE(rename, "A:b"), "a"), "A");
+    assert_null(mapping_misspelt(SCOPE(include, "A, a"), "a"));
 }
 
 static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
@@ -73,6 +75,27 @@ static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
     field_map_free(map);
 }
 
+static void the_entries_of_a_root_hold_for_its_partitions(void **state)
+{
+    struct strlist roots = mapping_key_fields(PART(key_fields, "a, AllLines.b"));
+    struct strlist own = mapping_key_fields(PART(key_fields, "AllLines.b, OrderLines.c"));
+
+    (void)state;
+    assert_true(mapping_excludes(PART(exclude, "AllLines.a"), "a"));
+    assert_true(mapping_excludes(PART(exclude, "sales.AllLines.a"), "a"));
+    assert_true(mapping_excludes(PART(exclude, "public.copy_all_lines.a"), "a"));
+    assert_false(mapping_excludes(PART(exclude, "other.AllLines.a, Lines.a"), "a"));
+    assert_false(mapping_excludes(PART(include, "AllLines.a"), "a"));
+    assert_name(mapping_column(PART(rename, "a:x, AllLines.a:y"), "a"), "y");
+    assert_name(mapping_column(PART(rename, "sales.AllLines.a:y, OrderLines.a:z"), "a"), "z");
+    assert_name(mapping_misspelt(PART(exclude, "AllLines.A"), "a"), "A");
+    assert_int_equal(roots.count + own.count, 2);
+    assert_true(strlist_has(&roots, "b"));
+    assert_true(strlist_has(&own, "c"));
+    strlist_deinit(&roots);
+    strlist_deinit(&own);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -81,6 +104,7 @@ int main(void)
         cmocka_unit_test(an_entry_may_name_the_topic_its_end_or_the_table),
         cmocka_unit_test(an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt),
         cmocka_unit_test(a_map_stays_right_and_bounded_if_names_are_data),
+        cmocka_unit_test(the_entries_of_a_root_hold_for_its_partitions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

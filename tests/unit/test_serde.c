@@ -1,6 +1,7 @@
 /* What SQL and tables see of a record: its text, and its type. */
 #include "config_case.h"
 #include "field_case.h"
+#include "support_stderr.h"
 
 #include "parts/serde/schema.h"
 #include "parts/serde/serde.h"
@@ -231,6 +232,20 @@ static void what_was_read_without_quotes_can_be_written(void **state)
     assert_written(SCHEMA_JSON, "{'type':'integer'}", BYTES("123"), BYTES("123"));
 }
 
+static void bytes_that_a_string_loses_get_one_warning(void **state)
+{
+    struct schema *schema = schema_of(SCHEMA_AVRO, "'string'", NULL);
+
+    (void)state;
+    (void)decoded(schema, BYTES("\6\xef\xbf\xbd"), "\xef\xbf\xbd");
+    assert_string_equal(stderr_read(), "");
+    for (int i = 0; i < 2; i++) {
+        (void)decoded(schema, BYTES("\2\xff"), "\xef\xbf\xbd");
+        assert_int_equal(strstr(stderr_read(), "U+FFFD") != NULL, i == 0);
+    }
+    schema_free(schema);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +257,8 @@ int main(void)
         cmocka_unit_test(each_message_has_one_type_that_stays),
         cmocka_unit_test(bytes_have_a_length_only_without_a_registry),
         cmocka_unit_test(what_was_read_without_quotes_can_be_written),
+        cmocka_unit_test_setup_teardown(bytes_that_a_string_loses_get_one_warning, stderr_set_up,
+                                        stderr_tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

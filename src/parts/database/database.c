@@ -330,12 +330,9 @@ bool database_prepare(struct database *database, struct err *err)
 static bool database_create(struct database *database, void *arg, struct err *err)
 {
     struct database_columns columns = database_columns(database);
-    const struct table_catalog catalog = database_columns_catalog(&columns);
 
     (void)arg;
-    return database_reach(database, err) &&
-           output_table_judge_near_misses(columns.pipeline->table, &catalog,
-                                          database->has_shared_batch, err) &&
+    return database_reach(database, err) && database_judge_near_misses(database, err) &&
            database_columns_create(&columns, err);
 }
 

@@ -128,7 +128,9 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     if (target->def == NULL && !targets->config->table.create_tables) {
         return database_columns_refuse(targets, target, err);
     }
-    if (!columns_begin_creating(columns, target, &is_done, err)) {
+    if ((is_new &&
+         !output_table_has_upsert(columns->pipeline->table, target, &target->has_upsert, err)) ||
+        !columns_begin_creating(columns, target, &is_done, err)) {
         return false;
     }
     if (is_done) {
@@ -140,6 +142,12 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     if (ok) {
         log_notice("%s: %s", setting, statement);
         target_warn_of_guesses(target);
+        if (is_new && target->has_upsert) {
+            log_warning(
+                "the table %s is new and empty; the records that the job has already read won't "
+                "come into it. If some belong there, fill a new table with another job.name",
+                target->name);
+        }
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
         const struct err why = *err;
 

@@ -67,6 +67,9 @@ struct database {
 /* Stores the settings' mapping, once. Errors are those of database_before_joining. */
 MUST_CHECK bool database_agree_on_mapping(struct database *database, struct err *err);
 
+/* As output_table_judge_near_misses. A member's stop also holds for those with other ledgers. */
+MUST_CHECK bool database_judge_near_misses(struct database *database, struct err *err);
+
 /* For a member. ERR_SETTINGS: the job's row has another mapping. */
 MUST_CHECK bool database_check_mapping(struct database *database, struct err *err);
 

@@ -11,6 +11,7 @@
 #include "kafka/group_members.h"
 #include "ledger/ledger_state.h"
 #include "parts/database/database_columns.h"
+#include "postgres/postgres_offset.h"
 
 #define MEMBERS_ADVICE                                                                             \
     "All its processes need the same one. To change it, stop them all, and wait until they have "  \
@@ -177,4 +178,38 @@ bool database_before_joining(struct database *database, struct err *err)
         return err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION; /* it is tried again */
     }
     return database_agree_on_mapping(database, err);
+}
+
+bool database_judge_near_misses(struct database *database, struct err *err)
+{
+    struct database_columns columns = database_columns(database);
+    const struct table_catalog catalog = database_columns_catalog(&columns);
+    const struct targets *targets = output_table_targets(columns.pipeline->table);
+    const char *job = targets->config->job_name;
+
+    for (size_t i = 0; database->has_shared_batch && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        if (target->near_miss.field != NULL &&
+            !postgres_offset_has_begun(database->postgres, job, target->name, &target->topics,
+                                       &target->near_miss.has_shared_batch, err)) {
+            return false;
+        }
+    }
+    if (output_table_judge_near_misses(columns.pipeline->table, &catalog, err)) {
+        return true;
+    }
+    for (size_t i = 0; database->is_shared && err->kind == ERR_SETTINGS && i < targets->count;
+         i++) {
+        struct err why;
+
+        if (targets->items[i]->near_miss.field != NULL) { /* those before it have passed */
+            if (!postgres_offset_note_near_miss(database->postgres, job, targets->items[i]->name,
+                                                &why)) {
+                *err = why;
+            }
+            break;
+        }
+    }
+    return false;
 }

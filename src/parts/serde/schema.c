@@ -32,6 +32,7 @@ struct schema {
     bool has_text;                       /* a record may be one text */
     bool has_no_length;     /* Avro: a record is bytes, without their number before them */
     bool is_warned;         /* of a keyword that isn't checked */
+    bool has_replaced;      /* bytes that aren't UTF-8, and the log has said so */
     struct field_type type; /* of its records, but for Protobuf: */
     struct message_type *message_types;
 };
@@ -193,6 +194,12 @@ static bool decode_avro(const struct schema *schema, struct bytes data,
     return ok;
 }
 
+static bool bytes_have_replacement(struct bytes bytes)
+{
+    return bytes.size > 0 && memchr(bytes.at, 0xef, (size_t)bytes.size) != NULL &&
+           memmem(bytes.at, (size_t)bytes.size, "\xef\xbf\xbd", 3) != NULL;
+}
+
 bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
                    struct avro_choices *choices, struct buffer *room, struct translated *made_out,
                    struct err *err)
@@ -221,6 +228,12 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     }
     if (schema->kind != SCHEMA_JSON) {
         *text = (struct bytes){.at = room->at, .size = (int64_t)room->size};
+        if (!schema->has_replaced && bytes_have_replacement(*text) &&
+            !bytes_have_replacement(data)) {
+            schema->has_replaced = true;
+            log_warning("a record has a string with bytes that aren't UTF-8, which become U+FFFD. "
+                        "To keep them, give that field the type bytes in the schema");
+        }
     }
     if (schema->has_text && text->size == 4 && memcmp(text->at, "null", 4) == 0) {
         *text = (struct bytes){.size = -1};

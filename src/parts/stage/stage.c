@@ -139,6 +139,22 @@ static void pack_outbox(struct staging *staging)
     free(compacted);
 }
 
+/* A compacted topic keeps the latest record of each key, so its table may, without a warning. */
+static void stage_note_compacted(const struct job *job, const struct targets *targets)
+{
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        for (size_t t = 0; target->needs_ddl && t < target->topics.count; t++) {
+            const struct topic_info *info =
+                topic_sides_find(&job->topics.metadata, SIDE_INPUTS, target->topics.items[t]);
+
+            target->is_compacted = (t == 0 || target->is_compacted) && info != NULL &&
+                                   info->configured && info->compacted;
+        }
+    }
+}
+
 /* Where the inputs go on. */
 static void list_inputs(struct staging *staging)
 {
@@ -345,6 +361,7 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
     if (!output_table_needs_ddl(job->pipeline->table)) {
         return retry_read_later(staging, err);
     }
+    stage_note_compacted(job, output_table_targets(job->pipeline->table));
     if (create != NULL) {
         return create(job, err);
     }

@@ -46,6 +46,9 @@ bool table_check_run(struct ledger *ledger, struct output_table *table, struct b
             return false;
         }
     }
+    if (!output_table_note_upserts(table, run, err)) {
+        return false;
+    }
     for (size_t i = 0; i < targets->count; i++) {
         target_warnings_end(targets->items[i], run->batch, run->records);
     }

@@ -79,6 +79,61 @@ def test_a_table_that_is_created_beside_one_of_nearly_its_name_gets_a_warning(ne
     assert re.findall(r"beside (\w+)", copy.run()) == ["order_lines"]
 
 
+@pytest.mark.parametrize("where", ["ledger", "alone"])
+def test_a_tombstone_does_not_end_the_stop(new_case, database, where):
+    copy = Copy(new_case, database, where)
+    copy.sql("CREATE TABLE t (id int PRIMARY KEY, first_name text); INSERT INTO t VALUES (1, 'Ada')")
+    copy.case.feed(({"id": 2}, None))
+    copy.run()
+    copy.feed(1, "Bea")
+    assert "would be erased" in copy.run(78)
+
+
+def test_a_member_stops_after_batches_for_other_tables_and_with_a_new_ledger(new_case, database):
+    copy = Copy(new_case, database, "shared", **{"output.table": "{table}"})
+    copy.sql("""CREATE TABLE "OrderLines" (id int PRIMARY KEY, first_name text); INSERT INTO "OrderLines" VALUES (1, 'Ada')""")
+    copy.feed(1, "Bea")
+    copy.run()
+    for _ in range(2):
+        copy.feed(1, "Bea", "x.Shop.OrderLines")
+        assert "would be erased" in copy.run(78)
+        copy.sql("UPDATE oncesink_offset SET next_offset = 1")      # as if the log began there
+        for file in copy.service.ledger.parent.glob(f"{copy.service.ledger.name}*"):
+            file.unlink()
+
+
+# ── created tables, and partitions ──
+
+@pytest.mark.parametrize("where", ["ledger", "alone"])
+def test_a_created_table_tells_that_it_merges_records_and_that_it_was_dropped(new_case, database, where):
+    copy = Copy(new_case, database, where, **{"output.table.key": "auto"})
+    copy.case.feed(({"id": 2}, None))
+    copy.run()
+    copy.feed(1, "Ada")
+    log = copy.run()
+    assert "only the latest record" in log and "new and empty" not in log
+    copy.sql("DROP TABLE t")
+    copy.feed(2, "Bea")
+    assert "the table t is new and empty" in copy.run()
+
+
+def test_a_compacted_topic_becomes_a_keyed_table_without_a_warning(new_case, topics):
+    case = new_case({"in": 1}, **{"output.table": "t", "output.create.tables": "true"})
+    topics("alter_configs", topic=case.service.settings["input.topics"], configs={"cleanup.policy": "compact"})
+    case.feed(({"id": 1}, {"id": 1}))
+    case.until_end()
+    assert case.rows("SELECT * FROM t") == [(1,)] and "only the latest record" not in case.service.log()
+
+
+def test_the_entries_of_a_partitioned_table_hold_for_its_partitions(new_case, database):
+    copy = Copy(new_case, database, "alone", **{EXCLUDE: "People.zip", RENAME: "public.People.firstName:given"})
+    copy.sql("""CREATE TABLE "People" (id int PRIMARY KEY, given text, zip text) PARTITION BY RANGE (id);
+                CREATE TABLE t PARTITION OF "People" DEFAULT""")
+    copy.feed(1, "Ada")
+    assert "matched no field" not in copy.run()
+    assert copy.rows("SELECT * FROM t") == [(1, "Ada", None)]
+
+
 # ── another mapping ──
 
 @EVERYWHERE
