@@ -362,7 +362,7 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
         !def->dialect->is_ledger &&
         (column->generation == GENERATED_BY_DEFAULT ||
          (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL));
-    uint64_t number = strtoull(key_text, NULL, 10);
+    uint64_t number;
     struct serial_key *seen;
     int64_t offset = builder->change->record->offset;
 
@@ -372,6 +372,7 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     if (def->serial_keys == NULL) {
         def->serial_keys = mem_array(SERIAL_KEYS_KEPT, sizeof(*def->serial_keys));
     }
+    number = strtoull(key_text, NULL, 10);
     seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
     if (seen->number == number + 1 && seen->offset != offset &&
         warn_once(&def->warned, WARN_OF_KEY)) {
