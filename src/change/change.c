@@ -277,6 +277,7 @@ static void part_read(struct change *change, struct change_schemas *schemas, str
         return;
     }
     schema = yyjson_obj_get(part->json, "schema");
+    change->has_false_schema = !is_key && !yyjson_is_obj(schema) && !yyjson_is_null(schema);
     known = yyjson_is_obj(schema) ? change_schemas_add(schemas, schema) : NULL;
     *number = known == NULL ? 0 : known->number;
     *part = part_inside(change, yyjson_obj_get(part->json, "payload"),

@@ -46,6 +46,7 @@ struct change {
     struct change_part new_key; /* from the header of a delete that changes a primary key */
     struct yyjson_val *event;   /* NULL = the value is no change event */
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
+    bool has_false_schema;      /* the value's envelope has a `schema` such as "orders.v1" */
     bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
     bool is_snapshot_read;      /* the event's `op` is "r" */
 

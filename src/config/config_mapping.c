@@ -21,6 +21,22 @@ struct strlist config_mapping_entries(const char *list)
     return entries;
 }
 
+char *config_mapping_lost_entry(const char *old, const char *list)
+{
+    struct strlist before = config_mapping_entries(old);
+    struct strlist entries = config_mapping_entries(list);
+    char *lost = NULL;
+
+    for (size_t i = 0; lost == NULL && i < before.count; i++) {
+        if (before.items[i][0] != '\0' && !strlist_has(&entries, before.items[i])) {
+            lost = mem_text(before.items[i]);
+        }
+    }
+    strlist_deinit(&entries);
+    strlist_deinit(&before);
+    return lost;
+}
+
 const char *config_mapping_cut(char *entry)
 {
     const char *colon = strrchr(entry, ':');

@@ -8,6 +8,9 @@
 /* The entries of a list, without blanks around them. Accepts NULL. */
 struct strlist config_mapping_entries(const char *list);
 
+/* The first entry of `old` that `list` lacks, for the caller to free; NULL = there is none. */
+char *config_mapping_lost_entry(const char *old, const char *list);
+
 /* Cuts an entry OLD:NEW down to OLD, and returns NEW. NULL: it has no colon. */
 const char *config_mapping_cut(char *entry);
 

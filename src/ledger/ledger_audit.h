@@ -28,4 +28,7 @@ MUST_CHECK bool ledger_audit_parts(struct ledger *ledger, int64_t batch,
                                    struct ledger_audit_part **parts_out, size_t *count_out,
                                    struct err *err);
 
+/* In oncesink_setting: output.table or output.database has changed after the first record. */
+#define NOTE_OTHER_TABLES "other tables were filled"
+
 #endif

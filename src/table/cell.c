@@ -355,6 +355,13 @@ static bool double_loses_digits(const char *number)
         size--;
     }
     size -= memchr(first, '.', size) != NULL ? 1 : 0;
+    if (size > 0 && strpbrk(first, "eE") != NULL) {
+        const double real = strtod(number, NULL);
+
+        if (real == 0 || fabs(real) > DBL_MAX) {
+            return true;
+        }
+    }
     return size > DBL_DECIMAL_DIG && strpbrk(number, ".eE") != NULL;
 }
 
@@ -405,6 +412,18 @@ static void warn_of_guess(const struct cell_rules *rules, struct column *column,
                      statement != NULL ? statement
                                        : "create a table with TEXT there, and fill that one");
     free(statement);
+}
+
+/* The digits stay, but 5 and "5" become the same, and 10 sorts before 9. */
+static void warn_of_text(const struct cell_rules *rules, struct column *column, yyjson_val *json)
+{
+    if ((yyjson_is_raw(json) || yyjson_is_bool(json)) &&
+        (rules->settings->create_tables || rules->settings->create_columns) &&
+        !rules->def->is_appended && warn_once(&column->warned, WARN_OF_GUESS)) {
+        log_warning("%s: the column %s stores a number or a boolean as text. To keep each value's "
+                    "type, fill a new table with another job.name and --append",
+                    rules->def->name, column->name);
+    }
 }
 
 /* ---- a field ---- */
@@ -563,6 +582,10 @@ static bool field_is_plain(const struct cell_rules *rules, const struct column *
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
                       bool in_key, struct field field)
 {
+    if (column->kind == COLUMN_TEXT && !yyjson_is_str(field.json) && field.type == NULL &&
+        !in_key && !rules->change->is_debezium) {
+        warn_of_text(rules, column, field.json);
+    }
     if (!field_is_plain(rules, column, field)) {
         return cell_convert(cell, rules, column, in_key, field);
     }

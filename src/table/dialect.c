@@ -206,6 +206,8 @@ static char *sqlite_retype(const struct table_def *def, const struct column *col
     const char *table = def->name;
     const char *name = column->sql_name;
     bool is_plain = !column->is_required && column->default_expr == NULL;
+    char *value;
+    char *statement;
 
     for (size_t i = 0; i < def->key_count; i++) {
         is_plain &= !table_key_has(&def->keys[i], (size_t)(column - def->columns));
@@ -213,9 +215,16 @@ static char *sqlite_retype(const struct table_def *def, const struct column *col
     if (!def->may_replace_columns || !column->is_strict || !is_plain) {
         return NULL;
     }
-    return mem_print("ALTER TABLE %s ADD COLUMN oncesink_new %s; UPDATE %s SET oncesink_new = %s; "
-                     "ALTER TABLE %s DROP COLUMN %s; ALTER TABLE %s RENAME oncesink_new TO %s",
-                     table, type, table, name, table, name, table, name);
+    /* SQLite's own conversion keeps only 15 digits of a double. */
+    value = strcasecmp(type, "text") == 0
+                ? mem_print("iif(typeof(%s) = 'real', quote(%s), %s)", name, name, name)
+                : mem_text(name);
+    statement =
+        mem_print("ALTER TABLE %s ADD COLUMN oncesink_new %s; UPDATE %s SET oncesink_new = %s; "
+                  "ALTER TABLE %s DROP COLUMN %s; ALTER TABLE %s RENAME oncesink_new TO %s",
+                  table, type, table, value, table, name, table, name);
+    free(value);
+    return statement;
 }
 
 /* ---- the two dialects ---- */

@@ -1,5 +1,6 @@
 #include "table/field_map.h"
 
+#include "base/log.h"
 #include "base/strbuf.h"
 #include "table/row.h"
 
@@ -286,6 +287,20 @@ static const struct mapped_field *field_map_rival(const struct field_map *map,
     return NULL;
 }
 
+static bool field_map_renames_to(const struct field_map *map, const struct column *column)
+{
+    struct strlist fields = mapping_fields(&map->scope, map->config->table.rename);
+    bool is_found = false;
+
+    for (size_t i = 0; !is_found && i < fields.count; i++) {
+        is_found = strchr(fields.items[i], '.') == NULL && /* or it may be another table's */
+                   !mapping_excludes(&map->scope, fields.items[i]) &&
+                   field_map_index(map, fields.items[i]) == (size_t)(column - map->def->columns);
+    }
+    strlist_deinit(&fields);
+    return is_found;
+}
+
 static struct mapped_field *field_map_learn(struct field_map *map, const char *name, size_t size)
 {
     const struct config *config = map->config;
@@ -316,8 +331,11 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
     field->shares_column = !field->is_excluded &&
                            (map->count < FIELDS_MAX || field->column != NULL) &&
                            field_map_rival(map, field, NULL) != NULL;
+    field->is_in_rename = mapping_lists(&map->scope, config->table.rename, field->name);
+    field->is_displaced =
+        field->column != NULL && !field->is_in_rename && field_map_renames_to(map, field->column);
     map->has_excluded |= field->is_excluded;
-    map->has_doubts |= field->shares_column || field->misspelt != NULL;
+    map->has_doubts |= field->shares_column || field->is_displaced || field->misspelt != NULL;
     return field;
 }
 
@@ -355,8 +373,8 @@ bool field_map_includes_nothing(const struct field_map *map)
 
 /* ---- a record ---- */
 
-/* Only the fields of one record count. So `rename` can follow a field that the source has renamed,
- * and a restart changes no verdict. */
+/* Only the fields of one record stop the job. So `rename` can follow a field that the source has
+ * renamed, and a restart changes no verdict. */
 static bool field_map_check_names(struct field_map *map, yyjson_val *object, struct err *err)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(object);
@@ -379,6 +397,13 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
                 "output.table.rename, exclude, include or key.fields has %.100s, but the topic "
                 "'%s' has the field %.100s. Spell the entry as topic and records do",
                 field->misspelt, map->scope.topic, field->name);
+        }
+        if ((field->is_displaced || field->shares_column) && !field->is_in_rename &&
+            field->column != NULL && warn_once(&field->column->warned, WARN_OF_MIXED)) {
+            log_warning(
+                "%s: the mapping mixes the field %.100s with another one in the column %s. "
+                "In output.table.rename, give it another column, or this one if that is meant",
+                map->def->name, field->name, field->column_name);
         }
     }
     return true;

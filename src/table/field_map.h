@@ -20,10 +20,11 @@ struct mapped_field {
     char *column_name;     /* truncated, as the database does it */
     struct column *column; /* NULL = the table lacks it, or the field is excluded */
     bool is_excluded;
-    char *misspelt; /* as mapping_misspelt gives it */
+    bool is_displaced; /* `rename` gives its column to another field, and doesn't name this one */
+    char *misspelt;    /* as mapping_misspelt gives it */
 
     /* Private to field_map.c. */
-    bool is_in_exclude;
+    bool is_in_exclude, is_in_rename;
     bool shares_column; /* with a field that came earlier */
     struct mapped_field *next;
 };

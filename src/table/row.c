@@ -120,6 +120,10 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
         if (builder->finding != FIND_NOTHING) { /* a new row needs the values */
             change->row = (struct change_part){.text.size = -1};
         }
+    } else if (yyjson_is_true(value) && warn_once(&builder->def->warned, WARN_OF_DELETED)) {
+        log_warning("%s: a boolean __deleted deletes no row, and is left out. For a delete, send "
+                    "the string \"true\", or a tombstone",
+                    builder->def->name);
     }
 }
 

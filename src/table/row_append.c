@@ -141,6 +141,11 @@ static void appending_check_names(struct appending *appending)
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (appending->may_exclude && field_map_excludes(def->map, change_json_name(name))) {
             count++;
+        } else if (def->map != NULL &&
+                   field_map_find(def->map, change_json_name(name), yyjson_get_len(name))
+                       ->is_displaced) {
+            appending_need_raw(appending, change_json_name(name), "its column is another field's",
+                               NULL);
         } else if (yyjson_get_len(name) > def->dialect->name_max &&
                    (def->map == NULL ||
                     !mapping_lists(&def->map->scope, builder->source->settings->rename,

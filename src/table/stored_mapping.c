@@ -317,6 +317,23 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
     return ok;
 }
 
+/* An exclusion may keep a secret out, and is easily forgotten on a command line. */
+static void stored_warn_of_exclusions(const struct table_settings *settings, const char *stored)
+{
+    char *exclude = stored_value(stored, "output.table.exclude = ");
+    char *include = stored_value(stored, "output.table.include = ");
+    char *lost = config_mapping_lost_entry(exclude, settings->exclude);
+
+    if (lost != NULL || (include != NULL && settings->include == NULL)) {
+        log_warning("the tables may now get fields that were left out by output.table.%s = %s. If "
+                    "that isn't meant, set it again, and erase their values",
+                    lost != NULL ? "exclude" : "include", lost != NULL ? exclude : include);
+    }
+    free(lost);
+    free(include);
+    free(exclude);
+}
+
 bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
                                 const struct table_catalog *catalog, struct err *err)
 {
@@ -348,6 +365,9 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                                     "Stored values would stay behind under their old names. Run "
                                     "the statements above and start again, or take the change back",
                                     err));
+    if (ok) {
+        stored_warn_of_exclusions(&targets->config->table, stored);
+    }
     strlist_deinit(&moves.statements);
     targets_free(old_targets);
     free(old.table.rename);

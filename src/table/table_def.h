@@ -212,6 +212,9 @@ enum warning {
     WARN_OF_RETRY,       /* the topic no longer has a retried event */
     WARN_OF_NO_ROW,      /* an update has found no row */
     WARN_OF_NO_KEY,      /* output.table.upsert = ignore can tell no duplicate */
+    WARN_OF_SCHEMA,      /* a `schema` that is none is dropped with its envelope */
+    WARN_OF_DELETED,     /* a boolean __deleted deletes nothing */
+    WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
 };
 
 static inline bool was_warned(unsigned warned, enum warning warning)

@@ -276,7 +276,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         soft_delete_define(def, &targets->config->table);
         append_define(def, &targets->config->table);
     }
-    target->warnings.awaits_key |=
+    target->warnings.is_created |=
         target->def == NULL && target->needs_ddl && targets->config->table.create_tables;
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);

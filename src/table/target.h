@@ -20,7 +20,8 @@ struct target_warnings {
     struct strlist left_out; /* fields without a column that the log has named */
     uint64_t left_out_hash;  /* of the last record's fields without a column */
     bool has_batch;          /* a batch with fields has ended since the start */
-    bool awaits_key; /* this process has created the table, and has judged no record's key yet */
+    bool is_created;         /* by this process */
+    bool is_key_judged;
     bool is_include_told;
     bool has_events;        /* change events were seen: tombstones only repeat deletes */
     int64_t tombstones;     /* skipped since the start */

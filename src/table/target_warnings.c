@@ -211,7 +211,8 @@ static bool settings_ask_for_key(const struct table_settings *settings)
 }
 
 /* Nobody has chosen the columns of a created table, so the first record with a key tells the user
- * what becomes of keys. */
+ * what becomes of keys. No catalog tells who has created a table, so one without a key counts as
+ * created by an earlier run. */
 static void warnings_key(const struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row)
 {
@@ -220,8 +221,10 @@ static void warnings_key(const struct target *target, const struct table_setting
     const bool is_text = text_valid(key.at, (size_t)key.size) == (size_t)key.size &&
                          strlen(key.at) == (size_t)key.size;
     const char *binary = def->dialect->is_ledger ? "BLOB" : "bytea";
+    const bool is_created =
+        target->warnings.is_created || (settings->create_tables && def->key_count == 0);
 
-    if (def->parts[FROM_KEY] != NULL || change->is_debezium) {
+    if (!is_created || def->parts[FROM_KEY] != NULL || change->is_debezium) {
         return;
     }
     if (row->key != NULL && !settings_ask_for_key(settings) && !target->is_compacted) {
@@ -240,10 +243,26 @@ static void warnings_key(const struct target *target, const struct table_setting
 
 /* ---- a row ---- */
 
+static void warnings_false_schema(struct table_def *def, const struct table_settings *settings)
+{
+    const bool is_copy = settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE;
+
+    if (!table_def_keeps_value(def) &&
+        (is_copy || table_def_column(def, "schema", strlen("schema"), 0) == NULL) &&
+        !field_map_excludes(def->map, "schema") && warn_once(&def->warned, WARN_OF_SCHEMA)) {
+        log_warning("%s: a value with only schema and payload counts as Kafka Connect's envelope, "
+                    "so its field schema is left out. A column %s keeps it",
+                    def->name, is_copy ? "kafka_value" : "schema");
+    }
+}
+
 void target_warnings_row(struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row, size_t index)
 {
     warnings_excluded(target->def, change, row);
+    if (change->has_false_schema) {
+        warnings_false_schema(target->def, settings);
+    }
     if (row->op == ROW_SKIP && !row->is_ignored) {
         target->warnings.new_tombstones++;
     }
@@ -267,9 +286,9 @@ void target_warnings_row(struct target *target, const struct table_settings *set
     if (yyjson_obj_size(change->row.json) == 0) {
         return;
     }
-    if (target->warnings.awaits_key && change->record->key.size > 0 &&
+    if (!target->warnings.is_key_judged && change->record->key.size > 0 &&
         !change_part_is_null(&change->key)) {
-        target->warnings.awaits_key = false;
+        target->warnings.is_key_judged = true;
         warnings_key(target, settings, change, row);
     }
     target->warnings.records++;

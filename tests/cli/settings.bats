@@ -431,3 +431,17 @@ NAMES
         complains_of "did you mean '${pair#*=}'?" "oncesink-rates(7)"
     done
 }
+
+@test "a list that replaces an earlier one warns of the entry that is lost" {
+    echo "output.create.tables = true" >>job.conf
+    for list in exclude include; do
+        run_it --check -X output.table=t -X output.table.$list=pw -X output.table.$list=pin job.conf
+        [ "$status" -eq 0 ]
+        complains_of "output.table.$list replaces the earlier list" "pw no longer counts"
+    done
+    printf 'output.table = t\noutput.table.exclude = pw\n' >>job.conf
+    run_it --check -X output.table.exclude=pin job.conf
+    complains_of "(job.conf:6)"
+    run_it --check -X output.table.exclude=pin,pw -X input.topics=other job.conf
+    [ -z "$complaints" ]
+}

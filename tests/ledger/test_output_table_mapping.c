@@ -118,7 +118,15 @@ static void two_fields_of_one_record_cannot_share_a_column(void **state)
     PLAY("(a_b)", SNAKE, .records = {"- {'aB':1,'a_b':2}"}, .rows = "",
          .refused = "meet in the column a_b");
     PLAY("(a_b)", SNAKE, SET(exclude, "aB"), .records = {"- {'aB':1,'a_b':2}"}, .rows = "2");
-    PLAY("(b)", SET(rename, "a:b"), .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2");
+    PLAY("(b)", SET(rename, "a:b"), .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2",
+         .warnings = {"mixes the field b"});
+    PLAY("(b)", SET(rename, "a:b, b:b"), .is_one_batch = true,
+         .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2");
+    PLAY("(a_b)", SNAKE, .records = {"- {'aB':1}", "- {'a_b':2}"}, .rows = "1; 2",
+         .warnings = {"mixes the field"});
+    PLAY("(b, kafka_key, kafka_raw)", SET(rename, "a:b"), .settings.rules = TABLE_RULES_APPEND,
+         .settings.key = TABLE_KEY_NONE, .records = {"- {'a':1}", "- {'b':2}"},
+         .rows = "1|NULL|NULL; 2|NULL|'{'b':2}'", .warnings = {"mixes the field b"});
 }
 
 static void key_fields_are_the_key_of_a_created_table(void **state)
@@ -190,6 +198,7 @@ static void a_created_table_tells_of_keys_that_no_value_repeats(void **state)
     (void)state;
     PLAY(NULL, CREATES, .records = {"- {'a':1}", "x {'a':2}", "y {'a':3}"}, .rows = "1; 2; 3",
          .warnings = {"ADD COLUMN kafka_key text"});
+    PLAY("(a)", CREATES, .records = {"x {'a':2}"}, .rows = "2", .warnings = {"kafka_key"});
     PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'b':1} {'a':1}"}, .rows = "1",
          .warnings = {"--append"});
     PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'a':1} {'a':1}"},
@@ -215,6 +224,20 @@ static void fields_that_differ_in_case_get_a_rename_that_works(void **state)
          .rows = "1|2; 3|NULL");
 }
 
+static void a_dropped_field_or_a_changed_value_warns(void **state)
+{
+    (void)state;
+    PLAY("(x)", .records = {"- {'x':0}", "- {'schema':'v1','payload':{'x':1}}"}, .rows = "0; 1",
+         .warnings = {"A column schema keeps it"});
+    PLAY("(x, schema)", .records = {"- {'schema':'v1','payload':{'x':1}}"}, .rows = "1|'v1'");
+    PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "1",
+         .warnings = {"deletes no row"});
+    PLAY("(a ANY, b ANY, c ANY) STRICT", .records = {"- {'a':1e400,'b':1e-400,'c':0e5}"},
+         .query = "SELECT count(*) FROM t", .rows = "1", .warnings = {"1e400", "1e-400"});
+    PLAY("(a TEXT, b TEXT)", CREATES, .records = {"- {'a':5,'b':true}"}, .query = "SELECT a FROM t",
+         .rows = "'5'", .warnings = {"a stores a number", "b stores a number"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +256,7 @@ int main(void)
         cmocka_unit_test(a_key_that_merges_rows_or_replaces_a_field_warns),
         cmocka_unit_test(a_created_table_tells_of_keys_that_no_value_repeats),
         cmocka_unit_test(a_table_that_include_leaves_with_its_key_warns),
+        cmocka_unit_test(a_dropped_field_or_a_changed_value_warns),
         cmocka_unit_test(fields_that_differ_in_case_get_a_rename_that_works),
     };
 

@@ -341,7 +341,7 @@ static void a_flattened_delete_deletes_unless_the_table_has_its_column(void **st
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, a)", .records = {FLAT, "3 {'a':3,'__deleted':true}"},
-         .rows = "2|2; 3|3");
+         .rows = "2|2; 3|3", .warnings = {"a boolean __deleted"});
     PLAY("(id INT PRIMARY KEY, a, __deleted)", .records = {FLAT},
          .rows = "1|1|'true'; 2|2|'false'");
 }

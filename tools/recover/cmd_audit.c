@@ -291,6 +291,7 @@ struct result {
     char *difference;       /* owned; NULL = none */
     int64_t database_batch; /* −1 = the job has no database, or that differs */
     bool has_database;
+    bool has_other_tables; /* as NOTE_OTHER_TABLES */
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
@@ -368,7 +369,9 @@ static bool judge_database(struct survey *survey, struct result *result, struct 
 {
     struct err why;
 
-    if (!survey_ask_database(survey, true, err) || !survey_ask_sql(survey, err)) {
+    if (!survey_ask_database(survey, true, err) || !survey_ask_sql(survey, err) ||
+        !ledger_setting_is_noted(survey->ledger, NOTE_OTHER_TABLES, &result->has_other_tables,
+                                 err)) {
         return false;
     }
     result->has_database = survey->database_admin != NULL;
@@ -407,6 +410,10 @@ static void print_result(const struct audit *audit, const struct result *result)
     } else if (result->database_batch >= 0) {
         printf("the database has the rows up to batch %" PRId64 ", as the ledger says\n",
                result->database_batch);
+    }
+    if (result->has_other_tables) {
+        puts("but output.table or output.database has changed on the way: the rows of some batches "
+             "may be in other tables");
     }
     if (result->untold > 0) {
         printf("%s can't be told, the last is batch %" PRId64

@@ -512,14 +512,16 @@ static bool retry_records(struct survey *survey, struct err *err)
 
     if (ok && !survey->nothing && config->output_table != NULL &&
         config->table.key != TABLE_KEY_NONE) {
-        answer_add(&survey->answer,
-                   "A table with a key may have had later records for these rows. For a change "
-                   "event the job looks in its partition first, and leaves it out if it is "
-                   "outdated. Any other record, or a row that is kept without its record, brings a "
-                   "deleted row back, unless the table marks deleted rows. Without "
-                   "kafka_offset and kafka_partition it may also replace a newer row, or lose "
-                   "against an older one of its millisecond. If that can happen, choose records "
-                   "with --record; for a copy of a database, repair is the safer command.");
+        answer_add(
+            &survey->answer,
+            "A table with a key may have had later records for these rows. For a change "
+            "event the job looks in its partition first, and leaves it out if it is "
+            "outdated. Any other record, or a row that is kept without its record, brings a "
+            "deleted row back, unless the table marks deleted rows. Without "
+            "kafka_offset and kafka_partition it may also replace a newer row, or lose "
+            "against an older one of its millisecond. So it is with a row in which these "
+            "columns are NULL, since they were added later. If that can happen, choose records "
+            "with --record; for a copy of a database, repair is the safer command.");
     }
     return ok;
 }

@@ -10,10 +10,42 @@
 #include "core/keeper_group.h"
 #include "core/resume.h"
 #include "core/topics_outputs.h"
+#include "ledger/ledger_audit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* The offsets belong to the job, so another table gets only the records that are still to come.
+ * output.database is a secret: the ledger knows only whether it was set. */
+static bool reconfigure_warn_of_tables(struct runtime *runtime, const char *name, struct err *err)
+{
+    char *now = config_row_shown(runtime->config, config_row(name));
+    char *last = NULL;
+    struct ledger_inputs inputs = {0};
+    bool has_read = false;
+    bool ok = ledger_last_setting(runtime->ledger, name, &last, err);
+
+    if (ok && runtime->config->output_table != NULL && last != NULL && strcmp(last, now) != 0) {
+        ok = ledger_inputs_load(runtime->ledger, &inputs, err);
+    }
+    for (size_t i = 0; ok && i < inputs.count; i++) {
+        has_read |= inputs.items[i].next_offset != inputs.items[i].began_offset;
+    }
+    if (has_read) {
+        const struct ledger_setting note = {.name = NOTE_OTHER_TABLES, .value = (char[]){"yes"}};
+
+        log_warning("%s differs from the last start's, but the job goes on at its offsets. So each "
+                    "table lacks the records that went to the other. For all records, fill a new "
+                    "table with another job.name",
+                    name);
+        ok = ledger_note_settings(runtime->ledger, &note, 1, clock_wall_ms(&runtime->clock), err);
+    }
+    ledger_inputs_deinit(&inputs);
+    free(last);
+    free(now);
+    return ok;
+}
 
 bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
 {
@@ -52,6 +84,8 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
             (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
     }
     ok =
+        reconfigure_warn_of_tables(runtime, "output.database", err) &&
+        reconfigure_warn_of_tables(runtime, "output.table", err) &&
         ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);
     for (size_t i = 0; i < count; i++) {
         free(settings[i].value);

@@ -220,7 +220,8 @@ def test_a_delete_that_is_retried_as_a_row_spares_a_newer_version(new_story, dat
     story.lose_input(2)
     story.run()
     database.run("DROP TABLE child")
-    assert "brings a deleted row back" in story.do("retry")
+    answer = story.do("retry")
+    assert "brings a deleted row back" in answer and "they were added later" in " ".join(answer.split())
     story.run()
     assert story.table() == [2]
     assert "delete: it isn't retried" in story.case.rows("SELECT reason FROM set_aside_records")[0][0]

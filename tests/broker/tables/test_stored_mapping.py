@@ -6,7 +6,7 @@ import sqlite3
 
 import pytest
 
-from recover import do
+from recover import do, recover
 from service import Service
 from shared_sql import POD
 
@@ -200,3 +200,29 @@ def test_a_member_with_another_mapping_stops(new_case, database, tmp_path):
     database.run("""UPDATE oncesink_job SET offsets = offsets || '{"mapping": ""}'; UPDATE oncesink_offset SET owner = ''""")
     copy.feed(2, "Bea")
     assert copy.service.wait(60) == 78 and database.rows("TABLE t") == [(1, "Ada")]
+
+
+@pytest.mark.parametrize(("where", "name"), [("ledger", EXCLUDE), ("alone", "output.table.include")])
+def test_a_start_that_forgets_an_exclusion_warns(new_case, database, where, name):
+    copy = Copy(new_case, database, where, **{name: "zip"})
+    copy.feed(1, "Ada")
+    assert "were left out" not in copy.run()
+    del copy.settings[name]
+    assert f"were left out by {name} = zip" in copy.run()
+
+
+def test_another_database_or_table_warns_and_audit_tells_of_it(new_case, database):
+    copy = Copy(new_case, database, "ledger")
+    copy.feed(1, "Ada")
+    assert "each table lacks" not in copy.run()
+    for name, value in ("output.database", database.address), ("output.table", "u"):
+        copy.settings[name] = value
+        assert f"warning: {name} differs" in copy.run()
+    assert "may be in other tables" in recover("audit", copy.service.file).text
+
+
+def test_the_advice_for_a_long_number_keeps_the_stored_doubles(new_case, database):
+    copy = Copy(new_case, database, "ledger")
+    copy.case.feed(({"id": 1}, {"n": 0.1 + 0.2}), ({"id": 2}, '{"n":0.1234567890123456789012}'), topic="in")
+    copy.sql(re.findall("such values from now on: (.*)", copy.run())[0])
+    assert float(copy.rows("SELECT n FROM t WHERE id = 1")[0][0]) == 0.1 + 0.2
