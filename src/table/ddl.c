@@ -388,6 +388,20 @@ bool ddl_has_columns(const struct ddl *ddl)
 
 /* ---- statements ---- */
 
+/* Unless SQLite's table is STRICT, ANY turns "007" into 7. TEXT keeps the strings of a mixed field,
+ * and a column without a type keeps each value as it is. */
+static char *ddl_column_type(struct ddl_column column, const struct table_def *def,
+                             const struct dialect *dialect)
+{
+    if (dialect->is_ledger && def != NULL && !def->columns[0].is_strict) {
+        if (def->is_appended && column.is_guessed) {
+            return mem_text("");
+        }
+        column.is_mixed = false;
+    }
+    return dialect->type_for(&column);
+}
+
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
                     const struct dialect *dialect)
 {
@@ -399,7 +413,7 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
     for (size_t i = 0; i < ddl->count; i++) {
         const struct ddl_column *column = &ddl->columns[i];
         char *quoted = strbuf_quote(column->name, '"');
-        char *type = dialect->type_for(column);
+        char *type = ddl_column_type(*column, def, dialect);
         bool is_known = column->kind != FIELD_ANY;
 
         if (is_known && def == NULL) {

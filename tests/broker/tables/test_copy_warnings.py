@@ -102,6 +102,18 @@ def test_the_ledgers_guessed_types_change_keys_and_long_fractions(new_job):
     assert run(job, ({"id": "007"}, '{"zip":1,"price":0.1234567890123456789}')) == ["guessed-type"] * 2
 
 
+@pytest.mark.parametrize("where", ["ledger"])
+@pytest.mark.parametrize("rules, number", [("default", "12"), ("append", 12)])
+def test_a_mixed_field_keeps_its_strings_in_a_table_that_is_not_strict(new_job, rules, number):
+    job = new_job(columns="id int")
+    job.service.settings |= {"output.table.key": "auto", "output.table.rules": rules, "output.create.columns": "true"}
+    run(job, ("01", {"id": 1, "zip": "007"}), ("02", {"id": 2, "zip": 12}))
+    run(job, ("03", {"id": 3, "zip": "1e3"}))
+    assert job.ask("SELECT zip FROM t ORDER BY id") == [("007",), (number,), ("1e3",)]
+    if rules == "append":
+        assert job.ask("SELECT kafka_key FROM t ORDER BY id") == [("01",), ("02",), ("03",)]
+
+
 @in_both
 def test_a_truncate_follows_a_renamed_database(new_job):
     job = new_job()
