@@ -51,13 +51,13 @@ static void field_map_reset(struct field_map *map)
     map->is_spared = NULL;
     map->count = 0;
     map->has_included = false;
-    strlist_deinit(&map->key_fields);
 }
 
 void field_map_free(struct field_map *map)
 {
     if (map != NULL) {
         field_map_reset(map);
+        strlist_deinit(&map->key_fields);
         free(map);
     }
 }
@@ -130,7 +130,6 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     }
     field_map_reset(map);
     map->scope = table_def_scope(def, map->config, map->scope.topic);
-    map->key_fields = mapping_key_fields(&map->scope);
     map->def = def;
     map->key = def == NULL ? NULL : field_map_find_key(map);
     if (def == NULL) {

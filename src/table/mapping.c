@@ -172,13 +172,26 @@ static struct strlist list_entries(const struct mapping_scope *scope, const char
     return entries;
 }
 
+/* Only `exclude` reaches partitions. The other lists would change the columns or the key of a table
+ * that an earlier release has filled. */
+static struct mapping_scope list_scope(struct mapping_scope scope, const char *list)
+{
+    const struct table_settings *settings = &scope.config->table;
+
+    if (list == settings->include || list == settings->rename || list == settings->key_fields) {
+        scope.root = NULL;
+    }
+    return scope;
+}
+
 bool mapping_lists(const struct mapping_scope *scope, const char *list, const char *field)
 {
+    const struct mapping_scope listed = list_scope(*scope, list);
     struct strlist entries = list_entries(scope, list);
     bool is_named = false;
 
     for (size_t i = 0; !is_named && i < entries.count; i++) {
-        is_named = entry_names(scope, entries.items[i], field);
+        is_named = entry_names(&listed, entries.items[i], field);
     }
     strlist_deinit(&entries);
     return is_named;
@@ -186,10 +199,11 @@ bool mapping_lists(const struct mapping_scope *scope, const char *list, const ch
 
 struct strlist mapping_fields(const struct mapping_scope *scope, const char *list)
 {
+    const struct mapping_scope listed = list_scope(*scope, list);
     struct strlist entries = list_entries(scope, list);
 
     for (size_t i = 0; i < entries.count; i++) {
-        const char *field = entry_field(scope, entries.items[i], strncmp);
+        const char *field = entry_field(&listed, entries.items[i], strncmp);
 
         memmove(entries.items[i], field, strlen(field) + 1);
     }
@@ -201,14 +215,15 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
     const struct table_settings *settings = &scope->config->table;
     const char *lists[] = {settings->exclude, settings->include, settings->rename,
                            settings->key_fields};
+    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
     char *spelled = mapping_name(settings->names, field);
     char *found = NULL;
 
     for (size_t l = 0; l < COUNT(lists); l++) {
-        struct strlist entries = mapping_fields(scope, lists[l]);
+        struct strlist entries = mapping_fields(&own, lists[l]);
 
         for (size_t i = 0; found == NULL && i < entries.count; i++) {
-            const char *meant = entry_field(scope, entries.items[i], strncasecmp);
+            const char *meant = entry_field(&own, entries.items[i], strncasecmp);
 
             if ((strcasecmp(meant, field) == 0 || strcasecmp(meant, spelled) == 0) &&
                 !mapping_lists(scope, lists[l], field) &&
@@ -228,17 +243,16 @@ char *mapping_column(const struct mapping_scope *scope, const char *field)
 {
     struct strlist entries = config_mapping_entries(scope->config->table.rename);
     const char *renamed = NULL;
-    size_t best = 0;
+    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    size_t longest = 0;
     char *column;
 
     for (size_t i = 0; i < entries.count; i++) {
         char *entry = entries.items[i];
         const char *name = config_mapping_cut(entry);
-        const bool is_own = scope->root != NULL && entry_own_field(scope, entry, strncmp) != NULL;
-        const size_t rank = strlen(entry) + (is_own ? SIZE_MAX / 2 : 0);
 
-        if (rank > best && entry_names(scope, entry, field)) {
-            best = rank;
+        if (strlen(entry) > longest && entry_names(&own, entry, field)) {
+            longest = strlen(entry);
             renamed = name;
         }
     }
@@ -258,24 +272,19 @@ bool mapping_excludes(const struct mapping_scope *scope, const char *field)
 struct strlist mapping_key_fields(const struct mapping_scope *scope)
 {
     struct strlist entries = config_mapping_entries(scope->config->table.key_fields);
-    struct strlist fields = {0};
+    struct strlist own = {0};
+    struct strlist common = {0};
 
-    /* The table's own entries, or else its root's, or else those without a table. */
-    for (int pass = 0; fields.count == 0 && pass < 3; pass++) {
-        for (size_t i = 0; i < entries.count; i++) {
-            const char *entry = entries.items[i];
-            const char *field = strchr(entry, '.') == NULL ? entry : NULL;
+    for (size_t i = 0; i < entries.count; i++) {
+        const char *field = entry_own_field(scope, entries.items[i], strncmp);
 
-            if (pass == 0) {
-                field = entry_own_field(scope, entry, strncmp);
-            } else if (pass == 1) {
-                field = scope->root == NULL ? NULL : entry_root_field(scope, entry, strncmp);
-            }
-            if (field != NULL) {
-                strlist_add(&fields, mem_text(field));
-            }
+        if (field != NULL) {
+            strlist_add(&own, mem_text(field));
+        } else if (strchr(entries.items[i], '.') == NULL) {
+            strlist_add(&common, mem_text(entries.items[i]));
         }
     }
     strlist_deinit(&entries);
-    return fields;
+    strlist_deinit(own.count > 0 ? &common : &own);
+    return own.count > 0 ? own : common;
 }

@@ -3,8 +3,7 @@
  *
  * An entry of these lists is FIELD or TABLE.FIELD, as the records spell them. TABLE is the topic's
  * name or the name of the table that it fills, or the end of either behind a dot. An entry with a
- * table wins over one without. An entry of a partitioned table also holds for its partitions, whose
- * own entries win.
+ * table wins over one without. A partitioned table's entry in `exclude` covers its partitions.
  *
  * Of `config`, only output_table and table are read. The functions parse the lists, so don't call
  * them for each record. The caller frees what they return. Any thread. */

@@ -75,7 +75,7 @@ static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
     field_map_free(map);
 }
 
-static void the_entries_of_a_root_hold_for_its_partitions(void **state)
+static void only_the_exclusions_of_a_root_hold_for_its_partitions(void **state)
 {
     struct strlist roots = mapping_key_fields(PART(key_fields, "a, AllLines.b"));
     struct strlist own = mapping_key_fields(PART(key_fields, "AllLines.b, OrderLines.c"));
@@ -85,12 +85,12 @@ static void the_entries_of_a_root_hold_for_its_partitions(void **state)
     assert_true(mapping_excludes(PART(exclude, "sales.AllLines.a"), "a"));
     assert_true(mapping_excludes(PART(exclude, "public.copy_all_lines.a"), "a"));
     assert_false(mapping_excludes(PART(exclude, "other.AllLines.a, Lines.a"), "a"));
-    assert_false(mapping_excludes(PART(include, "AllLines.a"), "a"));
-    assert_name(mapping_column(PART(rename, "a:x, AllLines.a:y"), "a"), "y");
+    assert_true(mapping_excludes(PART(include, "AllLines.a"), "a"));
+    assert_name(mapping_column(PART(rename, "a:x, AllLines.a:y"), "a"), "x");
     assert_name(mapping_column(PART(rename, "sales.AllLines.a:y, OrderLines.a:z"), "a"), "z");
-    assert_name(mapping_misspelt(PART(exclude, "AllLines.A"), "a"), "A");
+    assert_null(mapping_misspelt(PART(exclude, "AllLines.A"), "a"));
     assert_int_equal(roots.count + own.count, 2);
-    assert_true(strlist_has(&roots, "b"));
+    assert_true(strlist_has(&roots, "a"));
     assert_true(strlist_has(&own, "c"));
     strlist_deinit(&roots);
     strlist_deinit(&own);
@@ -104,7 +104,7 @@ int main(void)
         cmocka_unit_test(an_entry_may_name_the_topic_its_end_or_the_table),
         cmocka_unit_test(an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt),
         cmocka_unit_test(a_map_stays_right_and_bounded_if_names_are_data),
-        cmocka_unit_test(the_entries_of_a_root_hold_for_its_partitions),
+        cmocka_unit_test(only_the_exclusions_of_a_root_hold_for_its_partitions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

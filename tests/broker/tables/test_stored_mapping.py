@@ -125,12 +125,13 @@ def test_a_compacted_topic_becomes_a_keyed_table_without_a_warning(new_case, top
     assert case.rows("SELECT * FROM t") == [(1,)] and "only the latest record" not in case.service.log()
 
 
-def test_the_entries_of_a_partitioned_table_hold_for_its_partitions(new_case, database):
-    copy = Copy(new_case, database, "alone", **{EXCLUDE: "People.zip", RENAME: "public.People.firstName:given"})
-    copy.sql("""CREATE TABLE "People" (id int PRIMARY KEY, given text, zip text) PARTITION BY RANGE (id);
+def test_only_the_exclusions_of_a_partitioned_table_hold_for_its_partitions(new_case, database):
+    copy = Copy(new_case, database, "alone", **{EXCLUDE: "People.zip", RENAME: "public.People.firstName:given", "output.table.key.fields": "People.firstName"})
+    copy.sql("""CREATE TABLE "People" (id int PRIMARY KEY, "firstName" text, zip text) PARTITION BY RANGE (id);
                 CREATE TABLE t PARTITION OF "People" DEFAULT""")
     copy.feed(1, "Ada")
-    assert "matched no field" not in copy.run()
+    unmatched = "".join(re.findall(".*matched no field.*", copy.run()))
+    assert "People.firstName" in unmatched and "zip" not in unmatched
     assert copy.rows("SELECT * FROM t") == [(1, "Ada", None)]
 
 
