@@ -84,6 +84,44 @@ bool database_admin_forget_job(struct database_admin *admin, struct err *err)
     return postgres_job_delete(admin->postgres, admin->config->job_name, err);
 }
 
+static bool admin_find_input(struct database_admin *admin, const char *topic, bool *has_out,
+                             struct err *err)
+{
+    struct postgres *postgres = admin->postgres;
+    const char *job = admin->config->job_name;
+    struct shared_offsets offsets = {0};
+    struct ledger_inputs inputs = {0};
+    struct postgres_job found;
+    bool ok = postgres_connect(postgres, err) &&
+              postgres_job_read(postgres, job, false, &found, err) &&
+              (found.is_shared ? postgres_offset_read(postgres, job, &offsets, err)
+                               : postgres_job_read_inputs(postgres, job, &found, &inputs, err));
+
+    *has_out =
+        shared_offsets_find(&offsets, topic, 0) != NULL || ledger_inputs_count(&inputs, topic) > 0;
+    shared_offsets_deinit(&offsets);
+    ledger_inputs_deinit(&inputs);
+    postgres_disconnect(postgres);
+    return ok;
+}
+
+bool database_has_input(const struct config *config, const char *topic,
+                        const struct patience *patience, bool *has_out, struct err *err)
+{
+    enum { RETRY_MS = 500 };
+    struct database_admin *admin = database_admin_new(config, *patience);
+    struct wait wait;
+    bool ok;
+
+    wait_init(&wait, patience);
+    do {
+        ok = admin_find_input(admin, topic, has_out, err);
+    } while (!ok && err->kind == ERR_TEMPORARY && patience->timeout_ms < 0 &&
+             wait_pause(&wait, RETRY_MS, err));
+    database_admin_free(admin);
+    return ok;
+}
+
 /* ---- a shared job ---- */
 
 bool database_admin_ask_shared(struct database_admin *admin, struct database_shared *state,

@@ -42,6 +42,11 @@ MUST_CHECK bool database_admin_jump(struct database_admin *admin, struct ledger 
 /* The job starts over: deletes its row in oncesink_job, if there is one. */
 MUST_CHECK bool database_admin_forget_job(struct database_admin *admin, struct err *err);
 
+/* *has_out: the job's row or oncesink_offset has the topic. Uses a connection of its own. With a
+ * patience that has no limit, this call does wait for a database that is down. */
+MUST_CHECK bool database_has_input(const struct config *config, const char *topic,
+                                   const struct patience *patience, bool *has_out, struct err *err);
+
 /* ---- a shared job ---- */
 
 /* A message, with the database's name. */

@@ -20,6 +20,7 @@
 #include "config/config_inputs.h"
 #include "ledger/ledger_state.h"
 #include "parts/clusters/clusters.h"
+#include "parts/database/database_admin.h"
 #include "parts/patterns/topic_writers.h"
 #include "table/mapping.h"
 
@@ -202,7 +203,7 @@ static bool patterns_would_mix(const struct config *config, const struct strlist
 }
 
 /* An application's rejects in orders_error would overwrite the rows of orders. Release 0.6 has read
- * such a topic, so the group tells a new ledger whether to go on with it. */
+ * such a topic, so the group or the database tells a new ledger whether to go on with it. */
 static bool search_judge_foreign(struct pattern_search *search, const char *topic, struct err *err)
 {
     const struct config *config = search->config;
@@ -214,7 +215,14 @@ static bool search_judge_foreign(struct pattern_search *search, const char *topi
         !topic_was_read(config, search->admin, topic, search->patience, &is_input, err)) {
         return false;
     }
-    if (is_input) {
+    if (!is_input && config->database != NULL &&
+        !database_has_input(config, topic, search->patience, &is_input, err)) {
+        if (err->kind == ERR_STOPPED) {
+            return false;
+        }
+        /* Some commands work without the database. The next look asks again. */
+        patterns_warn_of_skipped(topic, err->text);
+    } else if (is_input) {
         strlist_add(&search->found, mem_text(topic));
     } else {
         search_skip(search, topic,

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from full import in_full_size
+from recover import recover
 from shared_sql import POD, lose_ledger
 
 COUNT = 100     # records at a time
@@ -146,6 +147,23 @@ def test_a_member_with_a_new_ledger_mixes_such_topics_only_if_the_job_has_done_s
         case.until_end()
         assert (inputs_of(case), warned_of(case)) == (["new", "old", "old_error"], ["new_error"])
         lose_ledger(case.service)
+
+
+@pytest.mark.parametrize("settings", [POD, {}], ids=["shared", "rebuilt"])
+def test_without_ledger_and_group_the_database_tells_which_of_such_topics_were_read(new_case, database, settings):
+    database.run("CREATE TABLE t (kafka_value text)")
+    case = with_default_outputs(new_case, ["new", "new_out", "old", "old_out"],
+                                **{"output.table": "t", "output.database": database.address, **settings})
+    pattern = case.service.settings["input.topics"]
+    case.service.settings["input.topics"] += f",{case.name}-old_out"
+    case.until_end()
+    lose_ledger(case.service)
+    case.service.settings |= {"input.topics": pattern, "group.id": f"{case.name}-empty"}
+    if not settings:
+        assert recover("rebuild", case.service.file, "--yes").code == 0
+    case.feed((None, "later"), topic="old_out")
+    case.until_end()
+    assert sorted(database.rows("TABLE t")) == [("later",), ("new",), ("old",), ("old_out",)]
 
 
 @pytest.mark.parametrize("policy, warnings", [("stop", 0), ("set-aside", 1)])
