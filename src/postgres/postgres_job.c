@@ -413,7 +413,7 @@ bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
         "'tables', " TABLES_SQL ", "
         "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
         "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END "
-        "|| jsonb_strip_nulls(jsonb_build_object('near_misses', offsets -> 'near_misses'))",
+        "|| jsonb_strip_nulls(jsonb_build_object('upserts', offsets -> 'upserts'))",
         compat_partitioned_word(key), text);
     bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
 

@@ -33,7 +33,7 @@ enum { ACQUIRE_LOCK_MS = 1000 };
     "EXISTS (SELECT " ENTRIES_OF_ROW " AND state = 'wanted') "                                     \
     "FROM oncesink_offset o WHERE job = %s ORDER BY topic COLLATE \"C\", partition"
 
-#define NEAR_MISSES_SQL "coalesce(offsets -> 'near_misses', '{}')"
+#define UPSERTS_SQL "coalesce(offsets -> 'upserts', '{}')"
 
 #define IS_LISTED "o.job = %s AND (o.topic, o.partition) = (p.topic, p.partition)"
 
@@ -129,18 +129,19 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
     return ok;
 }
 
-bool postgres_offset_note_near_miss(struct postgres *postgres, const char *job, const char *table,
-                                    struct err *err)
+bool postgres_offset_note_upsert(struct postgres *postgres, const char *job, const char *table,
+                                 bool has_upsert, struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *quoted = postgres_quote_text(table);
     bool ok = postgres_run(
         postgres,
-        mem_print(
-            POSTGRES_BEGIN
-            "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{near_misses}', " NEAR_MISSES_SQL
-            " || jsonb_build_object(%s, true)) WHERE job = %s; COMMIT",
-            quoted, name),
+        mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                  "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', " UPSERTS_SQL
+                  " || jsonb_build_object(name, has)) FROM (VALUES (%s, %s)) n (name, has) "
+                  "WHERE job = %s AND jsonb_typeof(offsets) = 'object' "
+                  "AND coalesce((" UPSERTS_SQL " ->> name)::boolean < has, true); COMMIT",
+                  quoted, has_upsert ? "true" : "false", name),
         err);
 
     free(quoted);
@@ -148,16 +149,17 @@ bool postgres_offset_note_near_miss(struct postgres *postgres, const char *job, 
     return ok;
 }
 
-bool postgres_offset_has_begun(struct postgres *postgres, const char *job, const char *table,
-                               const struct strlist *topics, bool *has_out, struct err *err)
+bool postgres_offset_has_upsert(struct postgres *postgres, const char *job, const char *table,
+                                const struct strlist *topics, bool had_batch, bool *has_out,
+                                struct err *err)
 {
     char *name = postgres_quote_text(job);
     char *quoted = postgres_quote_text(table);
     bool ok = postgres_run(
         postgres,
         mem_print("SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
-                  "job = %s AND next_offset > 0 AND NOT " NEAR_MISSES_SQL " ? %s",
-                  name, quoted),
+                  "job = %s AND coalesce((" UPSERTS_SQL " ->> %s)::boolean, %s)",
+                  name, quoted, had_batch ? "next_offset > 0" : "false"),
         err);
 
     *has_out = false;

@@ -45,14 +45,16 @@ MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job
                                       const struct shared_offsets *partitions,
                                       struct postgres_xact_start *begun_out, struct err *err);
 
-/* Notes in the job's row that a near miss in the table has stopped a member (table/near_miss.h). */
-MUST_CHECK bool postgres_offset_note_near_miss(struct postgres *postgres, const char *job,
-                                               const char *table, struct err *err);
+/* Notes in the job's row whether the table has had an upsert (table/near_miss.h), in a transaction
+ * of its own. A note never goes from true to false. */
+MUST_CHECK bool postgres_offset_note_upsert(struct postgres *postgres, const char *job,
+                                            const char *table, bool has_upsert, struct err *err);
 
-/* Members may have filled the table: it has no such note, and an offset of its topics isn't 0. */
-MUST_CHECK bool postgres_offset_has_begun(struct postgres *postgres, const char *job,
-                                          const char *table, const struct strlist *topics,
-                                          bool *has_out, struct err *err);
+/* Reads that note. Release 0.6 and jobs that run alone write none. So without a note, it is true if
+ * the job `had_batch`, and an offset of the table's topics isn't 0. */
+MUST_CHECK bool postgres_offset_has_upsert(struct postgres *postgres, const char *job,
+                                           const char *table, const struct strlist *topics,
+                                           bool had_batch, bool *has_out, struct err *err);
 
 /* ---- inside a transaction of postgres_job_begin ---- */
 

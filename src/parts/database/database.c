@@ -57,6 +57,8 @@ void database_free(struct database *database)
         shared_offsets_deinit(&database->sent);
         database_entries_forget_retried(database);
         free(database->published_tables);
+        strlist_deinit(&database->with_upsert);
+        strlist_deinit(&database->without_upsert);
         free(database->mapping);
         free(database);
     }

@@ -49,6 +49,8 @@ struct database {
     bool has_noted_tables;
 
     /* The rest is a member's. */
+    struct strlist with_upsert, without_upsert; /* the tables of database_note_upserts */
+
     struct shared_offsets held; /* its rows of oncesink_offset; only PARTITION_OWNED ones count */
     struct shared_offsets sent; /* ranges whose dead letters go to Kafka, until database_ack_sent */
     bool follows;               /* the planned batch only brings the group up to the database */
@@ -66,6 +68,11 @@ struct database {
 
 /* Stores the settings' mapping, once. Errors are those of database_before_joining. */
 MUST_CHECK bool database_agree_on_mapping(struct database *database, struct err *err);
+
+/* Before a member writes these ranges: notes in the job's row which of their tables have had an
+ * upsert. That takes queries only for a table's first batch, and its first upsert. */
+MUST_CHECK bool database_note_upserts(struct database *database,
+                                      const struct shared_offsets *ranges, struct err *err);
 
 /* As output_table_judge_near_misses. A member's stop also holds for those with other ledgers. */
 MUST_CHECK bool database_judge_near_misses(struct database *database, struct err *err);

@@ -180,36 +180,58 @@ bool database_before_joining(struct database *database, struct err *err)
     return database_agree_on_mapping(database, err);
 }
 
+/* ---- near misses ---- */
+
+static bool database_ask_upsert(struct database *database, struct target *target, struct err *err)
+{
+    return postgres_offset_has_upsert(database->postgres, database->job->runtime.config->job_name,
+                                      target->name, &target->topics, database->has_shared_batch,
+                                      &target->near_miss.has_shared_batch, err);
+}
+
+static bool database_note_upsert(struct database *database, struct target *target, struct err *err)
+{
+    const bool has_upsert = target->warnings.has_batch;
+    struct strlist *noted = has_upsert ? &database->with_upsert : &database->without_upsert;
+
+    if (strlist_has(noted, target->name)) {
+        return true;
+    }
+    if ((!has_upsert && !database_ask_upsert(database, target, err)) ||
+        !postgres_offset_note_upsert(database->postgres, database->job->runtime.config->job_name,
+                                     target->name, has_upsert || target->near_miss.has_shared_batch,
+                                     err)) {
+        return false;
+    }
+    strlist_add(noted, mem_text(target->name));
+    return true;
+}
+
+bool database_note_upserts(struct database *database, const struct shared_offsets *ranges,
+                           struct err *err)
+{
+    struct targets *targets = output_table_targets(database->job->pipeline->table);
+    bool ok = true;
+
+    for (size_t i = 0; ok && targets != NULL && i < ranges->count; i++) {
+        ok = database_note_upsert(database, targets_find(targets, ranges->items[i].topic), err);
+    }
+    return ok;
+}
+
 bool database_judge_near_misses(struct database *database, struct err *err)
 {
     struct database_columns columns = database_columns(database);
     const struct table_catalog catalog = database_columns_catalog(&columns);
     const struct targets *targets = output_table_targets(columns.pipeline->table);
-    const char *job = targets->config->job_name;
 
-    for (size_t i = 0; database->has_shared_batch && i < targets->count; i++) {
+    for (size_t i = 0; database->is_shared && i < targets->count; i++) {
         struct target *target = targets->items[i];
 
-        if (target->near_miss.field != NULL &&
-            !postgres_offset_has_begun(database->postgres, job, target->name, &target->topics,
-                                       &target->near_miss.has_shared_batch, err)) {
+        if (target->near_miss.field != NULL && (!database_note_upsert(database, target, err) ||
+                                                !database_ask_upsert(database, target, err))) {
             return false;
         }
     }
-    if (output_table_judge_near_misses(columns.pipeline->table, &catalog, err)) {
-        return true;
-    }
-    for (size_t i = 0; database->is_shared && err->kind == ERR_SETTINGS && i < targets->count;
-         i++) {
-        struct err why;
-
-        if (targets->items[i]->near_miss.field != NULL) { /* those before it have passed */
-            if (!postgres_offset_note_near_miss(database->postgres, job, targets->items[i]->name,
-                                                &why)) {
-                *err = why;
-            }
-            break;
-        }
-    }
-    return false;
+    return output_table_judge_near_misses(columns.pipeline->table, &catalog, err);
 }

@@ -79,7 +79,19 @@ def test_a_table_that_is_created_beside_one_of_nearly_its_name_gets_a_warning(ne
     assert re.findall(r"beside (\w+)", copy.run()) == ["order_lines"]
 
 
-@pytest.mark.parametrize("where", ["ledger", "alone"])
+def test_the_first_upsert_ends_a_members_stop(new_case, database):
+    copy = Copy(new_case, database, "shared")
+    copy.sql("CREATE TABLE t (id int PRIMARY KEY, first_name text, last_name text); INSERT INTO t VALUES (9, 'Ada', 'L')")
+    copy.feed(1, "Bea")
+    copy.run(78)
+    copy.settings[RENAME] = "firstName:first_name"
+    copy.run()
+    copy.case.feed(({"id": 2}, {"id": 2, "lastName": "M"}))
+    copy.run()
+    assert copy.rows("SELECT id FROM t ORDER BY 1") == [(1,), (2,), (9,)]
+
+
+@EVERYWHERE
 def test_a_tombstone_does_not_end_the_stop(new_case, database, where):
     copy = Copy(new_case, database, where)
     copy.sql("CREATE TABLE t (id int PRIMARY KEY, first_name text); INSERT INTO t VALUES (1, 'Ada')")
