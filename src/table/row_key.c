@@ -10,6 +10,7 @@
 #include "protocol/rows.h"
 #include "table/compat.h"
 
+#include <math.h>
 #include <yyjson.h>
 
 /* ---- the key's columns ---- */
@@ -335,21 +336,44 @@ static const char *scalar_text(yyjson_val *json)
     return yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
 }
 
-/* Warns if the record's key and value disagree about a key column. `key_text`: the key's side. */
+/* Such as 1 and 1.0. Two integers are compared by their digits, which a double may lose. */
+static bool key_is_same_number(const char *key_text, yyjson_val *value)
+{
+    const char *number = yyjson_get_raw(value);
+
+    return number != NULL && (strpbrk(number, ".eE") != NULL || strpbrk(key_text, ".eE") != NULL) &&
+           rows_looks_like_number(
+               (struct bytes){.at = key_text, .size = (int64_t)strlen(key_text)}) &&
+           !islessgreater(strtod(key_text, NULL), strtod(number, NULL));
+}
+
+/* Warns if the record's key and value disagree about a key column. `key_text`: the key's side. If
+ * the settings have chosen the key, that is no sign of a wrong copy. */
 static void warn_of_contradiction(const struct row_builder *builder, const struct column *column,
                                   const char *key_text)
 {
-    const char *value_text = scalar_text(builder->row->fields[column - builder->def->columns].json);
+    static const char ADVICE[] =
+        "If the value's field identifies the row, set output.table.key = value. To keep both, "
+        "rename that field before it reaches the topic";
+    yyjson_val *value = builder->row->fields[column - builder->def->columns].json;
+    const char *value_text = scalar_text(value);
+    const bool is_auto = builder->source->settings->key == TABLE_KEY_AUTO;
+    char *text;
 
-    if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
-        warn_once(&builder->def->warned, WARN_OF_KEY)) {
-        copy_warning_add(
-            builder->def->warnings, COPY_WRONG_KEY,
-            "%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. "
-            "If the value's field identifies the row, set output.table.key = value. To keep both, "
-            "rename that field before it reaches the topic",
-            builder->def->name, key_text, column->name, value_text);
+    if (key_text == NULL || value_text == NULL || strcmp(key_text, value_text) == 0 ||
+        key_is_same_number(key_text, value) ||
+        !warn_once(&builder->def->warned, is_auto ? WARN_OF_KEY : WARN_OF_CHOSEN_KEY)) {
+        return;
     }
+    text = mem_print("%s: a record's key is %.60s, but its value has %s = %.60s",
+                     builder->def->name, key_text, column->name, value_text);
+    if (is_auto) {
+        copy_warning_add(builder->def->warnings, COPY_WRONG_KEY, "%s. The key counts. %s", text,
+                         ADVICE);
+    } else {
+        log_warning("%s. The key counts. %s", text, ADVICE);
+    }
+    free(text);
 }
 
 /* A serial column is mostly meant to number the rows, not to take the record's key. So warn when

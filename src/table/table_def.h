@@ -188,6 +188,7 @@ enum warning {
     WARN_OF_FORM,        /* the values may be in another unit or encoding */
     WARN_OF_ZONE,        /* a time's zone is dropped, or guessed */
     WARN_OF_KEY,         /* the record's key may not be the row's */
+    WARN_OF_CHOSEN_KEY,  /* output.table.key = key, and a value contradicts its key */
     WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
     WARN_OF_TOMBSTONES,  /* they are skipped */
     WARN_OF_EMPTY,       /* columns get no field */
