@@ -379,7 +379,7 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
                "Spell the entry as the source does, and start the job again";
     }
     if (facts->has_unknown_exclusion) {
-        return "an entry of source.exclude.columns or output.table.exclude matches a column of "
+        return "an entry of source.exclude.columns matches a column of "
                "neither source nor copy. Correct that entry, or remove it if its column is gone";
     }
     if (comparison->has_masked_key) {

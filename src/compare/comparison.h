@@ -32,7 +32,7 @@ struct comparison_facts {
     const struct table_def *defs[TABLE_SIDES];
     const struct relation *relations[TABLE_SIDES];
     bool has_stray_exclusion;   /* an entry of source.exclude.columns isn't in the source */
-    bool has_unknown_exclusion; /* one of it, or of output.table.exclude, is in neither database */
+    bool has_unknown_exclusion; /* one of it is in neither database */
     bool has_borrowed_fields;   /* only another partition's events have shown some of them */
     bool encodings_differ;      /* or they may */
 };

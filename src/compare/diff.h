@@ -134,8 +134,8 @@ MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offse
                                  struct err *err);
 
 /* Before the first look. Gives the entries that match no column, with commas between: those of
- * source.exclude.columns for IN_SOURCE, and of output.table.exclude for IN_COPY. They may forbid a
- * repair (comparison_refusal). */
+ * source.exclude.columns for IN_SOURCE, and of output.table.exclude for IN_COPY. The first may
+ * forbid a repair (comparison_refusal). */
 MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer strays[TABLE_SIDES],
                                       struct err *err);
 

@@ -1,6 +1,9 @@
 /* Finds the entries of source.exclude.columns and output.table.exclude that name no column. Such an
  * entry may be mistyped, and `repair` would then write the values that it should hide. An entry
- * whose column only the copy has isn't mistyped: the source has dropped that column. */
+ * whose column only the copy has isn't mistyped: the source has dropped that column.
+ *
+ * Only source.exclude.columns forbids a repair. What output.table.exclude misses, the job writes,
+ * too. */
 #include "compare/diff_internal.h"
 
 #include "base/strbuf.h"
@@ -175,7 +178,6 @@ static bool mapping_entries_check(struct diff *diff, struct buffer *strays, stru
              (is_found || entry_find_in_copy(diff, entry, mapping_entry_field, &is_found, err));
         if (ok && !is_found) {
             strbuf_list(strays, ", ", "%s", entry);
-            diff->has_unknown_exclusion = true;
         }
     }
     strlist_deinit(&entries);

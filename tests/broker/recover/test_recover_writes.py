@@ -67,18 +67,20 @@ def test_an_exclusion_that_matches_nothing_unmasks_nothing(drift):
     assert answer.code == 0 and "source.exclude.columns" not in answer.complaint, answer
 
 
-@pytest.mark.parametrize("setting", ["source.exclude.columns", "output.table.exclude"])
-def test_nothing_is_written_while_an_exclusion_is_in_neither_database(drift, setting):
+@pytest.mark.parametrize("setting, code, row", [("source.exclude.columns", 77, (1, "x", "***", None)),
+                                                ("output.table.exclude", 0, (1, "a", "DE1", None))])
+def test_an_exclusion_that_is_in_neither_database_refuses_or_warns(drift, setting, code, row):
     drift.create("t", f"{PLAIN}, iban text", "(1, 'a', 'DE1')", in_copy=f"{PLAIN}, iban text, dropped text")
     drift.source.run("CREATE TABLE no_topic (pin text)")
     drift.set(**{setting: "public.t.ibna"})
     drift.run_job()
     drift.copy.run("UPDATE t SET v = 'x', iban = '***'")
     answer = drift.recover("repair", "--yes")
-    assert rows(drift.copy) == [(1, "x", "***", None)]
-    assert answer.code == 77 and f"in {setting}, these match no column of a source table: public.t.ibna" in answer.complaint, answer
+    assert rows(drift.copy) == [row]
+    assert answer.code == code and f"in {setting}, these match no column of a source table: public.t.ibna" in answer.complaint, answer
     drift.set(**{setting: "public.t.iban, public.t.dropped, public.no_topic.pin"})
     drift.run_job()
+    drift.copy.run("UPDATE t SET v = 'x', iban = '***'")
     drift.ask("repair", "--yes", code=0)
     assert rows(drift.copy) == [(1, "a", "***", None)]
 
