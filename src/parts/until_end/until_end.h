@@ -5,8 +5,8 @@
 
 #include "core/plan.h"
 
-/* The goals are where the inputs end now. With an `end_time_ms` other than −1, a partition's goal is
- * its first record of that time or later, if that comes earlier. */
+/* The goals are where the inputs end now. With an `end_time_ms` other than −1, a partition's goal
+ * is its first record of that time or later, if that comes earlier. */
 MUST_CHECK bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err);
 void until_end_deinit(struct planner *planner); /* accepts that none were set */
 
