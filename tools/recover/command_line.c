@@ -99,11 +99,6 @@ static const struct {
       0}},
     {TAKES_JUMP, {"to-end", KEY_TO_END, NULL, 0, "To where the inputs end now", 0}},
     {TAKES_JUMP, {"input", 'i', "TOPIC", 0, "With --to-time or --to-end: only this topic", 0}},
-    /* Scripts may have this prefix of --table, which --to would make ambiguous. */
-    {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
-    /* The same for --assume and --accept-loss, beside --append. */
-    {TAKES_ASSUME | TAKES_RECORDS, {"a", 'a', "delivered|missing", OPTION_HIDDEN, NULL, 0}},
-    {TAKES_ACCEPT_LOSS, {"a", 'l', NULL, OPTION_HIDDEN, NULL, 0}},
     {TAKES_LAST_COPIED,
      {"to-last-copied", KEY_TO_LAST_COPIED, NULL, 0,
       "A shared job: go on after the last record that was copied, not at the group's offset", 0}},
@@ -121,6 +116,12 @@ static const struct {
      {"delete", KEY_DELETE, NULL, 0, "Also delete the rows that the source doesn't have", 0}},
     {TAKES_REPAIR,
      {"watch", KEY_WATCH, NULL, 0, "Keep running, and repair each table after a migration", 0}},
+    /* Scripts may have this prefix of --table, which --to would make ambiguous. */
+    {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
+    /* The same for --assume and --accept-loss, beside --append. They come last, or --help would
+     * take their letters from the real options. */
+    {TAKES_ASSUME | TAKES_RECORDS, {"a", 'a', "delivered|missing", OPTION_HIDDEN, NULL, 0}},
+    {TAKES_ACCEPT_LOSS, {"a", 'l', NULL, OPTION_HIDDEN, NULL, 0}},
 };
 enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 
